@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
+#include "central/db/pg/pipeline.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/fit.hpp"
 #include "central/db/settling_rules/settings.hpp"
@@ -101,6 +102,8 @@ constexpr std::string_view stored_sql =
 constexpr std::size_t max_cached_databases = 64;
 /// Rules may be corrected without an ALTER of the bar's tables.
 constexpr std::chrono::seconds cache_lifetime{10};
+constexpr std::chrono::seconds renewal_age{6};
+constexpr const char* last_mark_memo = "schema mark";
 
 struct Entry {
     const Rules* rules = nullptr;
@@ -110,12 +113,20 @@ struct Entry {
 
 class ChoiceCache {
   public:
-    std::optional<Entry> find(const std::string& database) {
+    std::optional<Entry> find(const std::string& database, std::chrono::seconds max_age) {
         const std::lock_guard lock(mutex_);
         const auto found = entries_.find(database);
         const bool young =
-            found != entries_.end() && clock_.now_mono() - found->second.since < cache_lifetime;
+            found != entries_.end() && clock_.now_mono() - found->second.since < max_age;
         return young ? std::optional(found->second) : std::nullopt;
+    }
+
+    bool expires_soon() {
+        const std::lock_guard lock(mutex_);
+        return std::ranges::any_of(entries_, [now = clock_.now_mono()](const auto& entry) {
+            const auto age = now - entry.second.since;
+            return age >= renewal_age && age < cache_lifetime;
+        });
     }
 
     /// Returns whether these rules are new for the database.
@@ -356,8 +367,10 @@ void warn_of_limits(const Rules& rules) {
 }
 
 /// `bars` is the result of bar_mark().
-Chosen choose_by_mark(pg::Session& session, const std::string& bars) {
-    if (const auto entry = choice_cache().find(bars)) {
+Chosen choose_by_mark(
+    pg::Session& session, const std::string& bars, std::chrono::seconds max_age = cache_lifetime
+) {
+    if (const auto entry = choice_cache().find(bars, max_age)) {
         std::string mark = mark_for(session, *entry->rules, bars);
         if (mark == entry->mark) {
             return {entry->rules, std::move(mark)};
@@ -447,7 +460,42 @@ Chosen use_rules(pg::Session& session) {
     if (last[0].is_null(1) || last[0].boolean(1) != chosen.rules->keeps_utc) {
         apply_settings(session, *chosen.rules);
     }
+    session.memo(last_mark_memo) = last[0].text(0);
     return chosen;
+}
+
+std::optional<Chosen> assume_rules(pg::Session& session) {
+    const std::string& bars = session.memo(last_mark_memo);
+    const auto entry = choice_cache().find(bars, cache_lifetime);
+    // The `facts` of rules with a mark of their own can't tell whether bar_mark() has changed.
+    if (!entry || entry->rules->mark.sql != bar_mark().sql) {
+        return std::nullopt;
+    }
+    return Chosen{entry->rules, entry->mark, true};
+}
+
+void queue_settings(pg::Session& session, const Rules& rules) {
+    static const std::string text = fmt::format("SELECT {}", last_settings_sql());
+    const auto check = [keeps_utc = rules.keeps_utc](const pg::Result& last) {
+        if (last[0].is_null(0) || last[0].boolean(0) != keeps_utc) {
+            throw Error(
+                ErrorKind::pg,
+                "schema_changes",
+                "the settling rules need other settings than before",
+                "no action is needed: the pour is sent again",
+                "40001"
+            );
+        }
+    };
+    pg::enqueue(session, {"last_settings", text}).then(check);
+}
+
+bool rules_expire_soon() {
+    return choice_cache().expires_soon();
+}
+
+void renew_rules(pg::Session& session) {
+    choose_by_mark(session, std::string(session.exec(bar_mark())[0].text(0)), renewal_age);
 }
 
 void forget_rules() noexcept {

@@ -2,6 +2,7 @@
 // while `serve` runs, without taking any of our locks.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -45,6 +46,7 @@ struct Chosen {
     /// that it read, and keeps the tables from being altered until the transaction ends: where that
     /// is another mark, the rules are chosen again before anything is written.
     std::string schema_mark;
+    bool assumed = false;  ///< by assume_rules()
 };
 
 /// From the catalog where the schema isn't known yet. Any thread. Throws Error{refused,
@@ -55,6 +57,20 @@ struct Chosen {
 /// Like choose_rules(), for a caller that will run them. It also gives the open transaction their
 /// settings (settings.hpp), normally in the same round trip.
 [[nodiscard]] Chosen use_rules(pg::Session& session);
+
+/// The rules that this session used last, if they are still cached. It runs no statement, so the
+/// caller must compare the mark of `facts`, and start again with use_rules() if that differs.
+[[nodiscard]] std::optional<Chosen> assume_rules(pg::Session& session);
+
+/// Queues the settings of assumed rules (pg/pipeline.hpp). The queue throws Error{pg,
+/// "schema_changes"} if the session last used other settings.
+void queue_settings(pg::Session& session, const Rules& rules);
+
+/// Whether cached rules expire within 4 s.
+[[nodiscard]] bool rules_expire_soon();
+
+/// Reads the catalog again if this session's rules expire soon. Throws as choose_rules().
+void renew_rules(pg::Session& session);
 
 /// The catalog is read again at the next call: a constraint may have changed, which no mark tells.
 void forget_rules() noexcept;
