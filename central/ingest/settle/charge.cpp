@@ -46,6 +46,14 @@ void sort_by_id(Charged& charged) {
     );
 }
 
+void assign_pour_ids(const Charged& fresh) {
+    const SystemClock clock;
+    auto pour_ids = new_pour_ids(fresh.size(), clock.now_utc().time_since_epoch().count());
+    for (std::size_t i = 0; i < fresh.size(); ++i) {
+        fresh[i]->pour_id = std::move(pour_ids[i]);
+    }
+}
+
 /// The arrays of `book` and `fill`.
 pg::Result write_pours(
     pg::Session& session,
@@ -393,6 +401,15 @@ void charge_guests(
     must_have_changed(updated, cents.size(), "guests (section `charge` of the settling rules)");
 }
 
+bool book_rows(pg::Session& session, const bar::Rules& rules, std::vector<SettleRow*> rows) {
+    sort_by_id(rows);
+    assign_pour_ids(rows);
+    for (SettleRow* row : rows) {
+        row->booked = true;
+    }
+    return rows.empty() || insert_pours(session, rules, rows).empty();
+}
+
 void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<SettleRow>& rows) {
     Charged charged;
     for (auto& row : rows) {
@@ -408,15 +425,11 @@ void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<Sett
     for (auto* row : charged) {
         if (row->claims_booking) {
             correct_booking(session, rules, row->pour_id, charge_of(*row));
-        } else {
+        } else if (!row->booked) {
             (row->authorised ? authorised : fresh).push_back(row);
         }
     }
-    const SystemClock clock;
-    auto pour_ids = new_pour_ids(fresh.size(), clock.now_utc().time_since_epoch().count());
-    for (std::size_t i = 0; i < fresh.size(); ++i) {
-        fresh[i]->pour_id = std::move(pour_ids[i]);
-    }
+    assign_pour_ids(fresh);
     fill_pours(session, rules, authorised);
     insert_or_compare(session, rules, fresh);
     std::erase_if(charged, [](const SettleRow* row) {

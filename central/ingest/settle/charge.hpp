@@ -14,7 +14,14 @@ namespace tapline::settle {
 
 /// Writes every row whose decision is a Charge. One whose id somebody else has put into `pours`
 /// meanwhile, or that stands twice among the rows, becomes a Duplicate or a conflict instead.
+/// The last writes may stay in the session's queue (pg/pipeline.hpp).
 void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<SettleRow>& rows);
+
+/// Inserts the pours of rows with a Charge ahead of charge_rows(), which does the rest. Returns
+/// false if one was left out; roll back then.
+[[nodiscard]] bool book_rows(
+    pg::Session& session, const bar::Rules& rules, std::vector<SettleRow*> rows
+);
 
 /// What a stored pour took from its guest and its keg. The members are the columns of the section
 /// `correct booking`, in order.

@@ -124,7 +124,7 @@ std::int64_t take_rows(
     DecideOptions deciding;
     deciding.price_from_journal = options.price_from_journal;
     deciding.guess_uncertain = options.guess_uncertain;
-    settle_rows(session, rows, deciding, &context.chosen);
+    queue_rows(session, rows, deciding, &context.chosen, options.hooks);
     const auto charged = std::count_if(rows.begin(), rows.end(), [](const SettleRow& row) {
         return std::holds_alternative<Charge>(*row.decision);
     });

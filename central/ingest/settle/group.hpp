@@ -12,11 +12,14 @@
 
 namespace tapline::settle {
 
+class RowHooks;
+
 struct GroupOptions {
     std::chrono::milliseconds lock_timeout{300};
     bool price_from_journal = false;
     std::atomic<std::int64_t>* taken = nullptr;  ///< as in SettleOptions
     bool guess_uncertain = false;
+    RowHooks* hooks = nullptr;
 };
 
 /// Settles all batches or none: outcomes in the batches' order, valid because COMMIT has returned.

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/pipeline.hpp"
 #include "central/ingest/settle/added_values.hpp"
 #include "central/ingest/settle/assign_rows.hpp"
 #include "central/ingest/settle/bookings.hpp"
@@ -279,11 +280,17 @@ class RowDecider {
 
 }  // namespace
 
-void settle_rows(
+void settle_rows(pg::Session& session, std::vector<SettleRow>& rows, const DecideOptions& options) {
+    queue_rows(session, rows, options, nullptr, nullptr);
+    pg::flush(session);
+}
+
+void queue_rows(
     pg::Session& session,
     std::vector<SettleRow>& rows,
     const DecideOptions& options,
-    const bar::Chosen* chosen
+    const bar::Chosen* chosen,
+    RowHooks* hooks
 ) {
     if (rows.empty()) {
         return;
@@ -297,6 +304,7 @@ void settle_rows(
         rows[i].pour_id.clear();
         rows[i].authorised = false;
         rows[i].claims_booking = false;
+        rows[i].booked = false;
         rows[i].authorised_us.reset();
         rows[i].narrowed.reset();
     }
@@ -304,6 +312,9 @@ void settle_rows(
     const auto reclaimed = decide_copied_rows(session, rows, facts);
     assign_rows(session, rows, found, options);
     add_obstacles(session, rows, found, options);
+    if (hooks != nullptr) {
+        hooks->before_locks(session, rows, found, options);
+    }
     auto open = open_pours(session, *rules, facts);
     const VisitReview review = review_visits(session, found, rows, open, options);
     RowDecider decider(session, *rules, open, options);
@@ -321,6 +332,9 @@ void settle_rows(
     }
     recognise_own_pours(session, rows, facts);
     recognise_corrected_pours(session, rows, found);
+    if (hooks != nullptr) {
+        hooks->after_decisions(rows);
+    }
     claim_bookings(session, *rules, rows, facts);
     charge_rows(session, *rules, rows);
     settle_added_values(session, *rules, rows);

@@ -39,6 +39,7 @@ struct SettleRow {
     std::string pour_id;
     bool authorised = false;      ///< the bar had a row waiting for it, whose id pour_id is
     bool claims_booking = false;  ///< pour_id is a row booked by hand; a Charge corrects that row
+    bool booked = false;          ///< book_rows() has inserted its row, under pour_id
     /// Stands in for the pour's time if the tap's clock can't be trusted.
     std::optional<std::int64_t> authorised_us{};
     std::optional<PourTime> narrowed{};  ///< set if the bar's records say more than `time`
@@ -51,14 +52,36 @@ struct SettleRow {
     return {reinterpret_cast<const char*>(hash.data()), hash.size()};
 }
 
+struct FoundFacts;
+
+/// The points at which transactions that overlap coordinate their work.
+class RowHooks {
+  public:
+    virtual ~RowHooks() = default;
+
+    /// The rows have their facts, and nothing in the bar's tables is locked or written yet.
+    virtual void before_locks(
+        pg::Session& session,
+        std::vector<SettleRow>& rows,
+        FoundFacts& found,
+        const DecideOptions& options
+    ) = 0;
+    /// Each row has its decision, and nobody is charged yet.
+    virtual void after_decisions(const std::vector<SettleRow>& rows) = 0;
+};
+
 /// Set-based: the number of statements doesn't grow with ordinary rows. Throws what the session
-/// throws; the transaction (or savepoint) must be rolled back then. `chosen` saves a statement
-/// if the caller has chosen the rules in this transaction.
-void settle_rows(
+/// throws; the transaction (or savepoint) must be rolled back then.
+void settle_rows(pg::Session& session, std::vector<SettleRow>& rows, const DecideOptions& options);
+
+/// The same, but the last writes may stay in the session's queue (pg/pipeline.hpp). The rows'
+/// decisions are final. `chosen` and `hooks` may be null.
+void queue_rows(
     pg::Session& session,
     std::vector<SettleRow>& rows,
     const DecideOptions& options,
-    const bar::Chosen* chosen = nullptr
+    const bar::Chosen* chosen,
+    RowHooks* hooks
 );
 
 /// Returns the ways in which `row` could be charged, the earliest first, given what `row.given`
