@@ -62,23 +62,26 @@ class Revisions {
         const RevisionProjects projects =
             projects_of("noop", options_.noop_revisions, small_revision);
         const Database ours(lab_.cluster(), "noop_ours", "template0");
+        const Database earlier(lab_.cluster(), "noop_before", "template0");
         const Database theirs(lab_.cluster(), "noop_alembic", "template0");
-        say("two databases to head, one by each tool");
-        (void)time(upgrade(projects, ours.url()));
-        (void)time(alembic_upgrade(projects, theirs.url()));
+        const Command select = psql(ours.url(), {"-c", "select 1"});
+        Sides sides{
+            {"tapline", [&] { return time(upgrade(lab_, projects, ours.url())); }},
+            {"psql_select_1", [&] { return time(select); }}};
+        if (lab_.before() != nullptr) {
+            sides.emplace_back("before", [&] {
+                return time(upgrade(*lab_.before(), projects, earlier.url()));
+            });
+        }
+        if (!options_.only_psql) {
+            sides.emplace_back("alembic", [&] {
+                return time(alembic_upgrade(projects, theirs.url()));
+            });
+        }
+        say("each tool upgrades its own database");
+        measure_sides(sides, 1);
         say(fmt::format("upgrade with nothing to do, {} revisions", options_.noop_revisions));
-        Json json = describe_times(
-            measure_sides(
-                {{"tapline", [&] { return time(upgrade(projects, ours.url())); }},
-                 {"psql_select_1",
-                  [&] {
-                      return time(psql(ours.url(), {"-c", "select 1"}));
-                  }},
-                 {"alembic", [&] { return time(alembic_upgrade(projects, theirs.url())); }}},
-                options_.noop_rounds
-            ),
-            "tapline"
-        );
+        Json json = describe_times(measure_sides(sides, options_.noop_rounds), "tapline");
         json["revisions"] = options_.noop_revisions;
         return json;
     }
@@ -97,18 +100,21 @@ class Revisions {
             PgConnection(database.url()).exec("CHECKPOINT");
             return time(command_for(database.url()));
         };
-        const auto ours = [&](const std::string& url) { return upgrade(projects, url); };
+        const auto ours = [&](const std::string& url) { return upgrade(lab_, projects, url); };
+        const auto earlier = [&](const std::string& url) {
+            return upgrade(*lab_.before(), projects, url);
+        };
         const auto plain = [&](const std::string& url) { return psql(url, files); };
         const auto theirs = [&](const std::string& url) { return alembic_upgrade(projects, url); };
-        Json json = describe_times(
-            measure_sides(
-                {{"tapline", [&] { return fresh(ours); }},
-                 {"psql", [&] { return fresh(plain); }},
-                 {"alembic", [&] { return fresh(theirs); }}},
-                options_.small_rounds
-            ),
-            "tapline"
-        );
+        Sides sides{
+            {"tapline", [&] { return fresh(ours); }}, {"psql", [&] { return fresh(plain); }}};
+        if (lab_.before() != nullptr) {
+            sides.emplace_back("before", [&] { return fresh(earlier); });
+        }
+        if (!options_.only_psql) {
+            sides.emplace_back("alembic", [&] { return fresh(theirs); });
+        }
+        Json json = describe_times(measure_sides(sides, options_.small_rounds), "tapline");
         json["revisions"] = options_.small_revisions;
         return json;
     }
@@ -116,14 +122,15 @@ class Revisions {
     [[nodiscard]] Json check() const {
         const RevisionProjects projects = projects_of("check", options_.tables, table_revision);
         const Database database(lab_.cluster(), "check", "template0");
-        (void)time(upgrade(projects, database.url()));
-        (void)time(ours({"snapshot", "--lineage", "app", "--dir", projects.ours}, database.url()));
+        (void)time(upgrade(lab_, projects, database.url()));
+        (void
+        )time(ours(lab_, {"snapshot", "--lineage", "app", "--dir", projects.ours}, database.url()));
         PgConnection(database.url()).exec("VACUUM ANALYZE");
         Command dump;
         dump.arguments = {postgres_ / "pg_dump", "--schema-only", "-d", database.url()};
         dump.output = lab_.directory() / "dump.sql";
         const Command look =
-            ours({"check", "--lineage", "app", "--dir", projects.ours}, database.url());
+            ours(lab_, {"check", "--lineage", "app", "--dir", projects.ours}, database.url());
         say(fmt::format("check beside pg_dump --schema-only, {} tables", options_.tables));
         Json json = describe_times(
             measure_sides(
@@ -147,17 +154,21 @@ class Revisions {
         return write_projects(lab_.directory() / name, revisions);
     }
 
-    [[nodiscard]] Command ours(std::vector<std::string> arguments, const std::string& url) const {
+    [[nodiscard]] static Command ours(
+        const Lab& lab, std::vector<std::string> arguments, const std::string& url
+    ) {
         Command command;
-        command.arguments = {lab_.programs().directory / "tapline-central"};
+        command.arguments = {lab.programs().directory / "tapline-central"};
         command.arguments.insert(command.arguments.end(), arguments.begin(), arguments.end());
-        command.environment = lab_.programs().environment;
+        command.environment = lab.programs().environment;
         command.environment["DATABASE_URL"] = url;
         return command;
     }
 
-    [[nodiscard]] Command upgrade(const RevisionProjects& projects, const std::string& url) const {
-        return ours({"upgrade", "--lineage", "app", "--dir", projects.ours}, url);
+    [[nodiscard]] static Command upgrade(
+        const Lab& lab, const RevisionProjects& projects, const std::string& url
+    ) {
+        return ours(lab, {"upgrade", "--lineage", "app", "--dir", projects.ours}, url);
     }
 
     [[nodiscard]] Command psql(const std::string& url, const std::vector<std::string>& arguments)
@@ -191,7 +202,9 @@ Json measure_revisions(const Lab& lab, const RevisionOptions& options) {
     Json json;
     json["noop"] = revisions.noop();
     json["small"] = revisions.small();
-    json["check"] = revisions.check();
+    if (!options.only_psql) {
+        json["check"] = revisions.check();
+    }
     return json;
 }
 

@@ -15,6 +15,7 @@ struct RevisionOptions {
     int small_rounds = 7;
     int tables = 1'000;
     int check_rounds = 9;
+    bool only_psql = false;  ///< Skips Alembic and `check`.
 };
 
 /// Throws Error{refused, "no_program"} when Debian's alembic or PostgreSQL's client isn't there.
