@@ -39,7 +39,7 @@ constexpr std::array<Section, 42> sections{{
     {"spellings", &Rules::spellings, 1},
     {"keg", &Rules::keg, 2},
     {"lock visits", &Rules::lock_visits, 1},
-    {"open pours", &Rules::open_pours, 1},
+    {"open pours", &Rules::open_pours, 1, 2},
     {"book", &Rules::book, 13, 14},
     {"fill", &Rules::fill, 13, 14},
     {"lock payers", &Rules::lock_payers, 1},
@@ -216,7 +216,7 @@ void add_mark(Rules& rules) {
     if (!std::exchange(rules.facts_has_mark, true)) {
         rules.facts = make_statement(
             "facts",
-            fmt::format("SELECT f.*, ({}) FROM ({}\n) AS f", rules.mark.sql, rules.facts.sql)
+            fmt::format("SELECT f.*, ({}) FROM (\n{}\n) AS f", rules.mark.sql, rules.facts.sql)
         );
     }
 }
