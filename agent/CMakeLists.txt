@@ -14,6 +14,6 @@ add_subdirectory(cli)
 # The agents with later revisions that tests/journal_next makes share this object file.
 add_library(tapline_agent_main OBJECT main.cpp)
 target_link_libraries(tapline_agent_main PUBLIC tapline_agent_cli tapline_agent_service PRIVATE tapline_warnings)
-tapline_program(tapline-agent LINK tapline_agent_main)
+tapline_program(tapline-agent LINK tapline_string tapline_agent_main)
 # Libraries that nothing calls cost an idle agent memory all the same.
 target_link_options(tapline-agent PRIVATE -Wl,--as-needed)

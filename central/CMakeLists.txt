@@ -7,4 +7,4 @@ add_subdirectory(web)
 add_subdirectory(service)
 add_subdirectory(cli)
 
-tapline_program(tapline-central SOURCES main.cpp LINK tapline_central_cli)
+tapline_program(tapline-central SOURCES main.cpp LINK tapline_string tapline_central_cli)

@@ -21,6 +21,8 @@ if(TAPLINE_STATIC OR TAPLINE_PORTABLE)
     tapline_library(tapline_fmt SOURCES fmt_impl.cpp)
 endif()
 target_link_libraries(tapline_common PUBLIC tapline_version)
+# An object, so that a program links it before all libraries.
+add_library(tapline_string OBJECT string_impl.cpp)
 # Most tests link the library above and need no command line.
 tapline_library(tapline_command_line SMALL SOURCES command_line.cpp LINK tapline_common CLI11::CLI11)
 add_subdirectory(revision)
