@@ -2,6 +2,8 @@
 
 #include <bit>
 
+#include <endian.h>
+
 // SHA256_Init and its like are "deprecated" in favour of EVP; they are not going away in OpenSSL 3.
 #define OPENSSL_SUPPRESS_DEPRECATED
 #include <openssl/sha.h>
@@ -13,10 +15,9 @@ namespace tapline {
 
 namespace {
 
-void append_be(std::string& out, std::uint64_t value, int bytes) {
-    for (int shift = (bytes - 1) * 8; shift >= 0; shift -= 8) {
-        out.push_back(static_cast<char>((value >> shift) & 0xFFU));
-    }
+void append_be(std::string& out, std::uint64_t value, std::size_t bytes) {
+    const std::uint64_t big = htobe64(value);
+    out.append(reinterpret_cast<const char*>(&big) + sizeof big - bytes, bytes);
 }
 
 void append_sized(std::string& out, std::string_view bytes) {
@@ -82,9 +83,7 @@ RowHash sha256(std::string_view bytes) {
 RowHash next_hash(const RowHash& previous, const RawPour& pour) {
     std::string message;
     message.reserve(512);
-    for (const auto byte : previous) {
-        message.push_back(static_cast<char>(byte));
-    }
+    message.append(reinterpret_cast<const char*>(previous.data()), previous.size());
     append_be(message, static_cast<std::uint64_t>(pour.seq), 8);
     std::string_view last_name;
     for (const auto& column : pour.columns) {

@@ -1,6 +1,7 @@
 #include "common/error.hpp"
 #include "common/format.hpp"
 #include "common/json_text.hpp"
+#include "common/wire/batch_parser.hpp"
 #include "common/wire/wire_parts.hpp"
 #include "common/wire/wire_value.hpp"
 
@@ -157,7 +158,8 @@ std::string encode(const Batch& batch) {
 }
 
 Batch decode_batch(std::string_view text) {
-    const auto json = parse_object(text);
+    std::vector<std::vector<Column>> columns;
+    const auto json = parse_batch(text, columns);
     const Reader reader(json);
     Batch batch;
     batch.revision = reader.text("revision");
@@ -169,6 +171,11 @@ Batch decode_batch(std::string_view text) {
         malformed("rows is missing");
     }
     batch.rows = reader.list<RawPour>("rows", max_batch_rows, read_row);
+    for (std::size_t i = 0; i < std::min(columns.size(), batch.rows.size()); ++i) {
+        if (!columns[i].empty()) {
+            batch.rows[i].columns = std::move(columns[i]);
+        }
+    }
     batch.absent = reader.list<AbsentRange>("absent", max_absent_ranges, read_seq_range);
     batch.truncated = reader.flag_or("truncated", false);
     batch.boots = reader.list<Boot>("boots", max_boots, read_boot);

@@ -11,6 +11,7 @@
 
 #include "common/format.hpp"
 #include "common/parse_integer.hpp"
+#include "common/wire/row_size.hpp"
 #include "common/wire/wire.hpp"
 #include "common/wire/wire_json.hpp"
 
@@ -21,16 +22,61 @@ namespace {
 /// JSON readers that know only doubles keep integers exact up to here (RFC 8259 §6).
 constexpr std::int64_t max_json_integer = 1LL << 53;
 
+/// Stands in for a std::string where only the size is needed.
+struct ByteCounter {
+    std::size_t bytes = 0;
+
+    void operator+=(char /*byte*/) { ++bytes; }
+
+    void operator+=(std::string_view text) { bytes += text.size(); }
+};
+
+/// Nearly every name and text is ASCII that needs no escape.
+bool is_plain_ascii(std::string_view text) {
+    static constexpr auto special = [] {
+        std::array<std::uint8_t, 256> table{};
+        for (std::size_t byte = 0; byte < table.size(); ++byte) {
+            table[byte] = byte < 0x20 || byte >= 0x80 || byte == '"' || byte == '\\' ? 1 : 0;
+        }
+        return table;
+    }();
+    unsigned found = 0;
+    for (const char byte : text) {
+        found |= special[static_cast<unsigned char>(byte)];
+    }
+    return found == 0;
+}
+
+template <typename Output>
+void append_string(Output& out, std::string_view utf8, bool plain) {
+    if (plain) {
+        out += '"';
+        out += utf8;
+        out += '"';
+    } else {
+        std::string escaped;
+        append_quoted(escaped, utf8);
+        out += escaped;
+    }
+}
+
+template <typename Output>
+void append_integer(Output& out, std::int64_t value) {
+    const fmt::format_int digits(value);
+    out += std::string_view(digits.data(), digits.size());
+}
+
+template <typename Output>
 struct ValueAppender {
-    std::string& out;
+    Output& out;
 
     void operator()(std::monostate) const { out += "null"; }
 
     void operator()(std::int64_t value) const {
         if (value >= -max_json_integer && value <= max_json_integer) {
-            fmt::format_to(std::back_inserter(out), "{}", value);
+            append_integer(out, value);
         } else {
-            fmt::format_to(std::back_inserter(out), R"({{"type":"integer","text":"{}"}})", value);
+            out += fmt::format(R"({{"type":"integer","text":"{}"}})", value);
         }
     }
 
@@ -51,8 +97,9 @@ struct ValueAppender {
     }
 
     void operator()(const Text& value) const {
-        if (is_valid_utf8(value.bytes) && value.bytes.find('\0') == std::string::npos) {
-            append_quoted(out, value.bytes);
+        const bool plain = is_plain_ascii(value.bytes);
+        if (plain || (is_valid_utf8(value.bytes) && value.bytes.find('\0') == std::string::npos)) {
+            append_string(out, value.bytes, plain);
         } else {
             typed("text", value.bytes);
         }
@@ -102,22 +149,36 @@ Value read_typed(const nlohmann::json& json) {
     malformed("the type of a typed value isn't integer, real, text or blob");
 }
 
-void append_columns(std::string& out, const std::vector<Column>& columns) {
-    out.push_back('{');
+template <typename Output>
+void append_columns(Output& out, const std::vector<Column>& columns) {
+    out += '{';
     bool first = true;
     for (const auto& column : columns) {
         if (std::holds_alternative<std::monostate>(column.value)) {
             continue;
         }
         if (!first) {
-            out.push_back(',');
+            out += ',';
         }
         first = false;
-        append_quoted(out, column.name);
-        out.push_back(':');
-        append_value(out, column.value);
+        append_string(out, column.name, is_plain_ascii(column.name));
+        out += ':';
+        std::visit(ValueAppender<Output>{out}, column.value);
     }
-    out.push_back('}');
+    out += '}';
+}
+
+template <typename Output>
+void write_row(Output& out, const RawPour& row) {
+    out += R"({"seq":)";
+    append_integer(out, row.seq);
+    out += R"(,"columns":)";
+    append_columns(out, row.columns);
+    if (!row.more.empty()) {
+        out += R"(,"more":)";
+        append_columns(out, row.more);
+    }
+    out += '}';
 }
 
 std::vector<Column> read_columns(const nlohmann::json& json) {
@@ -193,17 +254,17 @@ void append_quoted(std::string& out, std::string_view utf8) {
 }
 
 void append_value(std::string& out, const Value& value) {
-    std::visit(ValueAppender{out}, value);
+    std::visit(ValueAppender<std::string>{out}, value);
 }
 
 void append_row(std::string& out, const RawPour& row) {
-    fmt::format_to(std::back_inserter(out), R"({{"seq":{},"columns":)", row.seq);
-    append_columns(out, row.columns);
-    if (!row.more.empty()) {
-        out += R"(,"more":)";
-        append_columns(out, row.more);
-    }
-    out.push_back('}');
+    write_row(out, row);
+}
+
+std::size_t encoded_size(const RawPour& row) {
+    ByteCounter counter;
+    write_row(counter, row);
+    return counter.bytes;
 }
 
 Value read_value(const nlohmann::json& json) {

@@ -4,6 +4,8 @@
 #include <utility>
 #include <variant>
 
+#include "common/wire/row_size.hpp"
+
 namespace tapline::journal {
 
 namespace {
@@ -29,12 +31,12 @@ struct Cutter {
 };
 
 std::size_t cut_to(RawPour& pour, std::size_t limit) {
-    auto bytes = wire::encode_row(pour).size();
+    auto bytes = wire::encoded_size(pour);
     for (auto longest = longest_kept; bytes > limit && longest > 0; longest /= 2) {
         for (auto& column : pour.columns) {
             std::visit(Cutter{longest}, column.value);
         }
-        bytes = wire::encode_row(pour).size();
+        bytes = wire::encoded_size(pour);
     }
     return bytes;
 }
@@ -66,14 +68,14 @@ void BatchBuilder::take(RawPour&& pour, std::size_t bytes) {
 /// The pour itself is cut only when it is too large without them.
 void BatchBuilder::leave_out_large(RawPour& pour, std::size_t limit) {
     const auto all = pour.more.size();
-    while (!pour.more.empty() && wire::encode_row(pour).size() > limit) {
+    while (!pour.more.empty() && wire::encoded_size(pour) > limit) {
         if (on_oversized_ && pour.more.size() == all) {
             on_oversized_(pour);
         }
         std::size_t bytes = 0;
         auto largest = pour.more.begin();
         for (auto column = pour.more.begin(); column != pour.more.end(); ++column) {
-            const auto size = wire::encode_row({0, {*column}}).size();
+            const auto size = wire::encoded_size({0, {*column}});
             if (size > bytes) {
                 bytes = size;
                 largest = column;
@@ -92,7 +94,7 @@ bool BatchBuilder::add(RawPour&& pour) {
     const auto limit = static_cast<std::size_t>(std::max<std::int64_t>(limits_.bytes, 0));
     constexpr auto beside = envelope_bytes + absent_bytes + 1;
     leave_out_large(pour, limit > beside ? limit - beside : 0);
-    const auto bytes = wire::encode_row(pour).size() + 1 + (hole ? absent_bytes : 0);
+    const auto bytes = wire::encoded_size(pour) + 1 + (hole ? absent_bytes : 0);
     const bool too_much = bytes_ + bytes > limit;
     const auto charge =
         std::ranges::lower_bound(evidence_, pour.seq, {}, &wire::ChargeEvidence::seq);

@@ -7,6 +7,9 @@
 #include <catch2/catch.hpp>
 
 #include "common/error.hpp"
+#include "common/wire/row_size.hpp"
+#include "common/wire/wire_json.hpp"
+#include "common/wire/wire_value.hpp"
 
 using namespace tapline;  // NOLINT(google-build-using-namespace): test file
 
@@ -346,4 +349,100 @@ TEST_CASE("Wire: a new journal id is accepted only if it is a UUID") {
     CHECK(wire::decode_problem(403, wire::encode(problem)).new_journal == problem.new_journal);
     problem.new_journal->journal_id = "6f0c0f5e";
     CHECK_FALSE(wire::decode_problem(403, wire::encode(problem)).new_journal);
+}
+
+TEST_CASE("A row's size is known without encoding it") {
+    std::mt19937_64 random(1);
+    for (int round = 0; round < 50; ++round) {
+        for (RawPour& row : sample_batch(random).rows) {
+            REQUIRE(wire::encoded_size(row) == wire::encode_row(row).size());
+            row.more = {{"f\"ür", random_value(random)}, {"none", {}}, {"plain", Text{"ale"}}};
+            REQUIRE(wire::encoded_size(row) == wire::encode_row(row).size());
+        }
+    }
+}
+
+namespace {
+
+/// Mostly valid, but with repeated and unsorted names, odd values and too many columns.
+std::string irregular_columns(std::mt19937_64& random) {
+    static const std::vector<std::string> values{
+        "7",
+        "-7",
+        "0.1",
+        R"("a\n\u00fc")",
+        "null",
+        "true",
+        "[]",
+        "1e999",
+        "9223372036854775808",
+        R"({"type":"blob","b64":"AA=="})",
+        R"({"columns":{"a":1}})",
+        "[[[[1]]]]",
+        "[[[[[1]]]]]"};
+    static const std::vector<std::string> names{
+        "", "c10", "c11", "columns", std::string(64, 'z'), std::string(65, 'z')};
+    const bool wide = random() % 30 == 0;
+    const auto odd = [&] { return !wide && random() % 12 == 0; };
+    const std::uint64_t count = (wide ? wire::max_columns - 1 : 0) + random() % 4;
+    std::string text;
+    for (std::uint64_t i = 0; i < count; ++i) {
+        const auto choice = static_cast<std::size_t>(random());
+        const std::string name = odd() ? names[choice % names.size()] : fmt::format("c{}", 10 + i);
+        text += fmt::format(
+            R"({}"{}":{})",
+            i == 0 ? "" : ",",
+            name,
+            values[choice / 8 % (odd() ? values.size() : 4)]
+        );
+    }
+    return fmt::format("{{{}}}", text);
+}
+
+std::string irregular_rows(std::mt19937_64& random) {
+    std::string text;
+    for (auto left = random() % 4; left > 0; --left) {
+        text += fmt::format(R"({{"seq":{},"columns":{})", left, irregular_columns(random));
+        for (const char* name : {"more", "columns"}) {
+            text += random() % 6 == 0 ? fmt::format(R"(,"{}":{})", name, irregular_columns(random))
+                                      : "";
+        }
+        text += left > 1 ? "}," : "}";
+    }
+    return fmt::format("[{}]", text);
+}
+
+template <typename Read>
+std::variant<std::vector<RawPour>, std::string> rows_or_error(Read read) {
+    try {
+        return read();
+    } catch (const Error& error) {
+        return std::string(error.what());
+    }
+}
+
+}  // namespace
+
+TEST_CASE("Irregular rows of a batch give the same values and errors as a full JSON tree") {
+    std::mt19937_64 random(1);
+    std::string envelope = wire::encode(sample_batch(random));
+    envelope.resize(envelope.find(R"(,"rows")"));
+    int accepted = 0;
+    for (int round = 0; round < 1'500; ++round) {
+        std::string text = fmt::format(R"({},"rows":{})", envelope, irregular_rows(random));
+        for (const char* name : {"rows", "unknown"}) {
+            text +=
+                random() % 4 == 0 ? fmt::format(R"(,"{}":{})", name, irregular_rows(random)) : "";
+        }
+        text += random() % 50 == 0 ? "" : "}";
+        CAPTURE(text);
+        const auto expected = rows_or_error([&] {
+            const wire::Json tree = wire::parse_object(text);
+            return wire::Reader(tree).list<RawPour>("rows", wire::max_batch_rows, wire::read_row);
+        });
+        REQUIRE(rows_or_error([&] { return wire::decode_batch(text).rows; }) == expected);
+        accepted += expected.index() == 0 ? 1 : 0;
+    }
+    CHECK(accepted > 500);
+    CHECK(accepted < 1'400);
 }
