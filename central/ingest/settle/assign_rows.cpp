@@ -69,11 +69,14 @@ class Assigner {
         }
     }
 
-    void assign_all() {
+    RetentionLimits assign_all() {
         if (scopes_.empty()) {
-            return;
+            return read_retention_limits(session_, rules_);
         }
-        const History history(session_, rules_, scopes_);
+        pg::Pending limits;
+        const History history(session_, rules_, scopes_, [&] {
+            limits = queue_retention_limits(session_, rules_);
+        });
         std::vector<std::pair<std::size_t, Timeline>> waiting;
         for (std::size_t pour = 0; pour < scopes_.size(); ++pour) {
             Timeline timeline = history.timeline(scopes_[pour]);
@@ -92,6 +95,7 @@ class Assigner {
             waiting.clear();
             probed_.clear();
         }
+        return current_retention_limits(limits);
     }
 
     std::vector<Candidate> candidates_of_only_row() {
@@ -241,13 +245,13 @@ class Assigner {
 
 }  // namespace
 
-void assign_rows(
+RetentionLimits assign_rows(
     pg::Session& session,
     std::vector<SettleRow>& rows,
     FoundFacts& found,
     const DecideOptions& options
 ) {
-    Assigner(session, rows, found, options).assign_all();
+    return Assigner(session, rows, found, options).assign_all();
 }
 
 std::vector<Candidate> find_candidates(

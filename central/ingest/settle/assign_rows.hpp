@@ -3,6 +3,7 @@
 
 #include <vector>
 
+#include "central/ingest/settle/closed_period.hpp"
 #include "central/ingest/settle/facts.hpp"
 #include "central/ingest/settle/rows.hpp"
 
@@ -10,7 +11,8 @@ namespace tapline::settle {
 
 /// Updates `found.facts` of the valid rows that have no decision yet. A row that is in doubt gets
 /// an obstacle and the facts of the best guess, so that its visit can be released. Only reads.
-void assign_rows(
+/// Returns the limits of the history, as read after it.
+RetentionLimits assign_rows(
     pg::Session& session,
     std::vector<SettleRow>& rows,
     FoundFacts& found,

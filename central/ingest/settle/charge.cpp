@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/pipeline.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/ingest/settle/added_values.hpp"
 #include "central/ingest/settle/bookings.hpp"
@@ -55,7 +56,7 @@ void assign_pour_ids(const Charged& fresh) {
 }
 
 /// The arrays of `book` and `fill`.
-pg::Result write_pours(
+pg::Pending write_pours(
     pg::Session& session,
     const bar::Rules& rules,
     const bar::SqlStatement& text,
@@ -106,7 +107,7 @@ pg::Result write_pours(
     if (names_added) {
         params.add(added);
     }
-    return session.exec_prepared(text, params);
+    return pg::enqueue_prepared(session, text, params);
 }
 
 /// For tables that number their pours themselves: `book` tells client_tx_id and key of each.
@@ -129,7 +130,7 @@ Charged take_their_keys(const pg::Result& inserted, const Charged& charged) {
 
 /// The ones that didn't get in: somebody was faster, or an id stands twice among ours.
 Charged insert_pours(pg::Session& session, const bar::Rules& rules, const Charged& charged) {
-    const auto inserted = write_pours(session, rules, rules.book, charged);
+    const auto inserted = write_pours(session, rules, rules.book, charged).get();
     if (inserted.columns() == 2) {
         return take_their_keys(inserted, charged);
     }
@@ -165,15 +166,17 @@ Charged insert_pours(pg::Session& session, const bar::Rules& rules, const Charge
 }
 
 /// PostgreSQL calls it a success when a BEFORE trigger returns NULL or a policy hides the row.
-void must_have_changed(const pg::Result& result, std::size_t expected, std::string_view what) {
-    if (result.affected() != static_cast<std::int64_t>(expected)) {
-        swallowed(fmt::format(
-            "the update of {} changed {} instead of {}",
-            what,
-            counted(result.affected(), "row"),
-            expected
-        ));
-    }
+void must_change(const pg::Pending& update, std::size_t expected, const char* what) {
+    update.then([expected, what](const pg::Result& result) {
+        if (result.affected() != static_cast<std::int64_t>(expected)) {
+            swallowed(fmt::format(
+                "the update of {} changed {} instead of {}",
+                what,
+                counted(result.affected(), "row"),
+                expected
+            ));
+        }
+    });
 }
 
 /// Sets the decision of those that pours has already; the others are returned.
@@ -201,8 +204,11 @@ void fill_pours(pg::Session& session, const bar::Rules& rules, const Charged& ch
     if (charged.empty()) {
         return;
     }
-    const auto filled = write_pours(session, rules, rules.fill, charged);
-    if (filled.affected() != static_cast<std::int64_t>(charged.size())) {
+    const pg::Pending fill = write_pours(session, rules, rules.fill, charged);
+    fill.then([expected = std::ssize(charged)](const pg::Result& filled) {
+        if (filled.affected() == expected) {
+            return;
+        }
         throw Error(
             ErrorKind::pg,
             "authorisation_gone",
@@ -211,7 +217,7 @@ void fill_pours(pg::Session& session, const bar::Rules& rules, const Charged& ch
             "no action is needed: the pour is sent again",
             "40001"
         );
-    }
+    });
 }
 
 /// All that are new; the others have got their decision.
@@ -256,7 +262,8 @@ void insert_receipts(pg::Session& session, const bar::Rules& rules, const Charge
         bases.plain(to_string(charge.basis));
     }
     const auto insert = [&](const pg::Statement& statement, auto&... more) {
-        session.exec(
+        pg::enqueue(
+            session,
             statement,
             pour_ids,
             journals,
@@ -291,9 +298,9 @@ void tell_bar(pg::Session& session, const bar::SqlStatement& tell, const Charged
     }
     // PostgreSQL takes no parameter that a text doesn't name.
     if (bar::analysis_of(tell).parameter_count < 2) {
-        session.exec(tell, paid);
+        pg::enqueue(session, tell, paid);
     } else {
-        session.exec(tell, paid, tails);
+        pg::enqueue(session, tell, paid, tails);
     }
 }
 
@@ -308,7 +315,7 @@ void backdate_late_pours(pg::Session& session, const bar::Rules& rules, const Ch
             row->authorised_us ? row->authorised_us : row->best_time().assignment_us()
         );
     }
-    session.exec(rules.backdate, pour_ids, times);
+    pg::enqueue(session, rules.backdate, pour_ids, times);
 }
 
 /// Removes from `charged` the sessions of 0 ml that this bar doesn't count as sales.
@@ -353,9 +360,7 @@ std::map<std::string, std::int64_t> sums_cents(const Charged& charged) {
     return sums;
 }
 
-}  // namespace
-
-void draw_kegs(
+void queue_draws(
     pg::Session& session, const bar::Rules& rules, const std::map<std::string, Draw>& draws
 ) {
     if (draws.empty()) {
@@ -376,14 +381,14 @@ void draw_kegs(
             emptied.text(row.text(0));
         }
     }
-    const auto drawn = session.exec(rules.draw, kegs, volumes, times);
-    must_have_changed(drawn, draws.size(), "kegs (section `draw` of the settling rules)");
+    const auto drawn = pg::enqueue(session, rules.draw, kegs, volumes, times);
+    must_change(drawn, draws.size(), "kegs (section `draw` of the settling rules)");
     if (!emptied.empty() && !rules.empty_taps.empty()) {
-        session.exec(rules.empty_taps, emptied);
+        pg::enqueue(session, rules.empty_taps, emptied);
     }
 }
 
-void charge_guests(
+void queue_charges(
     pg::Session& session, const bar::Rules& rules, const std::map<std::string, std::int64_t>& cents
 ) {
     if (cents.empty()) {
@@ -395,10 +400,31 @@ void charge_guests(
         amounts.text(money_text(sum));
     }
     if (!rules.lock_payers.empty()) {
-        session.exec(rules.lock_payers, guests);
+        pg::enqueue(session, rules.lock_payers, guests);
     }
-    const auto updated = session.exec(rules.charge, guests, amounts);
-    must_have_changed(updated, cents.size(), "guests (section `charge` of the settling rules)");
+    const auto updated = pg::enqueue(session, rules.charge, guests, amounts);
+    must_change(updated, cents.size(), "guests (section `charge` of the settling rules)");
+}
+
+/// A test's phase is reached when the server has run the statements before it.
+void stop_after_queue(pg::Session& session, const char* phase) {
+    pg::last_queued(session).then([phase](const pg::Result&) { test_stop_at(phase); });
+}
+
+}  // namespace
+
+void draw_kegs(
+    pg::Session& session, const bar::Rules& rules, const std::map<std::string, Draw>& draws
+) {
+    queue_draws(session, rules, draws);
+    pg::flush(session);
+}
+
+void charge_guests(
+    pg::Session& session, const bar::Rules& rules, const std::map<std::string, std::int64_t>& cents
+) {
+    queue_charges(session, rules, cents);
+    pg::flush(session);
 }
 
 bool book_rows(pg::Session& session, const bar::Rules& rules, std::vector<SettleRow*> rows) {
@@ -435,13 +461,13 @@ void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<Sett
     std::erase_if(charged, [](const SettleRow* row) {
         return !std::holds_alternative<Charge>(*row->decision);
     });
-    test_stop_at("settle.inserted");
+    stop_after_queue(session, "settle.inserted");
     if (charged.empty()) {
         return;
     }
     insert_receipts(session, rules, charged);
-    draw_kegs(session, rules, draws_of(charged));
-    charge_guests(session, rules, sums_cents(charged));
+    queue_draws(session, rules, draws_of(charged));
+    queue_charges(session, rules, sums_cents(charged));
     // A corrected booking keeps its date, and the backend has already reported it to the till.
     std::erase_if(charged, [](const SettleRow* row) { return row->claims_booking; });
     backdate_late_pours(session, rules, charged);
@@ -449,7 +475,7 @@ void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<Sett
     if (!rules.tell.empty() && !charged.empty()) {
         tell_bar(session, rules.tell, charged);
     }
-    test_stop_at("settle.charged");
+    stop_after_queue(session, "settle.charged");
 }
 
 }  // namespace tapline::settle

@@ -3,10 +3,11 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
-#include <set>
 
 #include "central/db/pg/array.hpp"
 #include "central/db/pg/decode.hpp"
+#include "central/db/settling_rules/analysis.hpp"
+#include "central/ingest/settle/visit_starts.hpp"
 #include "common/strings.hpp"
 #include "common/system/clock.hpp"
 
@@ -74,6 +75,23 @@ OpenPour decode_open_pour(const pg::Row& row, bool has_price_time) {
     return pour;
 }
 
+pg::Pending queue_open_section(
+    pg::Session& session, const bar::Rules& rules, pg::ArrayBuilder& visits, pg::ArrayBuilder& since
+) {
+    if (rules.open_pours.empty()) {
+        return {};
+    }
+    pg::Pending open = bar::analysis_of(rules.open_pours).parameter_count < 2
+                           ? pg::enqueue(session, rules.open_pours, visits)
+                           : pg::enqueue(session, rules.open_pours, visits, since);
+    open.then([&rules](const pg::Result& rows) {
+        if (rows.columns() != 7 && rows.columns() != 8) {
+            bar::refuse_text(rules.open_pours, "the query must return 7 or 8 columns");
+        }
+    });
+    return open;
+}
+
 }  // namespace
 
 const OpenPour* OpenPours::pricing_row(
@@ -104,35 +122,27 @@ OpenPour* OpenPours::waiting(
     return match == pours_.end() ? nullptr : &*match;
 }
 
-OpenPours open_pours(
-    pg::Session& session, const bar::Rules& rules, const std::vector<Facts>& facts
+pg::Pending queue_open_pours(
+    pg::Session& session,
+    const bar::Rules& rules,
+    const std::vector<SettleRow>& rows,
+    const std::vector<Facts>& facts
 ) {
-    std::set<std::string_view> ids;
-    for (const auto& fact : facts) {
-        if (fact.visit_id && !fact.existing) {
-            ids.insert(*fact.visit_id);
-        }
-    }
-    if (ids.empty() || rules.lock_visits.empty()) {
+    VisitStarts starts = visit_starts(rows, facts);
+    if (starts.visits.empty() || rules.lock_visits.empty()) {
         return {};
     }
-    pg::ArrayBuilder visits;
-    for (const auto id : ids) {
-        visits.text(id);
-    }
-    session.exec(rules.lock_visits, visits);
-    return read_open_pours(session, rules, visits);
+    pg::enqueue(session, rules.lock_visits, starts.visits);
+    return queue_open_section(session, rules, starts.visits, starts.since);
 }
 
 OpenPours read_open_pours(pg::Session& session, const bar::Rules& rules, pg::ArrayBuilder& visits) {
-    if (rules.open_pours.empty()) {
-        return {};
-    }
+    pg::ArrayBuilder no_limit;
+    return decode_open_pours(queue_open_section(session, rules, visits, no_limit).get());
+}
+
+OpenPours decode_open_pours(const pg::Result& rows) {
     std::vector<OpenPour> pours;
-    const pg::Result rows = session.exec(rules.open_pours, visits);
-    if (rows.columns() != 7 && rows.columns() != 8) {
-        bar::refuse_text(rules.open_pours, "the query must return 7 or 8 columns");
-    }
     for (const auto row : rows) {
         pours.push_back(decode_open_pour(row, rows.columns() == 8));
     }

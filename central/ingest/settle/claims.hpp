@@ -9,12 +9,15 @@
 #include <vector>
 
 #include "central/db/pg/array.hpp"
+#include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
 #include "central/ingest/settle/decide.hpp"
 #include "central/ingest/settle/tap_session.hpp"
 
 namespace tapline::settle {
+
+struct SettleRow;
 
 /// Half of the last decimal of a price per ml.
 inline constexpr std::int64_t max_rounding_cents_per_liter = 5;
@@ -58,11 +61,16 @@ class OpenPours {
 
 /// Locks the visits that the facts name, so that nobody books by hand or authorises meanwhile, then
 /// looks up what they have open.
-[[nodiscard]] OpenPours open_pours(
-    pg::Session& session, const bar::Rules& rules, const std::vector<Facts>& facts
+[[nodiscard]] pg::Pending queue_open_pours(
+    pg::Session& session,
+    const bar::Rules& rules,
+    const std::vector<SettleRow>& rows,
+    const std::vector<Facts>& facts
 );
 
-/// The same without the locks.
+[[nodiscard]] OpenPours decode_open_pours(const pg::Result& rows);
+
+/// Both steps, without the locks.
 [[nodiscard]] OpenPours read_open_pours(
     pg::Session& session, const bar::Rules& rules, pg::ArrayBuilder& visits
 );

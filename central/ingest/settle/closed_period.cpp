@@ -42,10 +42,19 @@ bool has_periods(pg::Session& session) {
 }
 
 RetentionLimits read_retention_limits(pg::Session& session, const bar::Rules& rules) {
+    return current_retention_limits(queue_retention_limits(session, rules));
+}
+
+pg::Pending queue_retention_limits(pg::Session& session, const bar::Rules& rules) {
     if (!rules.has_charge_records && !has_periods(session)) {
         return {};
     }
-    return pg::decode<RetentionLimits>(session.exec(find_retention_limits)[0]);
+    return pg::enqueue(session, find_retention_limits);
+}
+
+RetentionLimits current_retention_limits(const pg::Pending& queued) {
+    const pg::Result limits = queued.get_current();
+    return limits.empty() ? RetentionLimits{} : pg::decode<RetentionLimits>(limits[0]);
 }
 
 std::optional<Rejection> check_retention(

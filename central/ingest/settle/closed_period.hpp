@@ -6,6 +6,7 @@
 #include <optional>
 #include <string_view>
 
+#include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
 #include "central/ingest/settle/rows.hpp"
@@ -27,6 +28,10 @@ struct RetentionLimits {
 
 /// Call it after the history has been read, so that an archive that runs meanwhile is noticed.
 [[nodiscard]] RetentionLimits read_retention_limits(pg::Session& session, const bar::Rules& rules);
+
+/// The two halves of read_retention_limits(). The second reads again if a statement ran in between.
+[[nodiscard]] pg::Pending queue_retention_limits(pg::Session& session, const bar::Rules& rules);
+[[nodiscard]] RetentionLimits current_retention_limits(const pg::Pending& queued);
 
 /// Returns why a valid pour that isn't in the bar's tables has to wait, if it does. It runs a
 /// statement only for a pour that may be older than an erasure.

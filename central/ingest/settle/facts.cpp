@@ -206,7 +206,8 @@ bool look_up(
     for (std::size_t i = 0; i < wanted.size(); ++i) {
         facts[wanted[i].row] = std::move(decoded[i]);
     }
-    return found.empty() || pg::decode<FactsRow>(found[0]).schema_mark == chosen.schema_mark;
+    return found.empty() ? !chosen.assumed
+                         : pg::decode<FactsRow>(found[0]).schema_mark == chosen.schema_mark;
 }
 
 /// Rows whose card isn't spelled as in `cards`, looked up again under the one card that reads
@@ -318,11 +319,12 @@ FoundFacts find_facts(
     }
     auto chosen = known != nullptr ? *known : bar::use_rules(session);
     for (int turn = 1; !look_up(session, chosen, rows, wanted, facts); ++turn) {
-        if (turn == turns) {
+        // The caller has already relied on assumed rules, so it starts again.
+        if (turn == turns || chosen.assumed) {
             throw Error(
                 ErrorKind::pg,
                 "schema_changes",
-                "the bar's tables were altered repeatedly while a pour was being settled",
+                "the bar's tables were altered while a pour was being settled",
                 "no action is needed: the pour is sent again",
                 "40001"
             );

@@ -26,40 +26,52 @@ constexpr std::string_view check_at_once_sql = "SET CONSTRAINTS ALL IMMEDIATE";
 
 /// What all rows of one transaction share.
 struct GroupContext {
+    std::vector<Part> parts;
     bar::Chosen chosen;  ///< has no rules if there is no row to settle
     Resends resends;
 };
 
-GroupContext read_group_context(pg::Session& session, const std::vector<Part>& parts) {
-    GroupContext context;
-    std::vector<std::string_view> journal_ids;
-    bool has_fresh_rows = false;
-    for (const Part& part : parts) {
-        if (!part.refused) {
-            journal_ids.emplace_back(part.batch->batch.journal_id);
-            has_fresh_rows = has_fresh_rows || part.first < part.batch->rows.size();
-        }
+bool has_fresh_rows(const Part& part) {
+    return !part.refused && part.first < part.batch->rows.size();
+}
+
+/// Locks the cursors. With assumed rules that normally takes one round trip.
+GroupContext read_group_context(
+    pg::Session& session,
+    const std::vector<const Prepared*>& batches,
+    const std::optional<bar::Chosen>& assumed
+) {
+    const PlacementQuery placement = queue_placement(session, batches);
+    std::optional<pg::Pending> gaps;
+    if (assumed && assumed->rules->has_charge_records) {
+        gaps = queue_key_and_gaps(session, batches);
     }
-    if (journal_ids.empty()) {
+    GroupContext context;
+    context.parts = place_batches(session, batches, placement);
+    if (std::ranges::all_of(context.parts, [](const Part& part) {
+            return part.refused.has_value();
+        })) {
         return context;
     }
     // A repeated batch is answered even while no rules fit.
-    if (has_fresh_rows) {
-        context.chosen = bar::use_rules(session);
+    const bool needs_rules = std::ranges::any_of(context.parts, has_fresh_rows);
+    if (needs_rules) {
+        context.chosen = assumed ? *assumed : bar::use_rules(session);
     }
-    if (has_fresh_rows ? context.chosen.rules->has_charge_records
-                       : bar::has_charge_records(session)) {
-        context.resends = Resends(session, journal_ids);
+    if (needs_rules ? context.chosen.rules->has_charge_records : bar::has_charge_records(session)) {
+        // Placing the batches may have recorded a gap.
+        context.resends =
+            Resends(gaps ? gaps->get_current() : queue_key_and_gaps(session, batches).get());
     }
-    return context;
-}
-
-void narrow_part_times(pg::Session& session, std::vector<Part>& parts, const bar::Chosen& chosen) {
-    for (Part& part : parts) {
-        if (!part.refused && part.first < part.batch->rows.size()) {
-            part.times = narrow_batch_times(session, *part.batch, part.first, &chosen);
+    if (context.chosen.assumed) {
+        bar::queue_settings(session, *context.chosen.rules);
+    }
+    for (Part& part : context.parts) {
+        if (has_fresh_rows(part)) {
+            part.times = narrow_batch_times(session, *part.batch, part.first, &context.chosen);
         }
     }
+    return context;
 }
 
 SettleRow fresh_row(const Part& part, std::size_t index, Resends& resends) {
@@ -81,7 +93,7 @@ std::vector<SettleRow> fresh_rows(const std::vector<Part>& parts, Resends& resen
 std::vector<Move> whole_moves(const std::vector<Part>& parts) {
     std::vector<Move> moves;
     for (const auto& part : parts) {
-        if (!part.refused && part.first < part.batch->rows.size()) {
+        if (has_fresh_rows(part)) {
             moves.push_back({part.batch, part.batch->rows.size() - 1});
         }
     }
@@ -176,18 +188,19 @@ std::int64_t settle_alone(
     return quarantine_rejected(session, rows, context);
 }
 
-}  // namespace
-
-std::vector<Outcome> settle_group(
-    pg::Session& session, const std::vector<const Prepared*>& batches, const GroupOptions& options
+std::vector<Outcome> run_group_transaction(
+    pg::Session& session,
+    const std::vector<const Prepared*>& batches,
+    const GroupOptions& options,
+    const std::optional<bar::Chosen>& assumed
 ) {
-    pg::Transaction transaction(session);
+    pg::Transaction transaction(session, pg::QueuedBegin{});
+    // Nothing else joins this round trip: during a hold no table may be locked or waited for.
     if (auto reason = begin_settling(session, options)) {
         return std::vector<Outcome>(batches.size(), problems::hold(*reason));
     }
-    auto parts = place_batches(session, batches);
-    GroupContext context = read_group_context(session, parts);
-    narrow_part_times(session, parts, context.chosen);
+    GroupContext context = read_group_context(session, batches, assumed);
+    const std::vector<Part>& parts = context.parts;
     auto rows = fresh_rows(parts, context.resends);
     const auto taken = take_rows(session, rows, options, context);
     move_cursors(session, whole_moves(parts));
@@ -207,6 +220,33 @@ std::vector<Outcome> settle_group(
     return outcomes;
 }
 
+/// After an ALTER, the old `facts` either returns another mark or fails in any way.
+bool was_wrongly_assumed(pg::Session& session, const bar::Chosen& assumed, const Error& error) {
+    if (error.code() == "in_doubt" || error.code() == "connection_lost" || !session.is_open()) {
+        return false;
+    }
+    return error.code() == "schema_changes" ||
+           session.exec(assumed.rules->mark)[0].text(0) != assumed.schema_mark;
+}
+
+}  // namespace
+
+std::vector<Outcome> settle_group(
+    pg::Session& session, const std::vector<const Prepared*>& batches, const GroupOptions& options
+) {
+    // Hooks must not see a group twice.
+    if (const auto assumed = options.hooks == nullptr ? bar::assume_rules(session) : std::nullopt) {
+        try {
+            return run_group_transaction(session, batches, options, assumed);
+        } catch (const Error& error) {
+            if (!was_wrongly_assumed(session, *assumed, error)) {
+                throw;
+            }
+        }
+    }
+    return run_group_transaction(session, batches, options, std::nullopt);
+}
+
 Outcome settle_one_by_one(
     pg::Session& session, const Prepared& batch, const GroupOptions& options
 ) {
@@ -218,14 +258,12 @@ Outcome settle_one_by_one(
             return problems::hold(*reason);
         }
         session.run(check_at_once_sql);
-        auto parts = place_batches(session, {&batch});
-        const auto& part = parts.front();
+        GroupContext context = read_group_context(session, {&batch}, std::nullopt);
+        const Part& part = context.parts.front();
         if (part.refused) {
             transaction.commit();
             return *part.refused;
         }
-        GroupContext context = read_group_context(session, parts);
-        narrow_part_times(session, parts, context.chosen);
         std::size_t next = part.first;
         if (next == batch.rows.size()) {
             auto ack = acknowledge(session, part, {}, context.resends);

@@ -76,7 +76,12 @@ std::optional<std::int64_t> keg_price(const Facts& facts) {
 
 }  // namespace
 
-History::History(pg::Session& session, const bar::Rules& rules, const std::vector<PourScope>& pours)
+History::History(
+    pg::Session& session,
+    const bar::Rules& rules,
+    const std::vector<PourScope>& pours,
+    const std::function<void()>& queue_more
+)
     : session_(session), rules_(rules), has_own_rules_(bar::built_in_text(rules.name).empty()) {
     const auto extend = [](Interval& hull, const Interval& interval) {
         hull = {
@@ -92,14 +97,17 @@ History::History(pg::Session& session, const bar::Rules& rules, const std::vecto
         extend(all, pour.interval);
         by_tap_.try_emplace(pour.tap_id);
     }
-    const Changes prices = read_entries(cards, all);
-    read_visits(cards);
+    const pg::Pending entries = queue_entries(cards, all);
+    const pg::Pending visits = queue_visits(cards);
+    queue_more();
+    const Changes prices = add_entries(entries.get());
+    add_visits(visits.get());
     for (const auto& [tap_id, tap] : taps) {
         add_prices(tap, prices);
     }
 }
 
-History::Changes History::read_entries(const SinceByCard& cards, const Interval& interval) {
+pg::Pending History::queue_entries(const SinceByCard& cards, const Interval& interval) {
     pg::ArrayBuilder card_uids, tap_ids, ends;
     for (const auto& [card_uid, since_us] : cards) {
         card_uids.text(card_uid);
@@ -109,9 +117,13 @@ History::Changes History::read_entries(const SinceByCard& cards, const Interval&
     }
     ends.timestamp_us(std::max<std::int64_t>(interval.from_us, 0));
     ends.timestamp_us(interval.until_us);
-    const auto entries = pg::decode_all<HistoryEntry>(
-        session_.exec(history_statement(rules_), card_uids, tap_ids, ends, max_history_entries)
+    return pg::enqueue(
+        session_, history_statement(rules_), card_uids, tap_ids, ends, max_history_entries
     );
+}
+
+History::Changes History::add_entries(const pg::Result& found) {
+    const auto entries = pg::decode_all<HistoryEntry>(found);
     if (std::ssize(entries) == max_history_entries) {
         complete_from_us_ = entries.back().visible_us;
     }
@@ -136,17 +148,22 @@ History::Changes History::read_entries(const SinceByCard& cards, const Interval&
     return prices;
 }
 
-void History::read_visits(const SinceByCard& cards) {
+pg::Pending History::queue_visits(const SinceByCard& cards) {
     if (rules_.visit_times.empty()) {
-        return;
+        return {};
     }
     pg::ArrayBuilder card_uids, since;
     for (const auto& [card_uid, since_us] : cards) {
         card_uids.text(card_uid);
         since.timestamp_us(std::max<std::int64_t>(since_us, 0));
     }
-    const pg::Result visits =
-        bar::ask(session_, rules_.visit_times, pg::column_count<VisitTimes>, card_uids, since);
+    return pg::enqueue(session_, rules_.visit_times, card_uids, since);
+}
+
+void History::add_visits(const pg::Result& visits) {
+    if (!rules_.visit_times.empty() && visits.columns() != pg::column_count<VisitTimes>) {
+        bar::refuse_text(rules_.visit_times, "it gives another number of columns");
+    }
     for (const VisitTimes& visit : pg::decode_all<VisitTimes>(visits)) {
         for (const auto& at_us : {visit.opened_us, visit.closed_us}) {
             if (at_us > 0) {

@@ -2,12 +2,14 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
 
+#include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
 #include "central/ingest/settle/timeline.hpp"
@@ -26,8 +28,14 @@ struct PourScope {
 
 class History {
   public:
-    /// Runs one statement, and a second one if the bar has visits. `pours` isn't empty.
-    History(pg::Session& session, const bar::Rules& rules, const std::vector<PourScope>& pours);
+    /// Runs one statement, and a second one if the bar has visits. `pours` isn't empty. What
+    /// `queue_more` queues runs after them, in the same round trip.
+    History(
+        pg::Session& session,
+        const bar::Rules& rules,
+        const std::vector<PourScope>& pours,
+        const std::function<void()>& queue_more = [] {}
+    );
 
     [[nodiscard]] Timeline timeline(const PourScope& pour) const;
 
@@ -35,9 +43,11 @@ class History {
     using Changes = std::vector<HistoryChange>;
     using SinceByCard = std::unordered_map<std::string_view, std::int64_t>;
 
+    [[nodiscard]] pg::Pending queue_entries(const SinceByCard& cards, const Interval& interval);
+    [[nodiscard]] pg::Pending queue_visits(const SinceByCard& cards);
     /// Returns the changes of prices, which belong to no tap yet.
-    [[nodiscard]] Changes read_entries(const SinceByCard& cards, const Interval& interval);
-    void read_visits(const SinceByCard& cards);
+    [[nodiscard]] Changes add_entries(const pg::Result& found);
+    void add_visits(const pg::Result& visits);
     void add_prices(const PourScope& tap, const Changes& prices);
 
     pg::Session& session_;

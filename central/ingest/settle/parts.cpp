@@ -23,17 +23,9 @@ namespace {
 
 using JournalKey = std::pair<std::string, std::int64_t>;
 
-std::map<JournalKey, Cursor> lock_cursors(
-    pg::Session& session, const std::vector<const Prepared*>& batches
-) {
-    pg::ArrayBuilder journals;
-    pg::ArrayBuilder epochs;
-    for (const auto* batch : batches) {
-        journals.plain(batch->batch.journal_id);
-        epochs.integer(batch->batch.epoch);
-    }
+std::map<JournalKey, Cursor> decode_cursors(const pg::Result& locked) {
     std::map<JournalKey, Cursor> cursors;
-    for (const auto row : session.exec(sql::lock_cursors, journals, epochs)) {
+    for (const auto row : locked) {
         JournalKey key;
         Cursor cursor;
         pg::Bytes hash;
@@ -119,13 +111,33 @@ std::optional<std::string> begin_settling(pg::Session& session, const GroupOptio
     test_stop_at("settle.begin");
     auto reason = begun[0].optional_text(1);
     if (!begun[0].boolean(0) && !reason) {
-        return "central is being changed";
+        reason = "central is being changed";
+    }
+    if (reason) {
+        // A change may replace the rules without altering a table.
+        bar::forget_rules();
     }
     return reason;
 }
 
-std::vector<Part> place_batches(pg::Session& session, const std::vector<const Prepared*>& batches) {
-    const auto cursors = lock_cursors(session, batches);
+PlacementQuery queue_placement(pg::Session& session, const std::vector<const Prepared*>& batches) {
+    pg::ArrayBuilder journals, epochs, revisions;
+    for (const auto* batch : batches) {
+        journals.plain(batch->batch.journal_id);
+        epochs.integer(batch->batch.epoch);
+        revisions.text(batch->batch.revision);
+    }
+    const std::int64_t version = wire::protocol_version;
+    PlacementQuery query;
+    query.cursors = pg::enqueue(session, sql::lock_cursors, journals, epochs);
+    query.shapes = pg::enqueue(session, sql::find_shapes, journals, revisions, version, epochs);
+    return query;
+}
+
+std::vector<Part> place_batches(
+    pg::Session& session, const std::vector<const Prepared*>& batches, const PlacementQuery& query
+) {
+    const auto cursors = decode_cursors(query.cursors.get());
     std::vector<Part> parts;
     parts.reserve(batches.size());
     for (const auto* batch : batches) {
@@ -148,7 +160,7 @@ std::vector<Part> place_batches(pg::Session& session, const std::vector<const Pr
             }
         }
     }
-    judge_shapes(session, parts);
+    judge_shapes(query.shapes.get(), parts);
     return parts;
 }
 

@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/ingest/settle/group.hpp"
 #include "central/ingest/settle/position.hpp"
@@ -36,10 +37,20 @@ struct Move {
     pg::Session& session, const GroupOptions& options
 );
 
-/// Locks the cursors, in journal order, and tells for each batch where it stands. It records
-/// any gap that a batch reveals, so commit even if all batches are refused.
-[[nodiscard]] std::vector<Part> place_batches(
+struct PlacementQuery {
+    pg::Pending cursors;
+    pg::Pending shapes;
+};
+
+/// Queues the statements of place_batches(). They lock the cursors, in journal order.
+[[nodiscard]] PlacementQuery queue_placement(
     pg::Session& session, const std::vector<const Prepared*>& batches
+);
+
+/// Tells for each batch where it stands. It records any gap that a batch reveals, so commit even if
+/// all batches are refused.
+[[nodiscard]] std::vector<Part> place_batches(
+    pg::Session& session, const std::vector<const Prepared*>& batches, const PlacementQuery& query
 );
 
 /// The part must stay where it is while the row is used.

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/pipeline.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/authorisations.hpp"
 #include "central/ingest/settle/parts.hpp"
@@ -43,17 +44,23 @@ class Releases {
         add(abandoned.visit_id, abandoned.tap_id, std::nullopt, abandoned.last_us());
     }
 
-    void run(pg::Session& session, const bar::Rules& rules) {
+    void queue(pg::Session& session, const bar::Rules& rules) {
         if (taps_.empty()) {
             return;
         }
-        for (const auto row : bar::ask(session, rules.release, 2, visits_, taps_, starts_, ends_)) {
-            spdlog::info(
-                "settle: the authorisation of visit {} on tap {} ended without a pour",
-                row.text(0),
-                row.text(1)
-            );
-        }
+        const auto log_ended = [&rules](const pg::Result& ended) {
+            if (ended.columns() != 2) {
+                bar::refuse_text(rules.release, "it gives another number of columns");
+            }
+            for (const auto row : ended) {
+                spdlog::info(
+                    "settle: the authorisation of visit {} on tap {} ended without a pour",
+                    row.text(0),
+                    row.text(1)
+                );
+            }
+        };
+        pg::enqueue(session, rules.release, visits_, taps_, starts_, ends_).then(log_ended);
     }
 
   private:
@@ -102,7 +109,7 @@ void release_visits(
     for (const Authorisation& authorisation : review.abandoned) {
         releases.add(authorisation);
     }
-    releases.run(session, rules);
+    releases.queue(session, rules);
 }
 
 void release_idle_taps(pg::Session& session, const GroupOptions& options) {
@@ -137,7 +144,7 @@ void release_idle_taps(pg::Session& session, const GroupOptions& options) {
             releases.add(authorisation);
         }
     }
-    releases.run(session, rules);
+    releases.queue(session, rules);
     commit_settling(transaction);
 }
 

@@ -132,15 +132,18 @@ void prescribe_first_charge(
 
 }  // namespace
 
-Resends::Resends(pg::Session& session, const std::vector<std::string_view>& journal_ids)
-    : has_tables_(true) {
+pg::Pending queue_key_and_gaps(pg::Session& session, const std::vector<const Prepared*>& batches) {
     pg::ArrayBuilder journals;
-    for (const std::string_view id : journal_ids) {
-        journals.plain(id);
+    for (const Prepared* batch : batches) {
+        journals.plain(batch->batch.journal_id);
     }
+    return pg::enqueue(session, find_key_and_gaps, journals);
+}
+
+Resends::Resends(const pg::Result& key_and_gaps) : has_tables_(true) {
     pg::Bytes secret;
     std::optional<std::int64_t> previous_gap;
-    for (const pg::Row row : session.exec(find_key_and_gaps, journals)) {
+    for (const pg::Row row : key_and_gaps) {
         std::optional<std::int64_t> gap;
         UnreliablePeriod period;
         std::string journal_id;

@@ -9,8 +9,10 @@
 #include <string_view>
 #include <vector>
 
+#include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/ingest/settle/evidence.hpp"
+#include "central/ingest/settle/prepare.hpp"
 #include "central/ingest/settle/rows.hpp"
 #include "common/wire/wire.hpp"
 
@@ -25,13 +27,17 @@ struct UnreliablePeriod {
     std::optional<std::int64_t> until_us;
 };
 
+[[nodiscard]] pg::Pending queue_key_and_gaps(
+    pg::Session& session, const std::vector<const Prepared*>& batches
+);
+
 /// The key and the gaps, as one settling transaction sees them.
 class Resends {
   public:
     /// For a database without t0012_gaps: rows are flagged if the agent says that they are resent.
     Resends() = default;
-    /// Runs one statement.
-    Resends(pg::Session& session, const std::vector<std::string_view>& journal_ids);
+    /// Takes the result of queue_key_and_gaps().
+    explicit Resends(const pg::Result& key_and_gaps);
 
     /// Sets the flags of a row of `batch`, and prescribes its first charge if there is evidence.
     void prepare_row(SettleRow& row, const wire::Batch& batch);

@@ -119,9 +119,9 @@ void add_obstacles(
     pg::Session& session,
     const std::vector<SettleRow>& rows,
     FoundFacts& found,
-    const DecideOptions& options
+    const DecideOptions& options,
+    const RetentionLimits& limits
 ) {
-    const RetentionLimits limits = read_retention_limits(session, *found.rules);
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const SettleRow& row = rows[i];
         if (row.decision || found.facts[i].existing ||
@@ -295,9 +295,10 @@ void queue_rows(
     if (rows.empty()) {
         return;
     }
+    const ForeignTaps foreign_taps(session, rows);
     FoundFacts found = find_facts(session, rows, chosen);
     auto& [rules, facts] = found;
-    mark_foreign_taps(session, rows, facts);
+    foreign_taps.mark(facts);
     auto settled_before = find_settled_before(session, rows);
     for (std::size_t i = 0; i < rows.size(); ++i) {
         rows[i].decision = std::move(settled_before[i]);
@@ -310,14 +311,14 @@ void queue_rows(
     }
     decide_quarantined_twins(session, rows, facts);
     const auto reclaimed = decide_copied_rows(session, rows, facts);
-    assign_rows(session, rows, found, options);
-    add_obstacles(session, rows, found, options);
+    const RetentionLimits limits = assign_rows(session, rows, found, options);
+    add_obstacles(session, rows, found, options, limits);
     if (hooks != nullptr) {
         hooks->before_locks(session, rows, found, options);
     }
-    auto open = open_pours(session, *rules, facts);
-    const VisitReview review = review_visits(session, found, rows, open, options);
-    RowDecider decider(session, *rules, open, options);
+    const pg::Pending open = queue_open_pours(session, *rules, rows, facts);
+    VisitReview review = review_visits(session, found, rows, open, options);
+    RowDecider decider(session, *rules, review.open, options);
     for (std::size_t i = 0; i < rows.size(); ++i) {
         auto& row = rows[i];
         if (row.decision) {

@@ -3,13 +3,12 @@
 #include "central/db/compat/verdict.hpp"
 #include "central/db/compat/words.hpp"
 #include "central/db/pg/decode.hpp"
-#include "central/ingest/settle/statements.hpp"
 
 namespace tapline::settle {
 
 namespace {
 
-void apply_verdict(const pg::Row& row, const std::vector<Part*>& parts) {
+void apply_verdict(const pg::Row& row, std::vector<Part>& parts) {
     std::size_t ordinal = 0;
     compat::Shape shape;
     compat::Terms terms;
@@ -28,7 +27,10 @@ void apply_verdict(const pg::Row& row, const std::vector<Part*>& parts) {
         terms.window_max,
         terms.window_agent
     );
-    Part& part = *parts[ordinal - 1];
+    Part& part = parts[ordinal - 1];
+    if (part.refused || part.first == part.batch->rows.size()) {
+        return;
+    }
     terms.revision = part.batch->batch.revision;
     const compat::Verdict verdict = compat::judge_batch(shape);
     switch (verdict) {
@@ -48,25 +50,9 @@ void apply_verdict(const pg::Row& row, const std::vector<Part*>& parts) {
 
 }  // namespace
 
-void judge_shapes(pg::Session& session, std::vector<Part>& parts) {
-    pg::ArrayBuilder journals;
-    pg::ArrayBuilder revisions;
-    pg::ArrayBuilder epochs;
-    std::vector<Part*> asked;
-    for (auto& part : parts) {
-        if (!part.refused && part.first < part.batch->rows.size()) {
-            journals.plain(part.batch->batch.journal_id);
-            revisions.text(part.batch->batch.revision);
-            epochs.integer(part.batch->batch.epoch);
-            asked.push_back(&part);
-        }
-    }
-    if (asked.empty()) {
-        return;
-    }
-    const std::int64_t version = wire::protocol_version;
-    for (const auto row : session.exec(sql::find_shapes, journals, revisions, version, epochs)) {
-        apply_verdict(row, asked);
+void judge_shapes(const pg::Result& shapes, std::vector<Part>& parts) {
+    for (const auto row : shapes) {
+        apply_verdict(row, parts);
     }
 }
 

@@ -8,8 +8,8 @@
 
 namespace tapline::settle {
 
-/// In a settling transaction, after its locks: fills `refused` or `kept` of the parts that aren't
+/// From the result of sql::find_shapes, fills `refused` or `kept` of the parts that aren't
 /// simply settled. A part that is behind the cursor already is left alone, it only gets its answer.
-void judge_shapes(pg::Session& session, std::vector<Part>& parts);
+void judge_shapes(const pg::Result& shapes, std::vector<Part>& parts);
 
 }  // namespace tapline::settle

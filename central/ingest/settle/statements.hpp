@@ -43,8 +43,9 @@ inline constexpr pg::Statement lock_cursors{
     " j.last_release, j.contested_at IS NOT NULL, c.closed_at IS NOT NULL,"
     " EXISTS (SELECT FROM tapline.cursor o"
     "  WHERE o.journal_id = c.journal_id AND o.epoch <> c.epoch),"
-    // Read through JSON because the column exists only from t0018.
-    " coalesce((to_jsonb(j) ->> 'copied_through')::bigint, 0)"
+    // Before t0018 the journal lacks this column, and the name then means the outer one.
+    " (SELECT coalesce((SELECT copied_through FROM (SELECT j.*) AS own), 0)"
+    "  FROM (SELECT NULL::bigint AS copied_through) AS fallback)"
     " FROM unnest($1::uuid[], $2::bigint[]) AS i(journal_id, epoch)"
     " JOIN tapline.cursor c ON c.journal_id = i.journal_id AND c.epoch = i.epoch"
     " JOIN tapline.journal j ON j.journal_id = c.journal_id"

@@ -1,7 +1,7 @@
 #include "central/ingest/settle/tap_owner.hpp"
 
 #include <map>
-#include <string>
+#include <string_view>
 #include <utility>
 
 namespace tapline::settle {
@@ -19,10 +19,8 @@ constexpr pg::Statement find_foreign{
 
 }  // namespace
 
-void mark_foreign_taps(
-    pg::Session& session, const std::vector<SettleRow>& rows, std::vector<Facts>& facts
-) {
-    std::map<std::pair<std::string, std::int64_t>, std::vector<std::size_t>> by_tap;
+ForeignTaps::ForeignTaps(pg::Session& session, const std::vector<SettleRow>& rows) {
+    std::map<std::pair<std::string_view, std::int64_t>, std::vector<std::size_t>> by_tap;
     for (std::size_t i = 0; i < rows.size(); ++i) {
         if (const auto* clean = std::get_if<CleanPour>(rows[i].pour)) {
             by_tap[{*rows[i].journal_id, clean->tap_id}].push_back(i);
@@ -33,14 +31,17 @@ void mark_foreign_taps(
     }
     pg::ArrayBuilder journals;
     pg::ArrayBuilder taps;
-    std::vector<const std::vector<std::size_t>*> places;
-    for (const auto& [pair, indexes] : by_tap) {
+    for (auto& [pair, indexes] : by_tap) {
         journals.plain(pair.first);
         taps.integer(pair.second);
-        places.push_back(&indexes);
+        rows_.push_back(std::move(indexes));
     }
-    for (const auto row : session.exec(find_foreign, journals, taps)) {
-        for (const auto index : *places[static_cast<std::size_t>(row.integer(0) - 1)]) {
+    foreign_ = pg::enqueue(session, find_foreign, journals, taps);
+}
+
+void ForeignTaps::mark(std::vector<Facts>& facts) const {
+    for (const auto row : foreign_.get()) {
+        for (const auto index : rows_[static_cast<std::size_t>(row.integer(0) - 1)]) {
             facts[index].foreign_tap = true;
         }
     }

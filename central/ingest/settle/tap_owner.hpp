@@ -3,15 +3,25 @@
 
 #include <vector>
 
+#include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/ingest/settle/decide.hpp"
 #include "central/ingest/settle/rows.hpp"
 
 namespace tapline::settle {
 
-/// Sets Facts::foreign_tap; one statement. Only a controller with a list of taps has foreign ones.
-void mark_foreign_taps(
-    pg::Session& session, const std::vector<SettleRow>& rows, std::vector<Facts>& facts
-);
+/// Only a controller with a list of taps has foreign ones.
+class ForeignTaps {
+  public:
+    /// Queues one statement.
+    ForeignTaps(pg::Session& session, const std::vector<SettleRow>& rows);
+
+    /// Sets Facts::foreign_tap.
+    void mark(std::vector<Facts>& facts) const;
+
+  private:
+    std::vector<std::vector<std::size_t>> rows_;  ///< per pair of journal and tap
+    pg::Pending foreign_;
+};
 
 }  // namespace tapline::settle

@@ -55,10 +55,12 @@ class VisitReviewer {
         sessions_.push_back(std::move(tap_session));
     }
 
-    VisitReview run(const std::vector<Booking>& bookings) {
+    VisitReview run(const pg::Pending& open_pours) {
         VisitReview review;
         review.rows.resize(rows_.size());
         const auto open = read_authorisations(session_, rules_, tap_ids_);
+        review.open = decode_open_pours(open_pours.get());
+        const auto bookings = read_bookings(session_, rules_, review.open);
         FlowQuery query;
         for (const Authorisation& authorisation : open) {
             const bool overtaken = is_overtaken(authorisation) && !was_examined(authorisation);
@@ -187,7 +189,7 @@ VisitReview review_visits(
     pg::Session& session,
     const FoundFacts& found,
     const std::vector<SettleRow>& rows,
-    const OpenPours& open,
+    const pg::Pending& open_pours,
     const DecideOptions& options
 ) {
     const bar::Rules& rules = *found.rules;
@@ -198,7 +200,7 @@ VisitReview review_visits(
             reviewer.add(i, std::move(*tap_session));
         }
     }
-    return reviewer.run(read_bookings(session, rules, open));
+    return reviewer.run(open_pours);
 }
 
 }  // namespace tapline::settle

@@ -25,6 +25,7 @@ struct RowReview {
 };
 
 struct VisitReview {
+    OpenPours open;
     std::vector<RowReview> rows;
     /// Authorisations without flow whose tap has since gone on to a later session.
     std::vector<Authorisation> abandoned;
@@ -35,7 +36,7 @@ struct VisitReview {
     pg::Session& session,
     const FoundFacts& found,
     const std::vector<SettleRow>& rows,
-    const OpenPours& open,
+    const pg::Pending& open_pours,
     const DecideOptions& options
 );
 
