@@ -182,6 +182,7 @@ Json measure_backlog(const Lab& lab, const BacklogOptions& options) {
     const auto many = backlog.make("long", options.rows);
     const auto few = backlog.make("short", options.short_rows);
     DrainOptions fleet;
+    fleet.undated = true;  // like the single journals
     fleet.rows = options.fleet_rows;
     Json result;
     result["away"] = backlog.away(many);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <set>
 #include <vector>
 
 #include <sys/resource.h>
@@ -14,10 +15,13 @@
 #include "bench/lab/postgres.hpp"
 #include "bench/lab/process.hpp"
 #include "bench/lab/statistics.hpp"
+#include "bench/lab/visits.hpp"
 #include "central/db/pg/array.hpp"
-#include "central/db/settling_rules/rules.hpp"
+#include "central/db/settling_rules/analysis.hpp"
+#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/statements.hpp"
 #include "common/error.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::bench {
 
@@ -29,7 +33,6 @@ using Parameters = std::vector<std::string>;
 
 constexpr const char* lock_timeout = "300ms";
 constexpr const char* revision = "j0001";
-constexpr std::int64_t first_pour_us = 1'790'000'000'000'000;  // September 2026
 constexpr std::size_t hash_bytes = 32;
 
 constexpr const char* insert_controller =
@@ -39,29 +42,20 @@ constexpr const char* insert_journal =
 constexpr const char* insert_cursor =
     "INSERT INTO tapline.cursor (journal_id, epoch) VALUES ($1::uuid, 1)";
 
-/// The bench makes its bar at the first revision.
-const bar::Rules& baseline() {
-    return bar::built_in_rules().back();
+/// The rules that central would choose for this database.
+const bar::Rules& rules_of(const std::string& database_url) {
+    pg::ConnectOptions options;
+    options.url = database_url;
+    pg::Session session(options);
+    return *bar::choose_rules(session).rules;
 }
 
-/// In the order in which central's settling runs them.
-std::vector<pg::Statement> statements() {
-    return {
-        sql::begin,
-        sql::lock_cursors,
-        baseline().facts,
-        baseline().book,
-        sql::insert_receipts_with_interval,
-        baseline().lock_kegs,
-        baseline().draw,
-        baseline().lock_payers,
-        baseline().charge,
-        sql::move_cursors,
-    };
+BarRevision revision_of(const bar::Rules& rules) {
+    return rules.lock_visits.empty() ? BarRevision::r0001 : BarRevision::r0016;
 }
 
 struct Call {
-    std::string name;
+    pg::Statement statement;
     Parameters parameters;
 };
 
@@ -74,6 +68,8 @@ struct Row {
     std::string pour_id;
     std::string hash;
     std::int64_t at_us = 0;
+    std::optional<std::string> visit_id;
+    bool fills_pending_row = false;
 };
 
 /// Rows of one journal per transaction. A journal is cut evenly: a small rest per journal would
@@ -100,11 +96,14 @@ std::string uuid7(std::int64_t utc_ms, std::mt19937_64& random) {
 /// The journals' pours, cut into one batch per journal and transaction, in turns.
 class BareBacklog {
   public:
-    explicit BareBacklog(const BareOptions& options)
-        : options_(options), batch_rows_(batch_rows(options)), random_(4'711) {
+    BareBacklog(const BareOptions& options, BarRevision bar_revision)
+        : options_(options),
+          revision_(bar_revision),
+          batch_rows_(batch_rows(options)),
+          random_(4'711) {
         for (int number = 0; number < options.journals; ++number) {
             journal_ids_.push_back(uuid4(random_));
-            sources_.emplace_back(static_cast<std::uint64_t>(number) + 1, number % taps + 1);
+            sources_.push_back(journal_source(bar_revision, number));
             written_.push_back(0);
         }
     }
@@ -135,9 +134,16 @@ class BareBacklog {
         row.journal_id = journal_ids_[journal];
         row.seq = ++written_[journal];
         row.pour = sources_[journal].next();
-        row.at_us = first_pour_us + row.seq * 1'000;
+        row.at_us = (now_ms_ + row.seq) * 1'000;
         // Transactions of central lie some 100 ms apart under load.
-        row.pour_id = uuid7(first_pour_us / 1'000 + transactions_ * 100, random_);
+        row.pour_id = uuid7(now_ms_ + transactions_ * 100, random_);
+        if (revision_ == BarRevision::r0016) {
+            row.visit_id = open_visit_id(row.pour.guest);
+            row.fills_pending_row = served_guests_.insert(row.pour.guest).second;
+        }
+        if (row.fills_pending_row) {
+            row.pour_id = pending_pour_id(row.pour.guest);
+        }
         for (std::size_t at = 0; at < hash_bytes; ++at) {
             row.hash += static_cast<char>(random_() & 0xffU);
         }
@@ -145,6 +151,9 @@ class BareBacklog {
     }
 
     const BareOptions& options_;
+    BarRevision revision_;
+    std::int64_t now_ms_ = system_clock().now_utc().time_since_epoch().count();
+    std::set<int> served_guests_;
     std::int64_t batch_rows_;
     std::mt19937_64 random_;
     std::vector<std::string> journal_ids_;
@@ -159,7 +168,7 @@ Parameters literals(Builders&... builders) {
     return {builders.literal()...};
 }
 
-void add_facts(const std::vector<Row>& rows, Transaction& calls) {
+void add_facts(const bar::Rules& rules, const std::vector<Row>& rows, Transaction& calls) {
     pg::ArrayBuilder ids, cards, tap_ids, times;
     for (const Row& row : rows) {
         ids.text(row.pour.client_tx_id);
@@ -167,10 +176,57 @@ void add_facts(const std::vector<Row>& rows, Transaction& calls) {
         tap_ids.integer(row.pour.tap);
         times.timestamp_us(row.at_us);
     }
-    calls.push_back({baseline().facts.name, literals(ids, cards, tap_ids, times)});
+    calls.push_back({rules.facts, literals(ids, cards, tap_ids, times)});
 }
 
-void add_pours(const std::vector<Row>& rows, Transaction& calls) {
+void add_visit_reads(const bar::Rules& rules, const std::vector<Row>& rows, Transaction& calls) {
+    std::map<int, std::int64_t> first_us;
+    std::set<int> used_taps;
+    for (const Row& row : rows) {
+        first_us.try_emplace(row.pour.guest, row.at_us);
+        used_taps.insert(row.pour.tap);
+    }
+    pg::ArrayBuilder visits, starts, tap_ids;
+    for (const auto& [guest, at_us] : first_us) {
+        visits.plain(open_visit_id(guest));
+        starts.timestamp_us(at_us);
+    }
+    for (const int tap : used_taps) {
+        tap_ids.integer(tap);
+    }
+    const bool takes_starts = bar::analysis_of(rules.open_pours).parameter_count == 2;
+    calls.push_back({rules.lock_visits, literals(visits)});
+    calls.push_back({rules.open_pours, takes_starts ? literals(visits, starts) : literals(visits)});
+    calls.push_back({rules.authorisations, literals(tap_ids)});
+}
+
+void add_visit_writes(const bar::Rules& rules, const std::vector<Row>& rows, Transaction& calls) {
+    pg::ArrayBuilder pour_ids, times, tails;
+    std::map<std::pair<int, int>, std::int64_t> last_us;
+    for (const Row& row : rows) {
+        pour_ids.plain(row.pour_id);
+        times.timestamp_us(row.at_us);
+        tails.integer(std::int64_t{0});
+        std::int64_t& at_us = last_us[{row.pour.guest, row.pour.tap}];
+        at_us = std::max(at_us, row.at_us);
+    }
+    pg::ArrayBuilder visits, tap_ids, starts, ends;
+    for (const auto& [guest_and_tap, at_us] : last_us) {
+        visits.plain(open_visit_id(guest_and_tap.first));
+        tap_ids.integer(guest_and_tap.second);
+        starts.null();
+        ends.timestamp_us(at_us);
+    }
+    calls.push_back({rules.backdate, literals(pour_ids, times)});
+    calls.push_back({rules.tell, literals(pour_ids, tails)});
+    calls.push_back({rules.release, literals(visits, tap_ids, starts, ends)});
+}
+
+/// `statement` is the section `book` or `fill`.
+void add_pours(const pg::Statement& statement, const std::vector<Row>& rows, Transaction& calls) {
+    if (rows.empty()) {
+        return;
+    }
     pg::ArrayBuilder pour_ids, ids, guest_ids, cards, tap_ids, kegs, volumes, amounts, prices,
         times, visits, short_ids, durations;
     for (const Row& row : rows) {
@@ -184,12 +240,12 @@ void add_pours(const std::vector<Row>& rows, Transaction& calls) {
         amounts.text(cents_text(row.pour.amount_cents));
         prices.text(std::string_view("0.4500"));
         times.timestamp_us(row.at_us);
-        visits.null();
-        short_ids.null();
-        durations.null();
+        visits.text(row.visit_id);
+        row.visit_id ? short_ids.text(row.pour.client_tx_id.substr(0, 8)) : short_ids.null();
+        durations.integer(row.pour.volume_ml * 1'000 / 30);
     }
     calls.push_back(
-        {baseline().book.name,
+        {statement,
          literals(
              pour_ids,
              ids,
@@ -233,7 +289,7 @@ void add_receipts(const std::vector<Row>& rows, Transaction& calls) {
         bases.text(std::string_view("unchanged"));
     }
     calls.push_back(
-        {std::string(sql::insert_receipts_with_interval.name),
+        {sql::insert_receipts_with_interval,
          literals(
              pour_ids,
              journals,
@@ -257,7 +313,7 @@ void add_receipts(const std::vector<Row>& rows, Transaction& calls) {
     );
 }
 
-void add_draws(const std::vector<Row>& rows, Transaction& calls) {
+void add_draws(const bar::Rules& rules, const std::vector<Row>& rows, Transaction& calls) {
     struct Draw {
         std::int64_t volume_ml = 0;
         std::int64_t last_us = 0;
@@ -275,11 +331,11 @@ void add_draws(const std::vector<Row>& rows, Transaction& calls) {
         volumes.integer(draw.volume_ml);
         times.timestamp_us(draw.last_us);
     }
-    calls.push_back({baseline().lock_kegs.name, literals(kegs)});
-    calls.push_back({baseline().draw.name, literals(kegs, volumes, times)});
+    calls.push_back({rules.lock_kegs, literals(kegs)});
+    calls.push_back({rules.draw, literals(kegs, volumes, times)});
 }
 
-void add_charges(const std::vector<Row>& rows, Transaction& calls) {
+void add_charges(const bar::Rules& rules, const std::vector<Row>& rows, Transaction& calls) {
     std::map<std::string, std::int64_t> sums_cents;
     for (const Row& row : rows) {
         sums_cents[guest_id(row.pour.guest)] += row.pour.amount_cents;
@@ -289,8 +345,8 @@ void add_charges(const std::vector<Row>& rows, Transaction& calls) {
         guest_ids.plain(guest);
         amounts.text(cents_text(cents));
     }
-    calls.push_back({baseline().lock_payers.name, literals(guest_ids)});
-    calls.push_back({baseline().charge.name, literals(guest_ids, amounts)});
+    calls.push_back({rules.lock_payers, literals(guest_ids)});
+    calls.push_back({rules.charge, literals(guest_ids, amounts)});
 }
 
 struct Position {
@@ -298,7 +354,9 @@ struct Position {
     std::string hash;
 };
 
-Transaction encode(std::vector<Row> rows) {
+/// The calls are in the order in which central's settling makes them.
+Transaction encode(const bar::Rules& rules, std::vector<Row> rows) {
+    const bool has_visits = revision_of(rules) == BarRevision::r0016;
     std::map<std::string, Position> last;
     for (const Row& row : rows) {
         last[row.journal_id] = {row.seq, row.hash};
@@ -312,20 +370,28 @@ Transaction encode(std::vector<Row> rows) {
         revisions.text(std::string_view(revision));
     }
     Transaction calls;
-    calls.push_back({std::string(sql::begin.name), {lock_timeout}});
-    calls.push_back({std::string(sql::lock_cursors.name), literals(journals, epochs)});
-    add_facts(rows, calls);
+    calls.push_back({sql::begin, {lock_timeout}});
+    calls.push_back({sql::lock_cursors, literals(journals, epochs)});
+    add_facts(rules, rows, calls);
+    if (has_visits) {
+        add_visit_reads(rules, rows, calls);
+    }
     std::stable_sort(rows.begin(), rows.end(), [](const Row& left, const Row& right) {
         return left.pour.client_tx_id < right.pour.client_tx_id;
     });
-    add_pours(rows, calls);
+    std::vector<Row> filled, booked;
+    for (const Row& row : rows) {
+        (row.fills_pending_row ? filled : booked).push_back(row);
+    }
+    add_pours(rules.fill, filled, calls);
+    add_pours(rules.book, booked, calls);
     add_receipts(rows, calls);
-    add_draws(rows, calls);
-    add_charges(rows, calls);
-    calls.push_back(
-        {std::string(sql::move_cursors.name),
-         literals(journals, epochs, cursors, hashes, revisions)}
-    );
+    add_draws(rules, rows, calls);
+    add_charges(rules, rows, calls);
+    if (has_visits) {
+        add_visit_writes(rules, rows, calls);
+    }
+    calls.push_back({sql::move_cursors, literals(journals, epochs, cursors, hashes, revisions)});
     return calls;
 }
 
@@ -337,6 +403,18 @@ void register_journals(PgConnection& connection, const std::vector<std::string>&
         connection.exec(insert_cursor, {journal_id});
     }
     connection.exec("COMMIT");
+}
+
+void prepare_calls(PgConnection& connection, const std::vector<Transaction>& transactions) {
+    std::map<std::string, std::string> texts;
+    for (const Transaction& transaction : transactions) {
+        for (const Call& call : transaction) {
+            texts.try_emplace(std::string(call.statement.name), call.statement.sql);
+        }
+    }
+    for (const auto& [name, text] : texts) {
+        connection.prepare(name, text);
+    }
 }
 
 double own_cpu_seconds() {
@@ -361,24 +439,23 @@ void check_options(const BareOptions& options) {
 
 nlohmann::ordered_json run_bare(const std::string& database_url, const BareOptions& options) {
     check_options(options);
-    BareBacklog backlog(options);
+    const bar::Rules& rules = rules_of(database_url);
+    BareBacklog backlog(options, revision_of(rules));
     std::vector<Transaction> transactions;
     for (std::vector<Row> rows = backlog.next_transaction(); !rows.empty();
          rows = backlog.next_transaction()) {
-        transactions.push_back(encode(std::move(rows)));
+        transactions.push_back(encode(rules, std::move(rows)));
         throw_if_interrupted();
     }
     PgConnection connection(database_url);
     register_journals(connection, backlog.journal_ids());
-    for (const pg::Statement& statement : statements()) {
-        connection.prepare(std::string(statement.name), std::string(statement.sql));
-    }
+    prepare_calls(connection, transactions);
     const double cpu_before = own_cpu_seconds();
     const Clock::time_point start = Clock::now();
     for (const Transaction& transaction : transactions) {
         connection.exec("BEGIN");
         for (const Call& call : transaction) {
-            connection.run(call.name, call.parameters);
+            connection.run(std::string(call.statement.name), call.parameters);
         }
         connection.exec("COMMIT");
         throw_if_interrupted();

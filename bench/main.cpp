@@ -48,6 +48,15 @@ void add_drain(CLI::App& app, DrainOptions& options) {
         ->check(CLI::Range(1, 50));
     app.add_option("--agents", options.agents, "Agent processes")->check(CLI::Range(1, 16));
     app.add_option("--rounds", options.rounds, "Runs of each side")->check(CLI::Range(1, 50));
+    const auto set_revision = [&options](const std::string& name) {
+        options.revision = name == "0016" ? BarRevision::r0016 : BarRevision::r0001;
+    };
+    app.add_option_function<std::string>("--revision", set_revision, "Of the bar's schema")
+        ->check(CLI::IsMember({"0001", "0016"}));
+    app.add_flag("--tls", options.tls, "Also drain with TLS");
+    app.add_flag("--undated", options.undated, "Pours whose time is unknown");
+    app.add_option("--bare-rows", options.bare_rows, "Per bare transaction (default: the fastest)")
+        ->check(CLI::Range(1, 100'000));
 }
 
 void add_bare(CLI::App& app, BareOptions& options) {

@@ -40,14 +40,18 @@ std::string keg_id(int tap) {
     return fmt::format("00000000-0000-4000-a000-{:012x}", tap);
 }
 
+void add_guests(PgConnection& connection, int first, int end) {
+    for (int number = first; number < end; ++number) {
+        connection.exec(insert_guest, {guest_id(number), fmt::format("+7900{:07}", number)});
+        connection.exec(insert_card, {card_uid(number), guest_id(number)});
+    }
+}
+
 void seed_bar(const std::string& database_url) {
     PgConnection connection(database_url);
     connection.exec("BEGIN");
     connection.exec(insert_beverage, {beverage_id, std::to_string(price_cents_per_liter)});
-    for (int number = 0; number < guests; ++number) {
-        connection.exec(insert_guest, {guest_id(number), fmt::format("+7900{:07}", number)});
-        connection.exec(insert_card, {card_uid(number), guest_id(number)});
-    }
+    add_guests(connection, 0, guests);
     for (int tap = 1; tap <= taps; ++tap) {
         connection.exec(insert_keg, {keg_id(tap), beverage_id});
         connection.exec(insert_tap, {std::to_string(tap), keg_id(tap)});
@@ -72,7 +76,7 @@ std::string uuid4(std::mt19937_64& random) {
 BenchPour PourSource::next() {
     BenchPour pour;
     pour.client_tx_id = uuid4(random_);
-    pour.guest = static_cast<int>(random_() % guests);
+    pour.guest = first_guest_ + static_cast<int>(random_() % guest_count_);
     pour.tap = tap_;
     pour.volume_ml = 100 + static_cast<std::int64_t>(random_() % 401);
     pour.amount_cents = (pour.volume_ml * price_cents_per_liter + 500) / 1'000;

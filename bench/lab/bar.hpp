@@ -8,11 +8,13 @@
 
 namespace tapline::bench {
 
+class PgConnection;
+
 inline constexpr int guests = 500;
 inline constexpr int taps = 50;
 inline constexpr std::int64_t price_cents_per_liter = 45'000;
 
-/// 0 <= number < guests.
+/// Guests are numbered from 0.
 [[nodiscard]] std::string guest_id(int number);
 [[nodiscard]] std::string card_uid(int number);
 /// 1 <= tap <= taps.
@@ -20,6 +22,9 @@ inline constexpr std::int64_t price_cents_per_liter = 45'000;
 
 /// Into a database at the baseline; volumes and balances are out of reach of any run here.
 void seed_bar(const std::string& database_url);
+
+/// Adds the guests first <= number < end, with a card each.
+void add_guests(PgConnection& connection, int first, int end);
 
 struct BenchPour {
     std::string client_tx_id;
@@ -34,13 +39,16 @@ struct BenchPour {
 /// The pours of one journal, always the same ones for a seed.
 class PourSource {
   public:
-    PourSource(std::uint64_t seed, int tap) : random_(seed), tap_(tap) {}
+    PourSource(std::uint64_t seed, int tap, int first_guest = 0, unsigned guest_count = guests)
+        : random_(seed), tap_(tap), first_guest_(first_guest), guest_count_(guest_count) {}
 
     [[nodiscard]] BenchPour next();
 
   private:
     std::mt19937_64 random_;
     int tap_;
+    int first_guest_;
+    unsigned guest_count_;
 };
 
 }  // namespace tapline::bench

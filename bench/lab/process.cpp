@@ -109,8 +109,8 @@ bool refuse_inotify() noexcept {
     const Command& command, char** arguments, char** environment, Descriptors to, pid_t parent
 ) {
     setsid();
-    const int null_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    dup2(null_fd, STDIN_FILENO);
+    const int input_fd = open(command.input.c_str(), O_RDONLY | O_CLOEXEC);
+    dup2(input_fd, STDIN_FILENO);
     dup2(to.output, STDOUT_FILENO);
     dup2(to.log, STDERR_FILENO);
     std::signal(SIGINT, SIG_DFL);

@@ -38,7 +38,8 @@ struct User {
 struct Command {
     std::vector<std::string> arguments;  ///< [0] is the program's path
     std::map<std::string, std::string>
-        environment;               ///< on top of ours without DATABASE_URL, PG*, …
+        environment;  ///< on top of ours without DATABASE_URL, PG*, …
+    std::filesystem::path input = "/dev/null";
     std::filesystem::path output;  ///< stdout, truncated; empty: into the log
     std::filesystem::path log;     ///< stderr, appended; empty: /dev/null
     std::optional<User> user;      ///< becomes this one first

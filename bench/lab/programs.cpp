@@ -1,6 +1,7 @@
 #include "bench/lab/programs.hpp"
 
 #include <array>
+#include <fstream>
 
 #include <sys/socket.h>
 #include <sys/time.h>
@@ -9,6 +10,7 @@
 #include <arpa/inet.h>
 #include <fmt/format.h>
 #include <netinet/in.h>
+#include <nlohmann/json.hpp>
 
 #include "common/error.hpp"
 
@@ -82,6 +84,33 @@ std::string Central::url() const {
     return fmt::format("http://127.0.0.1:{}", port_);
 }
 
+void enroll_agent(
+    const Programs& programs,
+    const AgentOptions& options,
+    const std::string& database_url,
+    const fs::path& tls
+) {
+    fs::remove_all(options.state_dir);
+    fs::create_directories(options.state_dir);
+    Command invite = central_command(
+        programs, database_url, {"controllers", "enroll", options.name, "--tls", tls, "--json"}
+    );
+    invite.log = options.state_dir / "enroll.log";
+    const auto answer = nlohmann::ordered_json::parse(output_of(invite, start_limit));
+    Command enroll;
+    enroll.arguments = {
+        programs.directory / "tapline-agent",
+        "enroll",
+        options.central_url,
+        "--state-dir",
+        options.state_dir};
+    enroll.environment = programs.environment;
+    enroll.input = options.state_dir / "token";
+    enroll.log = invite.log;
+    std::ofstream(enroll.input) << answer.at("token").get<std::string>() << '\n';
+    Child(enroll).require_success(start_limit);
+}
+
 std::unique_ptr<Child> start_agent(
     const Programs& programs, const AgentOptions& options, const fs::path& log
 ) {
@@ -98,6 +127,9 @@ std::unique_ptr<Child> start_agent(
     );
     for (const fs::path& journal : options.journals) {
         command.arguments.insert(command.arguments.end(), {"--journal", journal.string()});
+    }
+    if (!options.state_dir.empty()) {
+        command.arguments.insert(command.arguments.end(), {"--state-dir", options.state_dir});
     }
     command.without_inotify = options.without_inotify;
     command.environment = programs.environment;

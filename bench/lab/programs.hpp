@@ -48,8 +48,17 @@ struct AgentOptions {
     std::string name;
     std::string central_url;
     std::vector<std::filesystem::path> journals;
-    bool without_inotify = false;  ///< commits are noticed by polling alone
+    bool without_inotify = false;       ///< commits are noticed by polling alone
+    std::filesystem::path state_dir{};  ///< of an agent that uses TLS
 };
+
+/// Gives the agent a new identity in its state_dir. `tls` is central's directory of certificates.
+void enroll_agent(
+    const Programs& programs,
+    const AgentOptions& options,
+    const std::string& database_url,
+    const std::filesystem::path& tls
+);
 
 [[nodiscard]] std::unique_ptr<Child> start_agent(
     const Programs& programs, const AgentOptions& options, const std::filesystem::path& log
