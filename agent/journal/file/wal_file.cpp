@@ -1,6 +1,7 @@
 #include "agent/journal/file/wal_file.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <fstream>
 #include <functional>
@@ -9,10 +10,14 @@
 #include <system_error>
 #include <vector>
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <fmt/format.h>
 
 #include "agent/journal/file/backup.hpp"
 #include "common/error.hpp"
+#include "common/system/file_descriptor.hpp"
 #include "common/system/shell.hpp"
 
 namespace tapline::journal {
@@ -306,26 +311,22 @@ bool has_broken_frames(const std::filesystem::path& wal) {
 }
 
 WalPosition wal_position(const std::filesystem::path& wal) {
-    std::ifstream file(wal, std::ios::binary | std::ios::ate);
-    if (!file) {
+    // This runs after every pour, and a stream would fill its whole buffer for each salt.
+    const FileDescriptor file(::open(wal.c_str(), O_RDONLY | O_CLOEXEC));
+    std::array<unsigned char, header_bytes> header{};
+    if (!file || ::pread(file.get(), header.data(), header.size(), 0) != std::ssize(header)) {
         return {};
     }
-    const auto size = static_cast<std::int64_t>(file.tellg());
-    std::vector<unsigned char> header(header_bytes);
-    file.seekg(0);
-    if (!read_exactly(file, header)) {
-        return {};
-    }
+    const std::int64_t size = ::lseek(file.get(), 0, SEEK_END);
     const auto page = std::int64_t{big_endian(header, 8)};
     if (page < 512 || page > 65536) {
         return {};
     }
     const auto step = page + static_cast<std::int64_t>(frame_header_bytes);
     const auto is_current = [&](std::int64_t frame) {
-        std::vector<unsigned char> salts(8);
-        file.clear();
-        file.seekg(static_cast<std::int64_t>(header_bytes) + frame * step + 8);
-        return read_exactly(file, salts) &&
+        std::array<unsigned char, 8> salts{};
+        const auto at = static_cast<std::int64_t>(header_bytes) + frame * step + 8;
+        return ::pread(file.get(), salts.data(), salts.size(), at) == std::ssize(salts) &&
                std::equal(salts.begin(), salts.end(), header.begin() + 16);
     };
     std::int64_t low = 0;
