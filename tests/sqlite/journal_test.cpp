@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
+#include "agent/journal/file/database.hpp"
 #include "agent/journal/file/restored.hpp"
 #include "agent/journal/schema/adopt.hpp"
 #include "tests/sqlite/files.hpp"
@@ -297,6 +298,28 @@ TEST_CASE("stored hashes stay few, and any past point of the chain can still be 
     CHECK_FALSE(opened->hash_at(500));
     CHECK(opened->hash_at(640) == chain[640]);
     CHECK(opened->hash_at(900) == hash);
+}
+
+TEST_CASE("A cached statement may be nested, ends its read and follows schema changes") {
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    Plain other(file);
+    other.exec("PRAGMA journal_mode=WAL; CREATE TABLE t (n); INSERT INTO t VALUES (1), (2)");
+    journal::Database database(file);
+    const auto first_row = [&database] {
+        auto row = database.cached("SELECT n FROM t");
+        REQUIRE(row.step());
+        return row;
+    };
+    CHECK(first_row().integer(0) == 1);
+    {
+        auto outer = first_row();
+        CHECK(first_row().integer(0) == 1);
+        REQUIRE(outer.step());
+        CHECK(outer.integer(0) == 2);
+    }
+    other.exec("DROP TABLE t; CREATE TABLE t (m, n); INSERT INTO t VALUES (6, 7)");
+    CHECK(first_row().integer(0) == 7);
 }
 
 TEST_CASE("a settled pour that a technician set to new closes no tap") {

@@ -4,8 +4,10 @@
 #include <chrono>
 #include <filesystem>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include <SQLiteCpp/SQLiteCpp.h>
 
@@ -33,6 +35,8 @@ class Connection {
     FileSplit lasting_split =
         FileSplit::none;  ///< stays set if the other program's files are removed too
     std::unique_ptr<SQLite::Database> database;
+    /// By SQL text; nullptr while in use. They must be destroyed before `database`.
+    std::map<std::string, std::unique_ptr<SQLite::Statement>, std::less<>> cached_statements;
 };
 
 }  // namespace tapline::journal

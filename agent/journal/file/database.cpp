@@ -247,13 +247,28 @@ void Connection::raise(const SQLite::Exception& error) const {
 }
 
 Statement::Statement(std::shared_ptr<Connection> connection, std::string_view sql)
-    : connection_(std::move(connection)) {
+    : Statement(std::move(connection), sql, nullptr) {}
+
+Statement::Statement(
+    std::shared_ptr<Connection> connection, std::string_view sql, Prepared* cache_slot
+)
+    : connection_(std::move(connection)), cache_slot_(cache_slot) {
+    if (cache_slot_ != nullptr && *cache_slot_) {
+        statement_ = std::move(*cache_slot_);
+        return;
+    }
     translating(*connection_, [&] {
         statement_ = std::make_unique<SQLite::Statement>(*connection_->database, std::string(sql));
     });
 }
 
-Statement::~Statement() = default;
+Statement::~Statement() {
+    if (cache_slot_ != nullptr && statement_) {
+        reset();
+        *cache_slot_ = std::move(statement_);
+    }
+}
+
 Statement::Statement(Statement&&) noexcept = default;
 Statement& Statement::operator=(Statement&&) noexcept = default;
 
@@ -377,6 +392,15 @@ void Database::exec(std::string_view sql) {
 
 Statement Database::prepare(std::string_view sql) {
     return Statement(connection_, sql);
+}
+
+Statement Database::cached(std::string_view sql) {
+    auto& statements = connection_->cached_statements;
+    auto slot = statements.find(sql);
+    if (slot == statements.end()) {
+        slot = statements.emplace(sql, nullptr).first;
+    }
+    return Statement(connection_, sql, &slot->second);
 }
 
 std::int64_t Database::integer(std::string_view sql) {

@@ -73,8 +73,13 @@ class Statement {
     [[nodiscard]] bool is_null(int column) const;
 
   private:
+    friend class Database;
+    using Prepared = std::unique_ptr<SQLite::Statement>;
+    Statement(std::shared_ptr<Connection> connection, std::string_view sql, Prepared* cache_slot);
+
     std::shared_ptr<Connection> connection_;
-    std::unique_ptr<SQLite::Statement> statement_;
+    Prepared statement_;
+    Prepared* cache_slot_;  ///< takes the statement back at the end; may be nullptr
 };
 
 /// Resets a statement at the end of a scope, so that no read transaction stays open.
@@ -120,6 +125,9 @@ class Database {
     /// One or several statements without parameters.
     void exec(std::string_view sql);
     [[nodiscard]] Statement prepare(std::string_view sql);
+    /// Like prepare, but the connection keeps the statement for the next call. It is meant for the
+    /// few constant texts that run for every pour. Bind every parameter each time.
+    [[nodiscard]] Statement cached(std::string_view sql);
     /// First column of the first row; 0 or "" when there is no row.
     [[nodiscard]] std::int64_t integer(std::string_view sql);
     [[nodiscard]] std::string text(std::string_view sql);

@@ -11,7 +11,8 @@
 namespace tapline::journal {
 
 /// 0 if there is no row.
-[[nodiscard]] inline std::int64_t first_integer(Statement& select) {
+template <typename Select>
+[[nodiscard]] std::int64_t first_integer(Select&& select) {
     const ResetAtExit at_exit(select);
     return select.step() ? select.integer(0) : 0;
 }

@@ -90,7 +90,7 @@ bool has_open(Pid pid, const FileKey& file) {
 }  // namespace
 
 int own_descriptor(const FileKey& file) {
-    // This is asked before every transaction and four times a second, and listing the descriptors
+    // This is asked before every transaction and at every poll, and listing the descriptors
     // costs more than the transaction.
     thread_local std::map<ino_t, int> remembered;
     if (const auto at = remembered.find(file.inode);

@@ -183,9 +183,9 @@ void write_boots(Database& database, const std::vector<BootClock>& boots) {
 
 void write_observation(Database& database, const BootClock& boot, Seq previous) {
     create_evidence_tables(database);
-    database.prepare(sql_delete_observation).bind(1, previous).run();
-    database.prepare(sql_clear_observation).bind(1, previous).run();
-    database.prepare(sql_add_observation)
+    database.cached(sql_delete_observation).bind(1, previous).run();
+    database.cached(sql_clear_observation).bind(1, previous).run();
+    database.cached(sql_add_observation)
         .bind(1, boot.latest.seq)
         .bind(2, boot.boot_id)
         .bind(3, boot.latest.mono_ms)

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "agent/journal/file/first_column.hpp"
+
 namespace tapline::journal {
 
 namespace {
@@ -44,7 +46,7 @@ bool is_evidence_table(std::string_view name) noexcept {
 }
 
 bool has_evidence_tables(Database& database) {
-    return database.integer(sql_has_evidence) != 0;
+    return first_integer(database.cached(sql_has_evidence)) != 0;
 }
 
 std::vector<wire::ChargeEvidence> read_charge_evidence(
@@ -54,7 +56,7 @@ std::vector<wire::ChargeEvidence> read_charge_evidence(
     if (!has_evidence_tables(database)) {
         return evidence;
     }
-    auto row = database.prepare(sql_read_charges);
+    auto row = database.cached(sql_read_charges);
     row.bind(1, after).bind(2, std::int64_t{wire::max_evidence_bytes}).bind(3, limit);
     while (row.step()) {
         evidence.push_back({row.integer(0), row.text(1)});
@@ -67,7 +69,9 @@ Seq last_remembered_ack(Database& database) {
 }
 
 void create_evidence_tables(Database& database) {
-    database.exec(sql_create_evidence);
+    if (!has_evidence_tables(database)) {
+        database.exec(sql_create_evidence);
+    }
 }
 
 void store_charge_evidence(Database& database, const std::vector<wire::ChargeEvidence>& evidence) {
@@ -75,9 +79,9 @@ void store_charge_evidence(Database& database, const std::vector<wire::ChargeEvi
         return;
     }
     create_evidence_tables(database);
-    const Seq oldest = database.integer("SELECT min(seq) FROM pours");
-    const Seq newest = database.integer("SELECT max(seq) FROM pours");
-    auto store = database.prepare(sql_store_charge);
+    const Seq oldest = first_integer(database.cached("SELECT min(seq) FROM pours"));
+    const Seq newest = first_integer(database.cached("SELECT max(seq) FROM pours"));
+    auto store = database.cached(sql_store_charge);
     for (const auto& charge : evidence) {
         if (charge.seq >= oldest && charge.seq <= newest) {
             store.bind(1, charge.seq).bind(2, Blob{charge.bytes}).run();

@@ -3,6 +3,7 @@
 #include <string>
 #include <string_view>
 
+#include "agent/journal/file/first_column.hpp"
 #include "common/error.hpp"
 #include "common/salvage_note.hpp"
 #include "common/wire/wire.hpp"
@@ -56,8 +57,8 @@ void save_held_copies(Database& database, Rows& rows, std::span<const Seq> seqs)
 }
 
 void delete_held_copies(Database& database, Seq through) {
-    if (database.integer(sql_has_held) != 0) {
-        database.prepare("DELETE FROM _tapline_held WHERE seq <= ?1").bind(1, through).run();
+    if (first_integer(database.cached(sql_has_held)) != 0) {
+        database.cached("DELETE FROM _tapline_held WHERE seq <= ?1").bind(1, through).run();
     }
 }
 

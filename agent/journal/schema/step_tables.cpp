@@ -95,7 +95,7 @@ bool has_step_leftovers(Database& database) {
 }
 
 std::int64_t schema_cookie(Database& database) {
-    return database.integer(sql_schema_version);
+    return first_integer(database.cached(sql_schema_version));
 }
 
 void begin_steps(
