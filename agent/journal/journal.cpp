@@ -426,7 +426,7 @@ class SqliteJournal final : public Journal {
         Database& database, Access access
     );
     std::int64_t copy_back();
-    void save_unmarked_rows();
+    void save_deferred_notes();
     void confirm_in_steps(const AckRecord& ack, Seq acked);
     void confirm_in_steps(Seq after, Seq through, Manners manners);
     void requeue_quarantined(Seq after, Seq through, Manners manners);
@@ -609,7 +609,7 @@ std::int64_t SqliteJournal::checkpoint() {
     }
     // Who begins the -wal anew syncs its header under the write lock, so it had better not be us.
     if (checkpointer_->pages_left() > 0) {
-        save_unmarked_rows();
+        save_deferred_notes();
         reserve_.hold_pages(database_);
     }
     auto pages_left = copy_back();
@@ -628,14 +628,20 @@ std::int64_t SqliteJournal::checkpoint() {
     return pages_left;
 }
 
-/// Notes the rows that got neither an ack nor a mark, as with tap_gate = "ack" during an outage.
-void SqliteJournal::save_unmarked_rows() {
+/// Notes the rows that got neither an ack nor a mark, as with tap_gate = "ack" during an outage,
+/// and stores the hashes that acks have deferred.
+void SqliteJournal::save_deferred_notes() {
     // The checkpoint matters more, and must not wait for a writer or for free space.
     if (reserve_.needed() || writer_of(database_.file())) {
         return;
     }
     try {
         note_clock();
+        if (witness_.is_ours() && !cursor_.deferred_points(rows_).empty()) {
+            Transaction transaction(database_, Manners::readers_first);
+            cursor_.store_deferred_points(rows_);
+            transaction.commit();
+        }
     } catch (const Error& failure) {
         if (failure.kind() != ErrorKind::storage_busy &&
             failure.kind() != ErrorKind::storage_full && failure.code() != "replaced") {
@@ -664,7 +670,7 @@ void SqliteJournal::record_ack(const AckRecord& ack) {
     if (ack.acked_through > identity.acked_through) {
         rows_.confirm(identity.acked_through, ack.acked_through);
         delete_held_copies(database_, ack.acked_through);
-        cursor_.advance(identity.epoch, ack.first_seq, {ack.acked_through, ack.hash});
+        cursor_.advance(rows_, ack.first_seq, {ack.acked_through, ack.hash});
     }
     std::int64_t released_through = 0;
     for (const auto& released : ack.released) {
@@ -725,7 +731,7 @@ void SqliteJournal::move_cursor(Seq cursor, const RowHash& hash) {
     requeue_quarantined(cursor, identity.acked_through, Manners::readers_first);
     Transaction transaction(database_, Manners::readers_first);
     if (cursor > identity.acked_through) {
-        cursor_.advance(identity.epoch, identity.acked_through + 1, {cursor, hash});
+        cursor_.advance(rows_, identity.acked_through + 1, {cursor, hash});
     } else {
         remember_acked(database_, identity.acked_through, rows_.max_seq());
         acked_before_ = last_remembered_ack(database_);
@@ -739,7 +745,14 @@ void SqliteJournal::move_cursor(Seq cursor, const RowHash& hash) {
 std::vector<wire::ChainPoint> SqliteJournal::chain_points(std::int64_t limit) {
     const auto identity = cursor_.read();
     const std::int64_t fresh = limit / 4;
-    auto points = cursor_.newest(limit - fresh - 1);
+    const std::int64_t past = limit - fresh - 1;
+    auto points = cursor_.newest(past);
+    const auto deferred = cursor_.deferred_points(rows_);
+    points.insert(points.end(), deferred.begin(), deferred.end());
+    points.erase(
+        points.begin(),
+        points.end() - std::min(std::ssize(points), static_cast<std::ptrdiff_t>(past))
+    );
     std::erase_if(points, [&](const auto& point) { return point.seq >= identity.acked_through; });
     wire::ChainPoint last{identity.acked_through, identity.acked_hash};
     points.push_back(last);
@@ -765,6 +778,7 @@ void SqliteJournal::start_epoch(const wire::EpochGrant& grant) {
     Transaction transaction(database_);
     remember_acked(database_, identity.acked_through, rows_.max_seq());
     acked_before_ = last_remembered_ack(database_);
+    cursor_.store_deferred_points(rows_);
     cursor_.begin_epoch(grant.epoch, {grant.cursor, grant.hash});
     cursor_.set_prunable(std::min(grant.prunable_through, grant.cursor));
     note_salvage_epoch(database_, grant.epoch);

@@ -322,6 +322,39 @@ TEST_CASE("A cached statement may be nested, ends its read and follows schema ch
     CHECK(first_row().integer(0) == 7);
 }
 
+TEST_CASE("The hashes of single pours are stored in groups, and a restart loses none") {
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    auto opened = make(file, 0, 40);
+    journal::BatchLimits one;
+    one.rows = 1;
+    std::vector<wire::ChainPoint> chain;
+    for (wire::ChainPoint acked; acked.seq < 40; chain.push_back(acked)) {
+        const auto batch = opened->next_batch(acked.seq, acked.hash, one);
+        REQUIRE(batch);
+        opened->record_ack(ack_of(*batch));
+        acked = {batch->last_seq, batch->hash};
+    }
+    const auto stored = [&file] { return Plain(file).one("SELECT count(*) FROM tapline_hash"); };
+    CHECK(stored() == "32");
+    opened.reset();
+    opened = Journal::open(file);
+    pour(file, 41, 41);
+    chain.push_back({41, *opened->hash_at(41)});
+
+    SECTION("with unchanged rows") {}
+    SECTION("a changed row gets no hash that central has never seen") {
+        Plain(file).exec(
+            "DROP TRIGGER tapline_pour_is_fixed; UPDATE pours SET volume_ml = 1 WHERE seq = 35"
+        );
+        chain.erase(chain.begin() + 32, chain.begin() + 39);
+    }
+    CHECK(opened->chain_points(100) == chain);
+    opened->checkpoint();
+    CHECK(stored() == std::to_string(chain.size() - 1));
+    CHECK(opened->chain_points(100) == chain);
+}
+
 TEST_CASE("a settled pour that a technician set to new closes no tap") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";

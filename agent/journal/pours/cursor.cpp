@@ -122,9 +122,43 @@ std::vector<ChainPoint> Cursor::newest(std::int64_t limit) {
     return points;
 }
 
-void Cursor::advance(std::int64_t epoch, Seq first_seq, const ChainPoint& point) {
+ChainPoint Cursor::last_stored() {
+    const auto points = newest(1);
+    return points.empty() ? ChainPoint{} : points.front();
+}
+
+std::vector<ChainPoint> Cursor::deferred_points(Rows& rows) {
+    const auto identity = read();
+    const ChainPoint acked{identity.acked_through, identity.acked_hash};
+    auto point = last_stored();
+    std::vector<ChainPoint> points;
+    if (point.seq >= acked.seq || point.seq <= acked.seq - hashes_per_write) {
+        return points;
+    }
+    rows.read(point.seq, acked.seq, [&](RawPour&& pour) {
+        point = {pour.seq, next_hash(point.hash, pour)};
+        points.push_back(point);
+        return true;
+    });
+    if (point != acked) {
+        points.assign(1, acked);
+    }
+    return points;
+}
+
+void Cursor::store_deferred_points(Rows& rows) {
+    const auto epoch = read().epoch;
+    for (const auto& point : deferred_points(rows)) {
+        add_hash(epoch, point.seq, point);
+    }
+}
+
+void Cursor::advance(Rows& rows, Seq first_seq, const ChainPoint& point) {
+    if (first_seq != point.seq || last_stored().seq <= point.seq - hashes_per_write) {
+        store_deferred_points(rows);
+        add_hash(read().epoch, first_seq, point);
+    }
     move_.bind(1, point.seq).bind(2, blob_of(point.hash)).run();
-    add_hash(epoch, first_seq, point);
 }
 
 void Cursor::add_hash(std::int64_t epoch, Seq first_seq, const ChainPoint& point) {
