@@ -80,13 +80,15 @@ asio::awaitable<void> Syncer::drain() {
         if (ready_ && clock_.now_mono() - ready_->read_at > longest_sample_age) {
             ready_.reset();
         }
+        const auto before = upkeep_.custody().glance(clock_.now_mono());
+        bool has_all_rows = false;
         if (!ready_ || ready_->rows > batch_size_.rows()) {
-            const auto before = upkeep_.custody().glance(clock_.now_mono());
             ready_ = co_await read_after(position_);
             if (!ready_) {
                 upkeep_.custody().nothing_left(before);
                 break;
             }
+            has_all_rows = !ready_->more;
         }
         status_.asked_at = clock_.now_utc();
         enter(SyncState::sending);
@@ -102,7 +104,8 @@ asio::awaitable<void> Syncer::drain() {
         status_.asked_at.reset();
         Answered& answered = std::get<0>(done);
         Prepared& prepared = std::get<1>(done);
-        if (answered.answer && std::holds_alternative<wire::Ack>(*answered.answer)) {
+        const bool acked = answered.answer && std::holds_alternative<wire::Ack>(*answered.answer);
+        if (acked) {
             accept(*ready_, std::get<wire::Ack>(*answered.answer));
             ready_ = std::move(prepared.ahead);
         } else if (answered.answer) {
@@ -118,6 +121,12 @@ asio::awaitable<void> Syncer::drain() {
         }
         if (prepared.failure) {
             throw Error(*prepared.failure);
+        }
+        // Every later commit wakes this loop, so another read would find nothing.
+        if (acked && has_all_rows &&
+            upkeep_.custody().glance(before.at).arrivals == before.arrivals) {
+            upkeep_.custody().nothing_left(before);
+            break;
         }
     }
     co_await write_down();
