@@ -43,9 +43,12 @@ const Clock& system_clock() noexcept {
 }
 
 std::string boot_id() {
-    std::ifstream file("/proc/sys/kernel/random/boot_id");
-    std::string id;
-    std::getline(file, id);
+    // Every batch names the boot, and a process lives in only one.
+    thread_local std::string id;
+    if (id.empty()) {
+        std::ifstream file("/proc/sys/kernel/random/boot_id");
+        std::getline(file, id);
+    }
     return id;
 }
 
