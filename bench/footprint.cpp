@@ -1,6 +1,7 @@
 #include "bench/footprint.hpp"
 
 #include <algorithm>
+#include <list>
 #include <optional>
 
 #include <unistd.h>
@@ -25,7 +26,7 @@ using Json = nlohmann::ordered_json;
 
 constexpr std::int64_t idle_rows = 1'000;
 constexpr double paced_rate = 5;
-// The agent checkpoints after 5 quiet seconds, ext4 commits every 5 and the kernel writes back
+// The agent syncs after 5 quiet seconds, ext4 commits every 5 and the kernel writes back
 // pages older than 30 seconds: only then is a disk without orders silent.
 constexpr std::chrono::seconds settle_time{12};
 
@@ -101,15 +102,23 @@ class Footprint {
           central_(lab.programs(), database_.url(), lab.log("footprint-central")),
           connection_(database_.url()) {}
 
-    [[nodiscard]] Json idle_and_paced();
-    [[nodiscard]] Json draining();
+    // In this order.
+    void start();
+    void wait_for_ages();
+
+    void begin_idle() { idle_.emplace(agent_->pid(), device_); }
+
+    void end_idle();
+    void measure_work();
+
+    [[nodiscard]] const Json& report() const { return report_; }
 
   private:
+    [[nodiscard]] Json draining();
     [[nodiscard]] std::unique_ptr<Child> agent_for(
         const fs::path& journal, const std::string& name
     );
     void wait_settled(std::int64_t rows);
-    [[nodiscard]] Json idle(const Child& agent, const std::string& device);
     [[nodiscard]] Json paced(
         const Child& agent, const fs::path& journal, const std::string& device
     );
@@ -121,6 +130,11 @@ class Footprint {
     Central central_;
     PgConnection connection_;
     std::optional<LoopDisk> disk_;
+    std::string device_;
+    fs::path journal_;
+    std::unique_ptr<Child> agent_;
+    std::optional<Meter> idle_;
+    Json report_;
     std::int64_t settled_ = 0;
 };
 
@@ -149,22 +163,18 @@ fs::path Footprint::disk_directory(Json& report) {
     }
 }
 
-Json Footprint::idle(const Child& agent, const std::string& device) {
-    quieten();
-    say(fmt::format("idle for {} s", options_.seconds));
-    const Meter meter(agent.pid(), device);
-    pause_for(std::chrono::seconds(options_.seconds));
-    const Period period = meter.so_far();
-    Json json = describe_memory(memory_of(agent.pid()));
+void Footprint::end_idle() {
+    const Period period = idle_->so_far();
+    Json json = describe_memory(memory_of(agent_->pid()));
     json["seconds"] = rounded(period.seconds, 1);
     json["context_switches_per_s"] =
         rounded(static_cast<double>(period.switches) / period.seconds, 2);
     json["cpu_ms_per_s"] = rounded(period.cpu_s * 1'000 / period.seconds);
     json["agent_bytes"] = period.bytes;
-    if (!device.empty()) {
+    if (disk_) {
         json["sectors"] = period.sectors;
     }
-    return json;
+    report_["idle"] = json;
 }
 
 Json Footprint::paced(const Child& agent, const fs::path& journal, const std::string& device) {
@@ -181,7 +191,7 @@ Json Footprint::paced(const Child& agent, const fs::path& journal, const std::st
     wait_settled(tap_options.count);
     const Memory memory = memory_of(agent.pid());
     const Period work = meter.so_far();
-    // The checkpoint and the kernel's own writes come later.
+    // The sync and the kernel's own writes come later. The last checkpoint isn't awaited.
     quieten();
     const Period disk = meter.so_far();
     const auto pours = static_cast<double>(tap_options.count);
@@ -198,37 +208,39 @@ Json Footprint::paced(const Child& agent, const fs::path& journal, const std::st
     return json;
 }
 
-Json Footprint::idle_and_paced() {
-    Json report;
-    const fs::path directory = disk_directory(report);
-    const std::string device = disk_ ? disk_->device() : std::string();
-    const fs::path journal = directory / "journal.db";
-    make_journal(lab_.programs(), journal);
+void Footprint::start() {
+    journal_ = disk_directory(report_) / "journal.db";
+    device_ = disk_ ? disk_->device() : std::string();
+    make_journal(lab_.programs(), journal_);
     PourSource source(9'001, 1);
-    fill_journal(journal, source, idle_rows);
-    {
-        const auto agent = agent_for(journal, "idle");
-        wait_settled(idle_rows);
-        // After new acks the agent writes its pours' ages down, once an hour, the first a minute
-        // after its start: that write belongs to the pours.
-        const auto ages = journal.string() + ".tapline.ages";
-        const auto written = [&] { return fs::exists(ages); };
-        wait_until(written, lab_.options().limit, "the agent has written the pours' ages");
-        report["idle"] = idle(*agent, device);
-        report["paced"] = paced(*agent, journal, device);
-    }
+    fill_journal(journal_, source, idle_rows);
+    agent_ = agent_for(journal_, "idle");
+    wait_settled(idle_rows);
+}
+
+void Footprint::wait_for_ages() {
+    // After new acks the agent writes its pours' ages down, once an hour, the first a minute
+    // after its start: that write belongs to the pours.
+    const auto ages = journal_.string() + ".tapline.ages";
+    const auto written = [&] { return fs::exists(ages); };
+    wait_until(written, lab_.options().limit, "the agent has written the pours' ages");
+}
+
+void Footprint::measure_work() {
+    report_["paced"] = paced(*agent_, journal_, device_);
+    agent_.reset();
     if (disk_) {
         quieten();
         say(fmt::format("control without agent for {} s", options_.seconds));
-        const Meter meter(0, device);
+        const Meter meter(0, device_);
         pause_for(std::chrono::seconds(options_.seconds));
         const std::int64_t control = meter.so_far().sectors;
-        report["control_sectors"] = control;
-        report["idle"]["sectors_minus_control"] =
-            report["idle"]["sectors"].get<std::int64_t>() - control;
+        report_["control_sectors"] = control;
+        report_["idle"]["sectors_minus_control"] =
+            report_["idle"]["sectors"].get<std::int64_t>() - control;
     }
     disk_.reset();
-    return report;
+    report_["draining"] = draining();
 }
 
 Json Footprint::draining() {
@@ -264,9 +276,25 @@ Json Footprint::draining() {
 }  // namespace
 
 Json measure_footprint(const Lab& lab, const FootprintOptions& options) {
-    Footprint footprint(lab, options);
-    Json result = footprint.idle_and_paced();
-    result["draining"] = footprint.draining();
+    // Both builds idle at the same time, each on a disk of its own.
+    std::list<Footprint> builds;
+    builds.emplace_back(lab, options).start();
+    if (lab.before() != nullptr) {
+        builds.emplace_back(*lab.before(), options).start();
+    }
+    std::ranges::for_each(builds, &Footprint::wait_for_ages);
+    quieten();
+    say(fmt::format("idle for {} s", options.seconds));
+    std::ranges::for_each(builds, &Footprint::begin_idle);
+    pause_for(std::chrono::seconds(options.seconds));
+    std::ranges::for_each(builds, &Footprint::end_idle);
+    if (!options.idle_only) {
+        std::ranges::for_each(builds, &Footprint::measure_work);
+    }
+    Json result = builds.front().report();
+    if (lab.before() != nullptr) {
+        result["before"] = builds.back().report();
+    }
     return result;
 }
 

@@ -10,6 +10,7 @@ namespace tapline::bench {
 struct FootprintOptions {
     int seconds = 60;                  ///< of each period: idle, control, paced
     std::int64_t drain_rows = 20'000;  ///< backlog while memory is watched
+    bool idle_only = false;
 };
 
 [[nodiscard]] nlohmann::ordered_json measure_footprint(

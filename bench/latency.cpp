@@ -1,5 +1,6 @@
 #include "bench/latency.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <map>
@@ -29,6 +30,9 @@ using Json = nlohmann::ordered_json;
 
 constexpr std::chrono::microseconds look_pause{200};
 constexpr std::chrono::seconds news_limit{30};
+constexpr int pours_per_round = 10;
+constexpr int slow_sync_ms = 180;
+constexpr double slow_sync_rate = 2.3;
 constexpr std::int64_t late_us = 2'000;
 
 constexpr const char* select_visible =
@@ -150,34 +154,88 @@ void watch(Lines& lines, Watcher& watcher) {
     }
 }
 
-Json measure_one(const Lab& lab, const LatencyOptions& options, bool with_hint) {
-    const std::string name = with_hint ? "latency_hint" : "latency_poll";
-    const Database database = lab.fresh_database(name);
-    const fs::path directory = lab.directory() / name;
-    fs::create_directories(directory);
-    const fs::path journal = directory / "journal.db";
-    make_journal(lab.programs(), journal);
-    Central central(lab.programs(), database.url(), lab.log(name + "-central"));
-    const AgentOptions agent_options{"controller-1", central.url(), {journal}, !with_hint};
-    const auto agent = start_agent(lab.programs(), agent_options, lab.log(name + "-agent"));
-    PgConnection connection(database.url());
-    wait_registered(connection, 1);
-    TapOptions tap_options;
-    tap_options.journal = journal;
-    tap_options.persistent = true;
-    tap_options.rate = options.rate;
-    tap_options.count = options.pours;
-    Command command = tap_command(lab, tap_options);
-    command.log = lab.log(name + "-tap");
-    command.pipe_output = true;
-    Child tap(command);
-    Lines lines(tap.output_fd());
-    Watcher watcher(connection);
-    watch(lines, watcher);
-    tap.require_success(std::chrono::seconds(10));
-    Json described = watcher.describe();
-    say(fmt::format("{}: {}", name, described.dump()));
-    return described;
+struct LatencyCase {
+    std::string name;
+    int pours = 0;
+    double rate = 0;
+    bool with_hint = true;
+    int sync_ms = 0;
+};
+
+/// One build's central and agent. They idle during the other build's rounds.
+class LatencyRun {
+  public:
+    LatencyRun(const Lab& lab, const LatencyCase& measured)
+        : lab_(lab),
+          case_(measured),
+          name_("latency_" + measured.name),
+          journal_(lab.directory() / name_ / "journal.db"),
+          database_(lab.fresh_database(name_)),
+          central_(lab.programs(), database_.url(), lab.log(name_ + "-central")),
+          connection_(database_.url()),
+          watcher_(connection_) {
+        fs::create_directories(journal_.parent_path());
+        make_journal(lab.programs(), journal_);
+        const AgentOptions options{"controller-1", central_.url(), {journal_}, !case_.with_hint};
+        agent_ = start_agent(lab.programs(), options, lab.log(name_ + "-agent"));
+        wait_registered(connection_, 1);
+    }
+
+    void pour(int pours) {
+        TapOptions options;
+        options.journal = journal_;
+        options.persistent = true;
+        options.rate = case_.rate;
+        options.count = pours;
+        options.seed = ++rounds_;
+        Command command = tap_command(lab_, options);
+        command.arguments.insert(
+            command.arguments.end(), {"--sync-ms", std::to_string(case_.sync_ms)}
+        );
+        command.log = lab_.log(name_ + "-tap");
+        command.pipe_output = true;
+        // A tap's first pour comes at once, and must not meet the previous round's last one.
+        pause_for(std::chrono::milliseconds(200));
+        Child tap(command);
+        Lines lines(tap.output_fd());
+        watch(lines, watcher_);
+        tap.require_success(std::chrono::seconds(10));
+    }
+
+    [[nodiscard]] Json describe() const { return watcher_.describe(); }
+
+  private:
+    const Lab& lab_;
+    LatencyCase case_;
+    std::string name_;
+    fs::path journal_;
+    Database database_;
+    Central central_;
+    PgConnection connection_;
+    Watcher watcher_;
+    std::unique_ptr<Child> agent_;
+    std::uint64_t rounds_ = 0;
+};
+
+void measure_one(const Lab& lab, const LatencyCase& measured, Json& result) {
+    LatencyRun ours(lab, measured);
+    std::optional<LatencyRun> before;
+    if (lab.before() != nullptr) {
+        before.emplace(*lab.before(), measured);
+    }
+    for (int left = measured.pours; left > 0; left -= pours_per_round) {
+        const int pours = std::min(left, pours_per_round);
+        ours.pour(pours);
+        if (before) {
+            before->pour(pours);
+        }
+    }
+    result[measured.name] = ours.describe();
+    say(fmt::format("latency {}: {}", measured.name, ours.describe().dump()));
+    if (before) {
+        result["before"][measured.name] = before->describe();
+        say(fmt::format("before: {}", before->describe().dump()));
+    }
 }
 
 }  // namespace
@@ -186,8 +244,11 @@ Json measure_latency(const Lab& lab, const LatencyOptions& options) {
     Json result;
     result["pours"] = options.pours;
     result["rate_per_s"] = options.rate;
-    result["with_hint"] = measure_one(lab, options, true);
-    result["without_hint"] = measure_one(lab, options, false);
+    result["slow_sync_ms"] = slow_sync_ms;
+    const int fewer = (options.pours + 3) / 4;
+    measure_one(lab, {"with_hint", options.pours, options.rate}, result);
+    measure_one(lab, {"slow_sync", fewer, slow_sync_rate, true, slow_sync_ms}, result);
+    measure_one(lab, {"without_hint", fewer, options.rate, false}, result);
     return result;
 }
 

@@ -15,6 +15,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "bench/tap_sim/slow_sync.hpp"
 #include "bench/tap_sim/tap.hpp"
 
 namespace {
@@ -46,6 +47,7 @@ struct Options {
     double rate = 0;
     std::uint64_t seed = std::random_device{}();
     int give_up_s = 60;
+    int sync_ms = 0;
 };
 
 std::vector<std::string> names_of_releases() {
@@ -89,6 +91,8 @@ void add_options(CLI::App& app, Options& options) {
     app.add_option(
         "--give-up-s", options.give_up_s, "Seconds to wait for a lock, or for 'new' rows to clear"
     );
+    app.add_option("--sync-ms", options.sync_ms, "Delay each sync, as a slow SD card does")
+        ->check(CLI::Range(0, 60'000));
     app.add_option("--cards", options.bar.cards, "Cards of the guests, hex digits")->delimiter(',');
     app.add_option("--tap", options.bar.tap_id, "This tap's tap_id");
     app.add_option(
@@ -266,6 +270,9 @@ int main(int argc, char** argv) {
     options.tap.persistent = options.connection == "persistent";
     options.tap.retry_busy = options.on_busy == "retry";
     options.tap.give_up = std::chrono::seconds(options.give_up_s);
+    if (options.sync_ms > 0) {
+        delay_wal_syncs(std::chrono::milliseconds(options.sync_ms));
+    }
     std::signal(SIGTERM, request_stop);
     std::signal(SIGINT, request_stop);
     std::signal(SIGPIPE, SIG_IGN);
