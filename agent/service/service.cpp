@@ -80,9 +80,7 @@ int Service::run() {
     }
     converge();
     listen();
-    if (loader_.keeps_running()) {
-        watch_files();
-    }
+    watch_files();
     arm_watchdog();
     write_status();
     tell_ready(clock_.now_mono() + first_look_may_take);
@@ -153,7 +151,6 @@ void Service::stop() {
     status_timer_.cancel();
     settled_timer_.cancel();
     ready_timer_.cancel();
-    files_timer_.cancel();
     for (auto& served : served_) {
         served.syncer.stop();
     }

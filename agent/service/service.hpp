@@ -66,6 +66,7 @@ class Service {
     // service_recovery.cpp: invalid settings and unusable identities
     void note_settings_fault(const std::optional<Error>& fault);
     void watch_files();
+    void check_files();
     void take_corrections();
 
     // service_report.cpp: what others are told
@@ -97,7 +98,6 @@ class Service {
     boost::asio::steady_timer shutdown_timer_;
     boost::asio::steady_timer settled_timer_;
     boost::asio::steady_timer ready_timer_;
-    boost::asio::steady_timer files_timer_{io_};
     std::ptrdiff_t leaving_ = 0;  ///< journals that are left without central's answer
     // Apart from the storage thread, which other journals and the watchdog wait for; joined before
     // what its jobs use is destroyed.

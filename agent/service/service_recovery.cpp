@@ -1,5 +1,6 @@
 // The part of the service that runs with invalid settings or without an identity, and notices
 // when they have been corrected.
+#include <boost/asio/post.hpp>
 #include <fmt/format.h>
 
 #include "agent/service/service.hpp"
@@ -10,7 +11,6 @@ namespace tapline::service {
 
 namespace {
 
-constexpr std::chrono::seconds file_poll_period{2};
 /// A read error can pass although the file doesn't change.
 constexpr std::chrono::seconds fault_retry_period{30};
 
@@ -61,21 +61,28 @@ void Service::note_settings_fault(const std::optional<Error>& fault) {
     refusal_ = refusal;
 }
 
+/// The storage thread compares the files at its tick, so that an idle agent wakes only one thread.
 void Service::watch_files() {
-    files_timer_.expires_after(file_poll_period);
-    files_timer_.async_wait([this](const boost::system::error_code& cancelled) {
-        if (cancelled || stopping_) {
-            return;
+    if (!loader_.keeps_running()) {
+        return;
+    }
+    const MonoTime retry_at = on_fallback_ || offline_ ? retry_files_at_ : MonoTime::max();
+    auto compare = [this, settings = settings_, stamp = files_stamp_, retry_at] {
+        if (clock_.now_mono() >= retry_at || loader_.change_stamp(settings) != stamp) {
+            boost::asio::post(io_, [this] { check_files(); });
         }
-        std::string stamp = loader_.change_stamp(settings_);
-        const bool retry = (on_fallback_ || offline_) && clock_.now_mono() >= retry_files_at_;
-        if (!next_trust_ && (retry || stamp != files_stamp_)) {
-            files_stamp_ = std::move(stamp);
-            retry_files_at_ = clock_.now_mono() + fault_retry_period;
-            take_corrections();
-        }
-        watch_files();
-    });
+    };
+    boost::asio::post(storage_, [this, compare] { watch_.on_tick(compare); });
+}
+
+void Service::check_files() {
+    if (stopping_ || next_trust_) {
+        return;
+    }
+    files_stamp_ = loader_.change_stamp(settings_);
+    retry_files_at_ = clock_.now_mono() + fault_retry_period;
+    take_corrections();
+    watch_files();
 }
 
 /// Other edits wait for SIGHUP, because their author may not have finished.

@@ -75,6 +75,7 @@ void Service::reload() {
         );
     }
     converge();
+    watch_files();
     write_status();
 }
 

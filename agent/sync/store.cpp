@@ -13,6 +13,9 @@ asio::awaitable<void> Store::open() {
         journal_.reset();  // the lock of the old file must be free before the new one is taken
         journal_ = open_();
         ++generation_;
+        if (on_open_) {
+            on_open_();
+        }
     };
     co_await run_on(storage_, job);
 }

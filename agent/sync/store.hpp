@@ -45,6 +45,9 @@ class Store {
     /// Only on the storage thread; nullptr while nothing is open.
     [[nodiscard]] journal::Journal* peek() const noexcept { return journal_.get(); }
 
+    /// The handler runs after each opening; only on the storage thread.
+    void on_open(std::function<void()> handler) { on_open_ = std::move(handler); }
+
     /// Differs for every opened file, from 1; only on the storage thread.
     [[nodiscard]] std::uint64_t generation() const noexcept { return generation_; }
 
@@ -53,6 +56,7 @@ class Store {
 
     boost::asio::any_io_executor storage_;
     Open open_;
+    std::function<void()> on_open_;
     std::unique_ptr<journal::Journal> journal_;
     std::uint64_t generation_ = 0;
 };

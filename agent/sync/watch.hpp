@@ -1,8 +1,9 @@
 // Detects quickly, and without a disk write, that another program has committed to a journal.
 //
-// PRAGMA data_version is authoritative and is polled every 250 ms; inotify on the -wal file is only
-// a hint to poll now. The hint comes when pages are written, before the writer's fsync and before
-// the commit can be seen, so after a hint the poll is repeated at growing intervals.
+// PRAGMA data_version is authoritative; inotify on the -wal file is only a hint to poll now. The
+// hint comes before the writer's fsync, when the commit can't be seen yet, so the poll is repeated
+// until the writer releases its lock. A regular tick finds what gives no hint. It is slow while
+// hints work and nothing is going on.
 #pragma once
 
 #include <array>
@@ -13,18 +14,21 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/posix/stream_descriptor.hpp>
 #include <boost/asio/steady_timer.hpp>
 
+#include "agent/journal/file/split_file_detector.hpp"
+#include "agent/sync/clock_step_alarm.hpp"
 #include "agent/sync/store.hpp"
 
 namespace tapline::sync {
 
 /// Lives on the storage executor: one timer and one inotify descriptor for all journals, so that an
-/// idle agent wakes four times a second whatever it serves.
+/// idle agent wakes once per idle tick whatever it serves.
 class Watch {
   public:
     struct Handlers {
@@ -35,11 +39,13 @@ class Watch {
     };
 
     static constexpr std::chrono::milliseconds usual_tick_period{250};
+    static constexpr std::chrono::milliseconds usual_idle_period{2'000};
 
-    /// Only tests choose another tick_period, to see what the hints do without the poll.
+    /// Only tests choose other periods, to see what the hints do without the poll.
     explicit Watch(
         boost::asio::any_io_executor storage,
-        std::chrono::milliseconds tick_period = usual_tick_period
+        std::chrono::milliseconds tick_period = usual_tick_period,
+        std::chrono::milliseconds idle_period = usual_idle_period
     );
     ~Watch();
     Watch(const Watch&) = delete;
@@ -48,26 +54,46 @@ class Watch {
     /// Before start(), later on the storage executor. `store` stays until remove(); the handlers
     /// run on `home`.
     void add(
-        const Store& store,
+        Store& store,
         std::filesystem::path file,
         boost::asio::any_io_executor home,
         Handlers handlers
     );
     /// On the storage executor. What was told before is still on its way to `home`.
-    void remove(const Store& store);
+    void remove(Store& store);
+
+    /// Lets another poll share the tick's wake-up. On the storage executor, as is the handler.
+    void on_tick(std::function<void()> handler) { on_tick_ = std::move(handler); }
+
     /// Polls at once, also when it is called again.
     void start();
     /// On the storage executor; nothing is called afterwards.
     void stop();
 
   private:
+    using Time = std::chrono::steady_clock::time_point;
+
+    /// Writes to the -wal whose commit is awaited.
+    struct Writes {
+        Time first;
+        Time last;
+    };
+
     struct Entry {
         const Store* store = nullptr;
         std::filesystem::path file;
         boost::asio::any_io_executor home;
         Handlers handlers;
-        int descriptor = -1;           ///< inotify's, of the -wal file
-        int journal_descriptor = -1;   ///< the same of the journal, to see its removal at once
+        int descriptor = -1;          ///< inotify's, of the -wal file
+        int journal_descriptor = -1;  ///< the same of the journal, to see its removal at once
+        std::vector<int> watches;     ///< those two, the -shm and each part of the path; -1: failed
+        std::filesystem::path real;   ///< the file without symbolic links
+        journal::JournalKeys keys;    ///< when it was opened
+        int shm = -1;                 ///< SQLite's own descriptor; closing it would drop our locks
+        std::optional<Writes> writes;
+        bool hints_missed = false;  ///< the last commit came without a hint
+        bool swap_check_due = false;
+        Time swap_checked_at;
         std::uint64_t generation = 0;  ///< of the open file; 0: none
         std::int64_t data_version = 0;
         bool swap_told = false;
@@ -78,10 +104,13 @@ class Watch {
     };
 
     void tick();
-    void arm_tick();
+    void arm_tick(std::chrono::milliseconds delay);
+    void tick_soon();
+    [[nodiscard]] static bool needs_fast_tick(const Entry& entry);
     void arm_hint();
     void read_hints();
-    void ask_again(std::size_t step);
+    void take_hint(Entry& entry, int watch, std::uint32_t mask);
+    void await_commits();
     /// True when there was news.
     bool ask(Entry& entry);
     void ask_swapped(Entry& entry);
@@ -91,13 +120,15 @@ class Watch {
     void tell(const Entry& entry, const std::function<void()>& handler) const;
 
     std::chrono::milliseconds tick_period_;
+    std::chrono::milliseconds idle_period_;
     boost::asio::steady_timer tick_;
     boost::asio::steady_timer again_;
     boost::asio::posix::stream_descriptor inotify_;
+    ClockStepAlarm clock_alarm_;
+    std::function<void()> on_tick_;
     std::vector<std::unique_ptr<Entry>> entries_;
     alignas(8) std::array<char, 4096> events_{};
     bool hint_armed_ = false;
-    int ticks_ = 0;
     std::chrono::milliseconds clock_offset_{};
     bool stopped_ = false;
 };

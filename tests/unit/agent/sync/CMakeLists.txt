@@ -6,3 +6,5 @@ tapline_tests(sync_tests unit SANITIZED
     LINK tapline_agent_service tapline_sync tapline_identity SQLite::SQLite3)
 tapline_tests(order_tests sqlite SANITIZED SOURCES ../../../sqlite/files.cpp order_runner_test.cpp order_wire_test.cpp
     LINK tapline_sync tapline_journal SQLite::SQLite3)
+tapline_tests(watch_tests sqlite SANITIZED SOURCES ../../../sqlite/files.cpp watch_test.cpp
+    LINK tapline_sync tapline_journal SQLite::SQLite3)
