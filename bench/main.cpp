@@ -81,6 +81,7 @@ void add_latency(CLI::App& app, LatencyOptions& options) {
 
 void add_footprint(CLI::App& app, FootprintOptions& options) {
     app.add_option("--seconds", options.seconds, "Of each period")->check(CLI::Range(1, 3'600));
+    app.add_flag("--idle-only", options.idle_only, "Measure only the idle agent");
 }
 
 void add_connections(CLI::App& app, ConnectionOptions& options) {
@@ -104,6 +105,7 @@ void add_revisions(CLI::App& app, RevisionOptions& options) {
     app.add_option("--noop-rounds", options.noop_rounds)->check(CLI::Range(1, 200));
     app.add_option("--small-rounds", options.small_rounds)->check(CLI::Range(1, 200));
     app.add_option("--check-rounds", options.check_rounds)->check(CLI::Range(1, 200));
+    app.add_flag("--only-psql", options.only_psql, "Leave out Alembic and check");
 }
 
 void add_writer(CLI::App& app, WriterOptions& options, const std::string& prefix) {
