@@ -29,6 +29,8 @@ constexpr std::size_t idle_read_bytes = std::size_t{1} * 1024;
 /// instead of the answer.
 constexpr std::size_t max_lingering_bytes = std::size_t{4} * 1024 * 1024;
 constexpr std::chrono::milliseconds lingering_deadline = 2s;
+/// A hello or a few pours fit.
+constexpr std::size_t small_body_bytes = std::size_t{4} * 1024;
 constexpr std::size_t scratch_bytes = std::size_t{16} * 1024;
 /// A slow transfer may stall for this many times its deadline, which outlasts TCP's
 /// retransmissions.
@@ -226,7 +228,10 @@ asio::awaitable<bool> Server::Impl::serve_one(Place session) {
     }
     const std::size_t places = stranger ? options_.max_stranger_requests : options_.max_requests;
     std::size_t& taken = stranger ? stranger_requests_ : requests_;
-    if (taken >= places) {
+    // After an outage, backlogs would fill every slot and keep hellos and new pours out.
+    const auto length = parser->content_length();
+    const bool is_small = length && *length <= small_body_bytes;
+    if (taken >= (is_small ? places : places - places / 4)) {
         co_return co_await refuse_body(session, std::move(parser));
     }
     // Slow uploads get only half of the slots, so that they can't keep the other devices out.

@@ -364,6 +364,27 @@ TEST_CASE("Limits: an overloaded central reads the body away, keeps the connecti
     CHECK(gateway.backend.calls == 1);
 }
 
+TEST_CASE("Limits: backlogs leave a quarter of the request slots to small bodies") {
+    ServerOptions options;
+    options.max_requests = 4;
+    Gateway gateway(options);
+    gateway.backend.stalls = true;
+    const std::string backlog = batch_text() + std::string(5'000, ' ');
+    std::vector<std::unique_ptr<RawClient>> uploads;
+    for (const char digit : {'3', '4', '5'}) {
+        uploads.push_back(std::make_unique<RawClient>(gateway.server.port()));
+        uploads.back()->say(post_text(digit + journal_1.substr(1), backlog));
+    }
+    REQUIRE(gateway.has_stalled(3));
+    RawClient last(gateway.server.port());
+    last.say(post_text(journal_2, backlog));
+    CHECK(last.hear_answer().starts_with("HTTP/1.1 503"));
+    last.say(post_text(journal_2, batch_text()));
+    CHECK(gateway.has_stalled(4));
+    gateway.backend.stalls = false;
+    CHECK(last.hear_answer().starts_with("HTTP/1.1 200"));
+}
+
 TEST_CASE("Limits: stop ends handshakes that wait or were begun") {
     const Fleet fleet;
     auto options = with_tls(fleet);
