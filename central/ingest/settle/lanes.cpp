@@ -3,14 +3,15 @@
 #include <algorithm>
 #include <exception>
 #include <functional>
-#include <set>
 #include <utility>
 
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/ladder.hpp"
+#include "central/ingest/settle/overlap.hpp"
 #include "central/ingest/settle/problems.hpp"
 #include "central/ingest/settle/release.hpp"
 #include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/rules_refresh.hpp"
 #include "central/ingest/settle/statements.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
@@ -28,6 +29,8 @@ constexpr std::string_view sample_limits_sql =
     "statement_timeout = '5s'";
 /// How often the slow lane looks for authorisations that no pour comes for.
 constexpr std::chrono::minutes idle_interval{1};
+/// After a group has failed beside another, groups run one at a time for this long.
+constexpr std::chrono::seconds overlap_pause{10};
 constexpr std::size_t sample_slots = 200;
 constexpr std::size_t max_sampled_revisions = 100;
 constexpr std::size_t max_sample_bytes = 16 * 1024;
@@ -84,7 +87,8 @@ std::optional<Fault> attempt(const std::function<void()>& work, const std::strin
             bar::forget_rules();
         }
         const auto& state = error.sqlstate();
-        spdlog::warn(
+        spdlog::log(
+            error.code() == overlap_conflict_code ? spdlog::level::info : spdlog::level::warn,
             "settle: {} failed: {}{}{}",
             what,
             state,
@@ -104,11 +108,13 @@ std::optional<Fault> attempt(const std::function<void()>& work, const std::strin
 void Sampler::offer(pg::Session& session, const Prepared& prepared) {
     const auto& batch = prepared.batch;
     const auto now = clock_.now_mono();
+    std::unique_lock lock(mutex_);
     const auto due = next_.find(batch.revision);
     if (due == next_.end() ? next_.size() >= max_sampled_revisions : now < due->second) {
         return;
     }
     next_[batch.revision] = now + sample_interval;
+    lock.unlock();
     const auto raw = wire::encode_row(batch.rows.back());
     if (raw.size() > max_sample_bytes) {
         return;
@@ -123,24 +129,28 @@ void Sampler::offer(pg::Session& session, const Prepared& prepared) {
 }
 
 Jobs FastWork::take(std::deque<JobPtr>& queue) {
-    Jobs taken;
-    std::set<std::string> journals;
-    std::int64_t rows = 0;
-    for (auto job = queue.begin(); job != queue.end();) {
-        const auto& batch = (*job)->batch.batch;
-        const auto more = static_cast<std::int64_t>(batch.rows.size());
-        if (!taken.empty() && rows + more > options_.max_group_rows) {
-            break;
-        }
-        if (!journals.insert(batch.journal_id).second) {
-            ++job;
-            continue;
-        }
-        rows += more;
-        taken.push_back(std::move(*job));
-        job = queue.erase(job);
+    return grouping_.take(queue);
+}
+
+std::optional<Fault> FastWork::run_group(pg::Session& session, const Jobs& jobs) {
+    const bool may_overlap = options_.sessions != 1 && (is_backlog(jobs) || !turns_.empty());
+    Ticket ticket(turns_, may_overlap ? Ticket::Mode::overlapping : Ticket::Mode::exclusive);
+    Overlap overlap(ticket);
+    GroupOptions options = group_options(options_, options_.group_lock_timeout);
+    options.hooks = ticket.is_exclusive() ? nullptr : &overlap;
+    const auto fault = attempt(
+        [&] {
+            auto outcomes = settle_group(session, batches_of(jobs), options);
+            for (std::size_t i = 0; i < jobs.size(); ++i) {
+                jobs[i]->done(std::move(outcomes[i]));
+            }
+        },
+        "a group"
+    );
+    if (fault && ticket.has_overlapped()) {
+        turns_.suspend_overlap(overlap_pause);
     }
-    return taken;
+    return fault;
 }
 
 bool FastWork::run(pg::Session& session, Jobs jobs) {
@@ -153,16 +163,7 @@ bool FastWork::run(pg::Session& session, Jobs jobs) {
     if (jobs.empty()) {
         return true;
     }
-    const GroupOptions options = group_options(options_, options_.group_lock_timeout);
-    const auto fault = attempt(
-        [&] {
-            const auto outcomes = settle_group(session, batches_of(jobs), options);
-            for (std::size_t i = 0; i < jobs.size(); ++i) {
-                jobs[i]->done(outcomes[i]);
-            }
-        },
-        "a group"
-    );
+    const auto fault = run_group(session, jobs);
     if (!fault) {
         const auto sampled = [&] { sampler_.offer(session, jobs.back()->batch); };
         return attempt(sampled, "a sample") != Fault::session;
@@ -179,6 +180,8 @@ bool FastWork::run(pg::Session& session, Jobs jobs) {
 }
 
 bool FastWork::run_each(pg::Session& session, Jobs jobs) {
+    // No journal may be blamed for the locks of another group.
+    const Ticket ticket(turns_, Ticket::Mode::exclusive);
     const GroupOptions options = group_options(options_, retry_lock_timeout);
     for (std::size_t i = 0; i < jobs.size(); ++i) {
         auto& job = jobs[i];
@@ -236,7 +239,8 @@ bool SlowWork::run(pg::Session& session, Jobs jobs) {
 }
 
 bool SlowWork::idle(pg::Session& session) {
-    if (!session.is_alive()) {
+    if (!session.is_alive() ||
+        attempt([&] { refresh_rules(session); }, "reading the rules") == Fault::session) {
         return false;
     }
     const auto now = clock_.now_mono();

@@ -5,7 +5,10 @@
 #include <map>
 
 #include "central/ingest/settle/group.hpp"
+#include "central/ingest/settle/grouping.hpp"
+#include "central/ingest/settle/ladder.hpp"
 #include "central/ingest/settle/lane.hpp"
+#include "central/ingest/settle/turn.hpp"
 
 namespace tapline::settle {
 
@@ -18,26 +21,34 @@ class Sampler {
 
   private:
     SystemClock clock_;
+    std::mutex mutex_;
     std::map<std::string, MonoTime> next_;
 };
 
 /// All waiting batches of distinct journals in one transaction; when that fails, one by one with
-/// little patience; the ones that fail again go to the slow lane.
+/// little patience; the ones that fail again go to the slow lane. Several threads may run
+/// groups at once (overlap.hpp).
 class FastWork final : public LaneWork {
   public:
     /// All of them outlive the fast lane.
     FastWork(const SettleOptions& options, Penalties& penalties, Lane& slow)
-        : options_(options), penalties_(penalties), slow_(slow) {}
+        : options_(options),
+          penalties_(penalties),
+          slow_(slow),
+          grouping_(options.max_group_rows) {}
 
     Jobs take(std::deque<JobPtr>& queue) override;
     bool run(pg::Session& session, Jobs jobs) override;
 
   private:
+    std::optional<Fault> run_group(pg::Session& session, const Jobs& jobs);
     bool run_each(pg::Session& session, Jobs jobs);
 
     const SettleOptions& options_;
     Penalties& penalties_;
     Lane& slow_;
+    Grouping grouping_;
+    TurnQueue turns_;
     Sampler sampler_;
 };
 

@@ -59,7 +59,7 @@ class Settler::Impl {
           slow_work_(options_),
           slow_("slow", options_.database_url, slow_work_),
           fast_work_(options_, penalties_, slow_),
-          fast_("fast", options_.database_url, fast_work_) {}
+          fast_("fast", options_.database_url, fast_work_, options_.sessions) {}
 
     void submit(std::string controller, wire::Batch batch, std::shared_ptr<Reply> reply) {
         if (waiting_.fetch_add(1) >= options_.max_queue) {
@@ -72,9 +72,16 @@ class Settler::Impl {
             (*reply)(problems::try_later("stopping", "central is shutting down"));
             return;
         }
+        // Hashing a few rows takes less time than waking another thread.
+        if (batch.rows.size() <= live_batch_rows && preparing_ == 0) {
+            queue(std::move(controller), std::move(batch), std::move(reply));
+            return;
+        }
+        ++preparing_;
         auto prepare_and_queue =
             [this, reply, controller = std::move(controller), batch = std::move(batch)]() mutable {
                 queue(std::move(controller), std::move(batch), std::move(reply));
+                --preparing_;
             };
         asio::post(pool_, std::move(prepare_and_queue));
     }
@@ -118,6 +125,7 @@ class Settler::Impl {
     SystemClock clock_;
     Penalties penalties_;
     std::atomic<std::size_t> waiting_{0};
+    std::atomic<std::size_t> preparing_{0};  ///< batches in pool_, which no later one may overtake
     std::mutex mutex_;
     bool stopped_ = false;
     SlowWork slow_work_;
