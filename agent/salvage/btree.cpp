@@ -1,6 +1,7 @@
 #include "agent/salvage/btree.hpp"
 
 #include <algorithm>
+#include <set>
 
 #include "agent/salvage/record.hpp"
 
@@ -35,8 +36,10 @@ std::size_t local_bytes(std::size_t usable, std::size_t total, bool table) noexc
 
 bool append_overflow(Pages& pages, PageNumber next, std::size_t total, Cell& cell) {
     std::vector<std::uint8_t> page;
+    std::set<PageNumber> visited;
     while (cell.payload.size() < total) {
-        if (next == 0 || next > pages.last_real() || !pages.read(next, page)) {
+        if (next == 0 || next > pages.last_real() || !visited.insert(next).second ||
+            !pages.read(next, page)) {
             return false;
         }
         const auto bytes = std::min(total - cell.payload.size(), pages.usable() - 4);

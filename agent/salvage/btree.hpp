@@ -37,9 +37,9 @@ struct Cell {
 inline constexpr std::uint64_t max_payload = std::uint64_t{16} * 1024 * 1024;
 
 /// Follows overflow pages, never more than the payload needs. nullopt when the cell doesn't fit the
-/// page or the chain ends early. For leaves of tables and both kinds of an index's pages. Where a
-/// page is only guessed to be a leaf, Overflow::ignore keeps garbage from being followed through
-/// the file; such a cell is nullopt then.
+/// page or the chain ends early or loops. For leaves of tables and both kinds of an index's pages.
+/// Where a page is only guessed to be a leaf, Overflow::ignore keeps garbage from being followed
+/// through the file; such a cell is nullopt then.
 enum class Overflow { follow, ignore };
 [[nodiscard]] std::optional<Cell> read_cell(
     Pages& pages, Bytes page, PageKind kind, std::uint16_t at, Overflow overflow

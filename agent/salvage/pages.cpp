@@ -20,6 +20,8 @@ constexpr std::size_t header_bytes = 100;
 /// What Debian's SQLite makes (compile option DEFAULT_PAGE_SIZE); for a file that doesn't tell.
 constexpr std::int64_t usual_page_size = 4096;
 constexpr std::int64_t most_pages = std::int64_t{1} << 31U;
+/// A -wal may describe more pages than a truncated file has, but not 16 GiB more.
+constexpr std::int64_t most_missing_pages = std::int64_t{1} << 22U;
 
 }  // namespace
 
@@ -40,7 +42,8 @@ Pages::Pages(const fs::path& main)
     const auto size = static_cast<std::int64_t>(page_size_);
     const auto in_file = (main_bytes_ + size - 1) / size;
     const auto pages = wal_.database_pages != 0 ? std::int64_t{wal_.database_pages} : in_file;
-    last_real_ = static_cast<PageNumber>(std::min(pages, most_pages));
+    last_real_ =
+        static_cast<PageNumber>(std::min({pages, in_file + most_missing_pages, most_pages}));
     if (main_bytes_ % size != 0) {
         findings_.push_back(fmt::format("the file ends within page {}", in_file));
     }
@@ -89,6 +92,11 @@ void Pages::look_at_header() {
             fmt::format("the header says {} pages, the file has {}", said, last_real_)
         );
     }
+}
+
+bool Pages::is_stored(PageNumber number) const {
+    const auto at = std::int64_t{number - 1} * static_cast<std::int64_t>(page_size_);
+    return at < main_bytes_ || number > last_real_ || wal_.images.contains(number);
 }
 
 bool Pages::read(PageNumber number, std::vector<std::uint8_t>& page) {

@@ -38,6 +38,9 @@ class Pages {
     /// journal, and a header that says otherwise isn't trusted.
     [[nodiscard]] std::size_t usable() const noexcept { return page_size_; }
 
+    /// Whether either file has bytes of this page, which is one from 1 to last().
+    [[nodiscard]] bool is_stored(PageNumber number) const;
+
     /// False when there is no such page. What the file doesn't reach reads as zeros. Throws
     /// storage/"io_error" when the disk doesn't answer: that is no proof that nothing is there.
     [[nodiscard]] bool read(PageNumber number, std::vector<std::uint8_t>& page);

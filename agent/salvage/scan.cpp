@@ -46,7 +46,7 @@ class Scanner {
         found_.added = trees_.added;
         found_.findings = pages_.findings();
         for (PageNumber number = 1; number <= pages_.last(); ++number) {
-            if (pages_.read(number, page_) &&
+            if (pages_.is_stored(number) && pages_.read(number, page_) &&
                 std::any_of(page_.begin(), page_.end(), [](auto byte) { return byte != 0; })) {
                 look(number);
             }

@@ -188,7 +188,7 @@ bool FrameWalk::look(const std::vector<unsigned char>& frame, std::uint64_t salt
         auto sum = seeds_[i];
         sum.add(Bytes(frame).first(8), big_);
         sum.add(Bytes(frame).subspan(frame_header_bytes), big_);
-        good = sum == stored && found == salts;
+        good = sum == stored && found == salts && big_endian(frame, 0) != 0;  // pages count from 1
         vindicated_ = good && i > 0;
         if (!good && i == 0) {
             next.push_back(sum);
