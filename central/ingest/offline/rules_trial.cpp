@@ -11,6 +11,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/indexes.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/ingest/pours/correction.hpp"
 #include "central/ingest/reconcile/books.hpp"
@@ -437,6 +438,22 @@ void check_voiding(
     }
 }
 
+/// Indexes affect only speed, so nothing here is a fault.
+void note_missing_indexes(pg::Session& session, const bar::Rules& rules, Trial& trial) {
+    try {
+        for (const bar::MissingIndex& index : bar::find_missing_indexes(session, rules)) {
+            trial.seen.push_back("note: " + bar::missing_index_text(index));
+        }
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable) {
+            throw;
+        }
+        trial.seen.push_back(
+            fmt::format("note: the `Index` lines can't be checked: {}", error.what())
+        );
+    }
+}
+
 bool all_charged(const std::vector<SettleRow>& rows, Trial& trial) {
     for (const SettleRow& row : rows) {
         if (const auto* rejection = std::get_if<Rejection>(&*row.decision)) {
@@ -519,6 +536,9 @@ Trial try_rules(pg::Session& session, const TrialPour& pour) {
             return trial;
         }
         settle_twice(session, pour, std::get<settle::Prepared>(prepared), trial);
+        if (trial.faults.empty()) {
+            note_missing_indexes(session, rules, trial);
+        }
     } catch (const Error& error) {
         if (error.kind() == ErrorKind::unreachable) {
             throw;

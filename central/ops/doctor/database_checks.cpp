@@ -3,6 +3,8 @@
 
 #include <fmt/format.h>
 
+#include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/indexes.hpp"
 #include "central/ops/doctor/checks.hpp"
 #include "central/ops/health/kinds.hpp"
 #include "central/ops/health/read.hpp"
@@ -25,6 +27,7 @@ constexpr std::array state_check_ids{
     "durability",
     "revisions",
     "rules",
+    "indexes",
     "hold",
     "gaps",
     "replication",
@@ -175,6 +178,30 @@ void check_revisions(const Scope& scope, pg::Session& session, Report& report) {
     }
 }
 
+void check_indexes(pg::Session& session, Report& report) {
+    // Reading a smaller table whole costs less than the rest of a pour.
+    constexpr std::int64_t large_table_rows = 5'000;
+    std::vector<bar::MissingIndex> missing;
+    try {
+        const pg::Transaction rolled_back(session);
+        missing = bar::find_missing_indexes(session, *bar::choose_rules(session).rules);
+    } catch (const Error& error) {
+        report.add({"indexes", Verdict::unknown, error.what(), error.hint()});
+        return;
+    }
+    std::erase_if(missing, [](const bar::MissingIndex& index) {
+        return !index.slows_settling || index.table_rows < large_table_rows;
+    });
+    for (const bar::MissingIndex& index : missing) {
+        report.add_finding("indexes", "missing_index", bar::missing_index_text(index));
+    }
+    if (missing.empty()) {
+        report.add(
+            {"indexes", Verdict::ok, "no large table lacks an index that the settling rules name"}
+        );
+    }
+}
+
 DatabaseFacts check_state(const Scope& scope, const pg::DatabaseUrl& url, Report& report) {
     pg::Session session = health::connect_for_checks(url.url, doctor_application);
     DatabaseFacts facts;
@@ -202,6 +229,7 @@ DatabaseFacts check_state(const Scope& scope, const pg::DatabaseUrl& url, Report
     }
     check_revisions(scope, session, report);
     checks.check_part("rules", "the settling rules fit the schema");
+    check_indexes(session, report);
     checks.check_hold();
     checks.check_part("gaps", "no lost period waits for review");
     checks.check_replication();

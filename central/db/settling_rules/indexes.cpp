@@ -1,0 +1,114 @@
+#include "central/db/settling_rules/indexes.hpp"
+
+#include <array>
+#include <optional>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "central/db/sql/parse_tree.hpp"
+#include "common/error.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::bar {
+
+namespace {
+
+constexpr std::string_view avoid_sorting_sql =
+    "SET LOCAL enable_sort = off; SET LOCAL enable_incremental_sort = off; SET LOCAL jit = off;"
+    " SET LOCAL enable_indexscan = on; SET LOCAL max_parallel_workers_per_gather = 0";
+
+// $1 a plan -> whether it sorts, its rows
+constexpr std::string_view read_plan_sql = R"sql(
+SELECT $1::jsonb @? '$.**."Node Type" ? (@ == "Sort" || @ == "Incremental Sort")',
+    ($1::jsonb #>> '{0,Plan,Plan Rows}')::numeric::bigint
+)sql";
+
+struct IndexLine {
+    std::string table;
+    std::string create_sql;
+    std::string ordered_sql;  ///< reads the table in the order of the index
+};
+
+IndexLine parse_index_line(const SqlStatement& section, std::string_view text) {
+    if (const auto open = text.find('('); open != std::string_view::npos && text.ends_with(')')) {
+        const auto table = trimmed(text.substr(0, open));
+        const auto keys = text.substr(open + 1, text.size() - open - 2);
+        IndexLine line{
+            std::string(table),
+            fmt::format("CREATE INDEX CONCURRENTLY ON {} ({})", table, keys),
+            fmt::format("SELECT FROM {} ORDER BY {}", table, keys)};
+        if (sql::Tree::parse(line.create_sql).statement() &&
+            sql::Tree::parse(line.ordered_sql).statement()) {
+            return line;
+        }
+    }
+    refuse_text(section, fmt::format("`Index: {}` must have the form `Index: TABLE (KEYS)`", text));
+}
+
+/// The planner avoids the sort only if a valid index starts with these keys. Asking it saves
+/// comparing expressions, casts and partitions in the catalog.
+std::optional<std::int64_t> rows_without_index(pg::Session& session, const IndexLine& line) {
+    const pg::Savepoint rolled_back(session);
+    session.run(avoid_sorting_sql);
+    try {
+        const pg::Result plan = session.run("EXPLAIN (FORMAT JSON) " + line.ordered_sql);
+        const pg::Result read = session.query(read_plan_sql, plan[0].text(0));
+        return read[0].boolean(0) ? std::optional(read[0].integer(1)) : std::nullopt;
+    } catch (const Error& error) {
+        if (error.sqlstate() != "42501") {  // insufficient_privilege
+            throw;
+        }
+        return std::nullopt;
+    }
+}
+
+bool is_run_by_settling(const Rules& rules, const SqlStatement& section) {
+    const std::array reports{
+        &rules.accounts,
+        &rules.pours,
+        &rules.changes,
+        &rules.beers,
+        &rules.correct,
+        &rules.on_tap,
+        &rules.shifts};
+    return !has_item(reports, &section) && !is_operator_section(section);
+}
+
+}  // namespace
+
+std::vector<MissingIndex> find_missing_indexes(pg::Session& session, const Rules& rules) {
+    std::vector<MissingIndex> missing;
+    std::set<std::string> tested;
+    for (const SqlStatement* section : sections_of(rules)) {
+        for (const std::string& untrimmed : split_at(section->sql, '\n')) {
+            std::string_view text = trimmed(untrimmed);
+            if (!take_prefix(text, "-- Index:") || !tested.emplace(text).second) {
+                continue;
+            }
+            const IndexLine line = parse_index_line(*section, trimmed(text));
+            if (const auto rows = rows_without_index(session, line)) {
+                missing.push_back(
+                    {std::string(section->section),
+                     line.table,
+                     line.create_sql,
+                     *rows,
+                     is_run_by_settling(rules, *section)}
+                );
+            }
+        }
+    }
+    return missing;
+}
+
+std::string missing_index_text(const MissingIndex& index) {
+    return fmt::format(
+        "{} slower as {} grows, because the section `{}` lacks an index: {}",
+        index.slows_settling ? "settling gets" : "reports get",
+        index.table,
+        index.section,
+        index.create_sql
+    );
+}
+
+}  // namespace tapline::bar
