@@ -20,10 +20,15 @@ namespace {
 // $1 journals, $2 ids, $3 ids that gen3 keeps inside `data`. A damaged row that still waits must
 // not displace an intact copy of its pour.
 constexpr pg::Statement find_quarantined_ids{"settle_quarantined_ids", R"sql(
-SELECT q.quarantine_id, q.journal_id, q.state = 'waiting', q.raw FROM tapline.quarantine q
-WHERE q.journal_id = ANY ($1::uuid[]) AND (q.code <> 'salvaged' OR q.state <> 'waiting')
-    AND CASE WHEN q.client_tx_id IS NOT NULL THEN q.client_tx_id IN (SELECT unnest($2::text[]))
-        ELSE EXISTS (SELECT FROM unnest($3::bytea[]) AS i(id) WHERE position(i.id IN q.raw) > 0) END
+SELECT q.quarantine_id, q.journal_id, q.state = 'waiting', q.raw FROM (
+    SELECT quarantine_id, journal_id, state, code, raw FROM tapline.quarantine
+    WHERE journal_id = ANY ($1::uuid[]) AND client_tx_id = ANY ($2::text[])
+    UNION ALL
+    SELECT quarantine_id, journal_id, state, code, raw FROM tapline.quarantine
+    WHERE cardinality($3::bytea[]) > 0 AND journal_id = ANY ($1::uuid[]) AND client_tx_id IS NULL
+        AND EXISTS (SELECT FROM unnest($3::bytea[]) AS i(id) WHERE position(i.id IN raw) > 0)
+    OFFSET 0) q
+WHERE q.code <> 'salvaged' OR q.state <> 'waiting'
 ORDER BY q.quarantine_id
 )sql"};
 
