@@ -56,10 +56,13 @@ WHERE k.keg_id = $1::uuid
 
 -- tapline: spellings
 -- $1 card_uid, letters and digits in lower case -> the card that reads so; two of them are no answer.
--- OFFSET 0: each card is normalised once, not once per spelling.
-SELECT n.spelling, min(n.card_uid) FROM (
-    SELECT c.card_uid, lower(regexp_replace(c.card_uid, '[^0-9A-Za-z]', '', 'g')) AS spelling FROM cards c OFFSET 0) n
-WHERE n.spelling = ANY ($1::text[]) GROUP BY n.spelling HAVING count(*) = 1
+-- Without the index, a few patterns such as %8%c%5% rule out a card much faster than the regular expression does.
+-- Index: cards (lower(regexp_replace(card_uid, '[^0-9A-Za-z]', '', 'g')))
+SELECT lower(regexp_replace(c.card_uid, '[^0-9A-Za-z]', '', 'g')), min(c.card_uid) FROM cards c
+WHERE lower(c.card_uid COLLATE "C") LIKE ANY (ARRAY(
+        SELECT CASE WHEN cardinality($1::text[]) > 20 THEN '%' ELSE regexp_replace(s, '', '%', 'g') END FROM unnest($1::text[]) AS s))
+    AND lower(regexp_replace(c.card_uid, '[^0-9A-Za-z]', '', 'g')) = ANY ($1::text[])
+GROUP BY 1 HAVING count(*) = 1
 
 -- tapline: book
 -- $1 pour_id … $10 poured_at, $11 visit_id, $12 short_id, $13 duration_ms; sorted by client_tx_id, so that two
@@ -110,11 +113,14 @@ SELECT 'keg', k.keg_id, b.name, k.current_volume_ml FROM kegs k JOIN beverages b
 
 -- tapline: pours
 -- -> key, tap, who paid, keg, ml, amount, when it was poured, when the row was made
+-- Index: pours (poured_at)
+-- Index: pours (created_at)
 SELECT p.pour_id, p.tap_id, p.guest_id, p.keg_id, p.volume_ml, p.amount_charged, p.poured_at, p.created_at FROM pours p
 
 -- tapline: other changes
 -- what the bar's programs changed without a pour -> 'guest' or 'keg', its key, key of the change, kind, time, cents or ml
 -- with their sign
+-- Index: transactions (created_at)
 SELECT 'guest', t.guest_id, t.transaction_id, t.type, t.created_at, (t.amount * 100)::bigint FROM transactions t
 
 -- tapline: beers

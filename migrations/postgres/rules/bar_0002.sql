@@ -9,6 +9,8 @@
 -- tapline: facts
 -- The visit of the pour's time pays, whoever has the card today; of two, the one whose guest had the card then. A closing
 -- and a pour of the same few seconds come from two clocks.
+-- A guest has one visit at a time, so the holder's open visit ends the search before the card's earlier visits are read.
+-- Index: visits (card_uid, coalesce(closed_at, 'infinity'))
 SELECT i.ord,
     p.pour_id, p.card_uid, p.tap_id, p.volume_ml,
     c.card_uid, CASE WHEN (v.visit_id IS NOT NULL OR ch.old_guest_id IS NOT NULL) AND c.status <> 'lost' THEN 'active' ELSE c.status END,
@@ -25,10 +27,15 @@ LEFT JOIN LATERAL (
     ORDER BY h.changed_at, h.change_id LIMIT 1) ch ON true
 LEFT JOIN LATERAL (
     SELECT o.visit_id, o.guest_id FROM visits o
-    WHERE o.card_uid = c.card_uid AND (i.at IS NULL OR o.opened_at <= i.at + interval '5 seconds'
-        AND (o.closed_at IS NULL OR o.closed_at >= i.at - interval '5 seconds'))
+    WHERE o.card_uid = c.card_uid AND o.status = 'active' AND coalesce(o.closed_at, 'infinity') = 'infinity'
+        AND o.opened_at <= i.at AND o.guest_id = CASE WHEN ch.change_id IS NULL THEN c.guest_id ELSE ch.old_guest_id END
+    UNION ALL (
+    SELECT o.visit_id, o.guest_id FROM visits o
+    WHERE o.card_uid = c.card_uid AND (i.at IS NULL OR o.opened_at <= i.at + interval '5 seconds')
+        AND coalesce(o.closed_at, 'infinity') >= coalesce(i.at - interval '5 seconds', '-infinity')
     ORDER BY o.opened_at <= i.at AND (o.closed_at IS NULL OR o.closed_at >= i.at) DESC NULLS LAST,
         o.guest_id = CASE WHEN ch.change_id IS NULL THEN c.guest_id ELSE ch.old_guest_id END DESC NULLS LAST, o.opened_at DESC
+    LIMIT 1)
     LIMIT 1) v ON true
 LEFT JOIN guests g ON g.guest_id = coalesce(v.guest_id,
     CASE WHEN ch.change_id IS NULL THEN c.guest_id ELSE ch.old_guest_id END)
@@ -109,11 +116,20 @@ FROM guests g, (SELECT $2::text AS visit, ($3::timestamptz[])[1] AS at) AS i WHE
 
 -- tapline: visit times
 -- $1 card_uid, $2 since when -> each visit of the card that opened or closed since then: card, when it opened, when it
--- closed or NULL (microseconds)
--- Uses: visits SELECT (card_uid, opened_at, closed_at)
+-- closed or NULL (microseconds). A card is skipped if it has had one holder since then, whose visit was open throughout.
+-- Uses: visits SELECT (guest_id, card_uid, status, opened_at, closed_at)
+-- Uses: cards SELECT (card_uid, guest_id)
 SELECT i.card_uid, (extract(epoch FROM v.opened_at::timestamptz) * 1000000)::bigint, (extract(epoch FROM v.closed_at::timestamptz) * 1000000)::bigint
-FROM unnest($1::text[], $2::timestamptz[]) AS i(card_uid, since) JOIN visits v ON v.card_uid = i.card_uid
-WHERE greatest(v.opened_at, v.closed_at) >= i.since
+FROM unnest($1::text[], $2::timestamptz[]) AS i(card_uid, since)
+CROSS JOIN LATERAL (
+    SELECT w.opened_at, w.closed_at FROM visits w
+    WHERE w.card_uid = i.card_uid AND coalesce(w.closed_at, 'infinity') >= i.since - interval '5 seconds' OFFSET 0) v
+WHERE greatest(v.opened_at, v.closed_at) >= i.since AND NOT EXISTS (
+    SELECT FROM visits o
+    WHERE o.card_uid = i.card_uid AND o.status = 'active' AND coalesce(o.closed_at, 'infinity') = 'infinity'
+        AND o.opened_at < i.since AND o.guest_id = (SELECT c.guest_id FROM cards c WHERE c.card_uid = i.card_uid)
+        AND NOT EXISTS (SELECT FROM tapline.card_guest_history h WHERE h.card_uid = i.card_uid AND h.changed_at >= i.since)
+    OFFSET 0)
 
 -- tapline: amend visit
 -- $1 pour_id whose payer `amend` has changed, $2 the pour's time, an array of one. The row joins that payer's nearest visit

@@ -11,8 +11,13 @@
 -- tapline: open pours
 -- $1 visit_id, locked -> pour_id, visit_id, tap_id, whether an operator has booked it by hand, short_id, cents per litre
 -- as authorised, when it was authorised (microseconds) and, optionally, when that price was set: authorising again
--- overwrites it. The newest come first. What was booked by hand is looked for in all visits of the card:
--- where a pour's time isn't known, its visit may be an earlier one.
+-- overwrites it. The newest come first.
+-- $2 is optional: for each visit the earliest start of its pours, or NULL if that is unknown.
+-- A late pour may have been booked by hand in another visit of its card, so those that ended at most a day before it are
+-- searched too. They aren't for a pour that has just been made in a visit that is still open. Without a time, all are.
+-- OFFSET 0 fixes the order of the joins. Otherwise the card's visits may be read again for each booking ever made.
+-- Index: pours (visit_id)
+-- Index: pours (sync_status)
 SELECT p.pour_id, p.visit_id, p.tap_id, p.is_manual_reconcile, coalesce(p.short_id, ''),
     (p.price_per_ml_at_pour * 100000)::bigint, (extract(epoch FROM p.created_at::timestamptz) * 1000000)::bigint,
     (extract(epoch FROM greatest(p.created_at, coalesce(v.lock_set_at, now()))::timestamptz) * 1000000)::bigint
@@ -20,8 +25,18 @@ FROM pours p JOIN visits v ON v.visit_id = p.visit_id
 WHERE p.visit_id = ANY($1::uuid[]) AND p.sync_status = 'pending_sync' AND NOT p.is_manual_reconcile
 UNION ALL
 SELECT p.pour_id, v.visit_id, p.tap_id, true, coalesce(p.short_id, ''), 0, 0, 0
-FROM pours p JOIN visits o ON o.visit_id = p.visit_id JOIN visits v ON v.card_uid = o.card_uid
-WHERE v.visit_id = ANY($1::uuid[]) AND p.sync_status = 'reconciled' AND p.is_manual_reconcile
+FROM unnest($1::uuid[], $2::timestamptz[]) AS i(visit_id, since)
+JOIN visits v ON v.visit_id = i.visit_id
+CROSS JOIN LATERAL (
+    SELECT v.visit_id
+    UNION ALL
+    SELECT w.visit_id FROM visits w
+    WHERE (v.closed_at IS NULL AND i.since > greatest(v.opened_at, now() - interval '5 minutes')) IS NOT TRUE
+        AND w.card_uid = v.card_uid AND w.visit_id <> v.visit_id
+        AND coalesce(w.closed_at, 'infinity') >= coalesce(i.since - interval '24 hours', '-infinity') OFFSET 0) o
+CROSS JOIN LATERAL (
+    SELECT b.pour_id, b.tap_id, b.short_id FROM pours b
+    WHERE b.visit_id = o.visit_id AND b.sync_status = 'reconciled' AND b.is_manual_reconcile OFFSET 0) p
 ORDER BY 7 DESC, 1
 
 -- tapline: book

@@ -49,6 +49,7 @@ WHERE k.keg_id = i.keg_id
 -- Uses: visits SELECT (visit_id, opened_at, closed_at)
 -- Uses: pours SELECT (pour_id, visit_id)
 -- Uses: pours UPDATE (poured_at)
+-- Index: shifts (closed_at)
 WITH last_shift AS MATERIALIZED (SELECT max(s.closed_at) AS closed_at FROM shifts s),
 late AS MATERIALIZED (
     SELECT i.pour_id, (

@@ -38,11 +38,12 @@ ORDER BY 8, 1
 -- tapline: reported flow
 -- $1 tap_id, $2 since when (an array of one) -> each session whose flow a tap has reported to the backend, and whose journal
 -- row is neither in pours nor in quarantine: tap_id, card, client_tx_id, short_id, ml, its first report (microseconds),
--- whether its end was reported. audit_logs has no index for this, so ordinary pours never run it.
+-- whether its end was reported. The bar's revisions have no index for this, so ordinary pours never run it.
 -- A later force-unlock waives the flow, also if the guest is then authorised again with the same pending row.
 -- details is free text, and one row that isn't JSON would make a cast fail for every pour.
 -- Uses: audit_logs SELECT (action, target_id, details, timestamp)
 -- Uses: pours SELECT (client_tx_id)
+-- Index: audit_logs (action, "timestamp")
 SELECT f.tap_id, f.card_uid, f.event_id, f.short_id, f.volume_ml, (extract(epoch FROM f.at::timestamptz) * 1000000)::bigint, f.stopped
 FROM (
     SELECT a.target_id AS tap_id, substring(a.details::text FROM '"card_uid" *: *"([^"]*)"') AS card_uid,
@@ -54,7 +55,7 @@ FROM (
     WHERE a.action = 'controller_flow_event' AND a."timestamp" >= ($2::timestamptz[])[1] AND a.target_id = ANY($1::text[])
     GROUP BY 1, 2, 3 OFFSET 0) f
 WHERE f.card_uid IS NOT NULL AND f.volume_ml > 0 AND NOT EXISTS (SELECT FROM pours p WHERE p.client_tx_id = f.event_id)
-    AND f.event_id NOT IN (SELECT q.client_tx_id FROM tapline.quarantine q WHERE q.client_tx_id IS NOT NULL)
+    AND NOT EXISTS (SELECT FROM tapline.quarantine q WHERE q.client_tx_id = f.event_id)
     AND NOT EXISTS (
         SELECT FROM audit_logs u
         WHERE u.action = 'visit_force_unlock' AND u."timestamp" > f.at

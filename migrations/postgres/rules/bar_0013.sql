@@ -30,6 +30,7 @@ SELECT gen_random_uuid(), 'internal_rpi', 'sync_tail_overdraft_accepted', 'Visit
 FROM paid p WHERE p.tail_ml > 0 AND p.had < p.amount_charged AND p.had >= p.without_tail AND p.visit_id IS NOT NULL
 
 -- tapline: other changes
+-- Index: transactions (created_at)
 SELECT 'guest', t.guest_id, t.transaction_id, t.type, t.created_at, (t.amount * 100)::bigint FROM transactions t
 UNION ALL
 SELECT 'keg', f.keg_id, f.non_sale_flow_id, 'flow without a sale', f.created_at, -f.accounted_volume_ml FROM non_sale_flows f
