@@ -1,3 +1,4 @@
+#include <array>
 #include <iostream>
 #include <string_view>
 #include <vector>
@@ -61,6 +62,31 @@ constexpr VerbGroup verb_groups[] = {
     {"Commands to inspect the schema", " current history heads bases branches show check diff "},
     {"Commands to migrate and back up", " upgrade downgrade change rekey backup rebuild audit "},
 };
+
+/// Declaring all commands takes milliseconds, so this stops once it has the wanted one.
+void add_commands(Command& app, Context& context, std::string_view wanted) {
+    constexpr std::array families{
+        add_setup_command,     add_serve_verb,        add_doctor_command,
+        add_revision_verbs,    add_catalog_verbs,     add_pours_commands,
+        add_quarantine_verbs,  add_reconcile_verb,    add_retention_commands,
+        add_lint_verb,         add_verify_verb,       add_import_verb,
+        add_import_pours_verb, add_people_verbs,      add_recognise_verb,
+        add_accepted_verb,     add_environment_verb,  add_sql_settings_commands,
+        add_rules_commands,    add_access_verbs,      add_hold_verbs,
+        add_tls_verbs,         add_controllers_verbs, add_bars_commands,
+        add_fleet_verbs,       add_alerts_commands,   add_rollout_commands,
+        add_backup_verbs,      add_rebuild_command,   add_change_verbs,
+        add_rekey_commands,    add_audit_verbs,
+    };
+    for (const auto add : families) {
+        add(app, context);
+        for (const Command& command : app.subcommands()) {
+            if (command.name() == wanted) {
+                return;
+            }
+        }
+    }
+}
 
 /// A verb that no group names stays under "Subcommands", which tests/e2e/manual.py reports.
 void group_verbs(Command& app) {
@@ -147,38 +173,7 @@ int run_program(int argc, char** argv) {
     Context context;
     CommandLine line(program_name, about);
     Command& app = line.program();
-    add_setup_command(app, context);
-    add_serve_verb(app, context);
-    add_doctor_command(app, context);
-    add_revision_verbs(app, context);
-    add_catalog_verbs(app, context);
-    add_pours_commands(app, context);
-    add_quarantine_verbs(app, context);
-    add_reconcile_verb(app, context);
-    add_retention_commands(app, context);
-    add_lint_verb(app, context);
-    add_verify_verb(app, context);
-    add_import_verb(app, context);
-    add_import_pours_verb(app, context);
-    add_people_verbs(app, context);
-    add_recognise_verb(app, context);
-    add_accepted_verb(app, context);
-    add_environment_verb(app, context);
-    add_sql_settings_commands(app, context);
-    add_rules_commands(app, context);
-    add_access_verbs(app, context);
-    add_hold_verbs(app, context);
-    add_tls_verbs(app, context);
-    add_controllers_verbs(app, context);
-    add_bars_commands(app, context);
-    add_fleet_verbs(app, context);
-    add_alerts_commands(app, context);
-    add_rollout_commands(app, context);
-    add_backup_verbs(app, context);
-    add_rebuild_command(app, context);
-    add_change_verbs(app, context);
-    add_rekey_commands(app, context);
-    add_audit_verbs(app, context);
+    add_commands(app, context, argc > 1 ? argv[1] : "");
     group_verbs(app);
     app.footer(examples);  // after the verbs, which would inherit it
     try {
