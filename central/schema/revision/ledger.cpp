@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/schema/revision/known_heads.hpp"
@@ -130,10 +131,11 @@ std::string array_literal(const std::vector<std::string>& texts) {
     return array.literal();
 }
 
-/// Runs a statement that takes the parameters of write_log_sql.
+/// Queues a statement that takes the parameters of write_log_sql.
 void log_entry(pg::Session& session, const pg::Statement& statement, const LogEntry& entry) {
     static const std::string system_user = who();
-    session.exec(
+    pg::enqueue(
+        session,
         statement,
         array_literal(entry.heads_after),
         to_string(entry.lineage),
@@ -261,6 +263,7 @@ std::map<std::string, std::string> Ledger::digests(LineageName lineage) {
 
 void Ledger::write(const LogEntry& entry) {
     log_entry(session_, {"write_revision_log", write_log_sql}, entry);
+    pg::flush(session_);
 }
 
 void Ledger::write_notices(const Step& step, NoticeList& notices) {
@@ -271,6 +274,7 @@ void Ledger::write_notices(const Step& step, NoticeList& notices) {
     }
 }
 
+// The statement travels with the next one, and runs before the COMMIT at the latest.
 void Ledger::record(const LogEntry& entry) {
     const VersionSql& sql = sql_of(entry.lineage);
     log_entry(session_, {sql.record_name, sql.record}, entry);

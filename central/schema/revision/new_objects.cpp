@@ -95,7 +95,7 @@ std::string with_objects(std::string_view sql) {
 
 NewObjects::NewObjects(pg::Session& session, LineageName lineage, const std::string& owner)
     : session_(session), lineage_(lineage) {
-    if (owner.empty() && session_.run(others_own_sql).empty()) {
+    if (owner.empty() && session_.exec({"others_own", others_own_sql}).empty()) {
         return;
     }
     const pg::Result found = session_.query(with_objects(owner_sql), to_string(lineage_), owner);

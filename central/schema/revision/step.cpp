@@ -22,6 +22,12 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 
+// The prepared form of mark_revision_sql(). It shares a round trip with the revision's log entry.
+constexpr pg::Statement mark_revision{"mark_revision", R"sql(
+INSERT INTO tapline.revision_log (lineage, revision_id, action, outcome, heads_after, duration_ms, system_user_name)
+VALUES ('sql_settings', $1, 'stamp', 'done', '{}', 0, $2)
+)sql"};
+
 /// raise_exception and object_in_use: what a revision's author raises in a DO block to stop it.
 bool raised_on_purpose(std::string_view sqlstate) {
     return sqlstate == "P0001" || sqlstate == "55006";
@@ -236,7 +242,8 @@ void StepRunner::run_sql(const Statement& statement) {
 
 void StepRunner::mark_settings() {
     if (sql_settings_ == SqlSettings::database && step_.direction == Direction::upgrade) {
-        session_.run(mark_revision_sql(step_.id, who()));
+        static const std::string author = who();
+        session_.exec(mark_revision, step_.id, author);
     }
 }
 
