@@ -17,8 +17,10 @@ class Canonical {
   public:
     void add(std::string_view name, std::string_view value) {
         // A thousand revisions are half a million of these: plain appends.
-        text_.append(name).append(":").append(fmt::format_int(value.size()).c_str());
-        text_.append(":").append(value).append("\n");
+        const fmt::format_int size(value.size());
+        text_.append(name).push_back(':');
+        text_.append(size.data(), size.size()).push_back(':');
+        text_.append(value).push_back('\n');
     }
 
     /// Order says nothing in a revision's lists.

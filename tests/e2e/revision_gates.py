@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import unittest
@@ -63,6 +64,18 @@ class RevisionGates(unittest.TestCase):
         self.revision("bbbb", "aaaa", allowed + "ALTER TABLE a DROP COLUMN x;", "ALTER TABLE a ADD x int;")
         code, out, err = self.verb("upgrade")
         self.assertEqual((code, out.get("current_after")), (0, ["bbbb"]), err)
+
+    def test_an_upgrade_with_nothing_to_do_connects_once_and_notices_an_edited_file(self):
+        self.assertEqual(self.verb("upgrade")[0], 0)
+        self.url += "&options=-clog_statement%3Dall"
+        start = os.path.getsize(self.cluster.log)
+        self.assertEqual(self.verb("upgrade")[1]["steps"], [])
+        with open(self.cluster.log, "rb") as log:
+            backends = set(re.findall(rb"\[(\d+)\] \S* LOG:  statement", log.read()[start:]))
+        self.assertEqual(len(backends), 1)
+        self.revision("aaaa", "", "CREATE TABLE a (id int PRIMARY KEY, y int);", "DROP TABLE a;")
+        code, out, err = self.verb("upgrade")
+        self.assertEqual((code, out["error"]["kind"]), (3, "digest_changed"), err)
 
     def test_a_dry_run_tells_the_locks_and_changes_nothing(self):
         self.assertEqual(self.verb("upgrade")[0], 0)

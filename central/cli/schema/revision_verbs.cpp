@@ -1,5 +1,6 @@
 // upgrade, downgrade, stamp, ensure-version: Alembic's words, on both lineages.
 #include <algorithm>
+#include <future>
 #include <iostream>
 #include <memory>
 #include <string_view>
@@ -17,6 +18,7 @@
 #include "central/schema/migration/migrate.hpp"
 #include "central/schema/migration/stamp.hpp"
 #include "central/schema/preflight/dry_run.hpp"
+#include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -42,8 +44,7 @@ AND (has_any_column_privilege(r.oid, to_regclass('tapline.cursor'), 'INSERT')
 ORDER BY 1
 )sql";
 
-void warn_of_outdated_roles(const Context& context) {
-    pg::Session session(context.connect_options());
+void warn_of_outdated_roles(pg::Session& session) {
     for (const pg::Row role : session.run(outdated_roles_sql)) {
         std::cerr << fmt::format(
             "warning: the role {0} can't use the new tables until you run "
@@ -55,9 +56,11 @@ void warn_of_outdated_roles(const Context& context) {
 }
 
 /// The revisions are already committed, so a failure here is only a warning.
-void update_settling_roles(const Context& context) {
+void update_settling_roles(const Context& context, pg::Session& used, bool migrated) {
     try {
-        pg::Session session(context.connect_options());
+        // A revision may have changed the database's search_path, which only a new session sees.
+        std::optional<pg::Session> fresh;
+        pg::Session& session = migrated ? fresh.emplace(context.connect_options()) : used;
         for (const std::string& role : access::grant_rights_of_rules(session)) {
             std::cerr << fmt::format("granted {} what the settling rules now need\n", role);
         }
@@ -93,8 +96,7 @@ void show_offline(
     );
 }
 
-void migrate(Context& context, const RevisionOptions& options, Direction direction) {
-    check_current(options);
+void preview_migration(Context& context, const RevisionOptions& options, Direction direction) {
     const LineageSet set = options.load_for(context);
     const std::string& target = options.targets.front();
     if (options.sql && options.show_steps) {
@@ -119,20 +121,39 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
     const migration::Scope scope = options.scope(context);
     revision::RunOptions run = run_options(context);
     run.stop = &stop_requested();
-    if (options.dry_run) {
-        const auto json = migration::dry_run(scope, set, request, run, std::cerr);
-        print(context, json, preflight::dry_run_text(json));
+    const auto json = migration::dry_run(scope, set, request, run, std::cerr);
+    print(context, json, preflight::dry_run_text(json));
+}
+
+void migrate(Context& context, const RevisionOptions& options, Direction direction) {
+    check_current(options);
+    if (options.sql || options.show_steps || options.dry_run) {
+        preview_migration(context, options, direction);
         return;
     }
-    const revision::RunReport report = migration::migrate(scope, set, request, run, std::cerr);
-    print(context, report_json(report), report_text(set, report));
-    update_settling_roles(context);
+    const migration::Request request{direction, options.targets.front(), options.discard_rows};
+    // Connecting takes about as long as reading a thousand files.
+    auto connecting = std::async(std::launch::async, [&] {
+        revision::RunOptions run = run_options(context);
+        run.stop = &stop_requested();
+        const migration::Scope scope{{options.lineage, options.directory}, run.connect};
+        return std::make_unique<migration::Migration>(scope, request, run, std::cerr);
+    });
+    LineageSet set = options.load();
+    revision::refuse_range(request.target);
+    const auto job = connecting.get();
+    if (options.directory.empty() && options.lineage.empty()) {
+        set = revision::without_foreign_app(std::move(set), job->session());
+    }
+    const revision::RunReport report = job->run(std::move(set));
+    print(context, report_json(report), report_text(job->lineages(), report));
+    update_settling_roles(context, job->session(), !report.steps.empty());
     const auto needs_grants = [](const revision::StepDone& step) {
         return step.id == "t0014_periods" || step.id == "t0017_pour_values" ||
                step.id == "t0018_fleet" || step.id == "t0019_server";
     };
     if (direction == Direction::upgrade && std::ranges::any_of(report.steps, needs_grants)) {
-        warn_of_outdated_roles(context);
+        warn_of_outdated_roles(job->session());
     }
 }
 

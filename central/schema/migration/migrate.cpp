@@ -61,6 +61,9 @@ auto preflight_gate(
         [&](const revision::AppliedHeads& applied, const std::vector<revision::PartStep>& steps) {
             if (request.direction == Direction::upgrade) {
                 refuse_unstamped(scope, set, applied);
+                if (steps.empty()) {
+                    return;
+                }
                 preflight::refuse_hazards(set, applied, steps, log);
                 pg::Session session(scope.connect);
                 preflight::refuse_ambiguous_zones(session, set, steps);
@@ -74,11 +77,12 @@ auto preflight_gate(
 
 /// Runs before the first step, because a database that a kill leaves half migrated is no longer
 /// empty and would count as production.
-void bootstrap_as_dev(const Scope& scope, const LineageSet& set) {
-    pg::Session session(scope.connect);
+void bootstrap_as_dev(pg::Session& session, const LineageSet& set) {
+    pg::Transaction transaction(session);
     for (const revision::DatabaseLineage& lineage : set) {
         revision::Ledger(session).bootstrap(lineage.name);
     }
+    transaction.commit();
     access::mark_as_dev(session);
 }
 
@@ -89,50 +93,48 @@ bool installs_beside_alembic(pg::Session& session, const Scope& scope) {
            revision::is_at_foreign_revision(session);
 }
 
-void record_own_alembic(pg::Session& session, const std::string& /*step*/, bool done) {
-    if (done) {
-        revision::set_keeps_alembic(session, true);
-    }
-}
-
 }  // namespace
 
-revision::RunReport migrate(
-    const Scope& scope,
-    const revision::LineageSet& set,
-    const Request& request,
-    revision::RunOptions run,
-    std::ostream& log
-) {
-    const bool upgrade = request.direction == Direction::upgrade;
-    bool is_new = false;
-    {
-        pg::Session session(scope.connect);
-        is_new =
-            upgrade && access::environment_of(session).source.empty() && access::is_empty(session);
-        if (!is_new) {
-            access::refuse_in_production(session, to_string(request.direction));
-        }
-        if (installs_beside_alembic(session, scope)) {
-            run.inside = record_own_alembic;
-        }
+Migration::Migration(Scope scope, Request request, revision::RunOptions run, std::ostream& log)
+    : scope_(std::move(scope)),
+      request_(std::move(request)),
+      log_(log),
+      runner_(set_, with_gates(std::move(run))) {
+    const access::FoundEnvironment found = access::environment_of(session());
+    is_new_ = request_.direction == Direction::upgrade && found.source.empty() &&
+              access::is_empty(session());
+    if (!is_new_ && found.environment == access::Environment::production) {
+        access::refuse_in_production(session(), to_string(request_.direction));
     }
-    const auto check = preflight_gate(scope, set, request, log);
-    run.discard_rows = request.discard_rows;
-    run.gate = [&](const revision::AppliedHeads& applied, const auto& steps) {
-        check(applied, steps);
-        if (is_new) {
-            bootstrap_as_dev(scope, set);
+    beside_alembic_ = installs_beside_alembic(session(), scope_);
+}
+
+revision::RunOptions Migration::with_gates(revision::RunOptions run) {
+    run.discard_rows = request_.discard_rows;
+    run.gate = [this](const revision::AppliedHeads& applied, const auto& steps) {
+        preflight_gate(scope_, set_, request_, log_)(applied, steps);
+        if (is_new_) {
+            bootstrap_as_dev(session(), set_);
         }
     };
-    revision::Runner runner(set, std::move(run));
-    revision::RunReport report = with_repair_hint(scope, [&] {
-        return upgrade ? runner.upgrade(request.target) : runner.downgrade(request.target);
+    run.inside = [this](pg::Session& in_step, const std::string& /*step*/, bool done) {
+        if (done && beside_alembic_) {
+            revision::set_keeps_alembic(in_step, true);
+        }
+    };
+    return run;
+}
+
+revision::RunReport Migration::run(revision::LineageSet set) {
+    set_ = std::move(set);
+    revision::RunReport report = with_repair_hint(scope_, [this] {
+        return request_.direction == Direction::upgrade ? runner_.upgrade(request_.target)
+                                                        : runner_.downgrade(request_.target);
     });
-    if (is_new) {
-        access::mark_as_dev(runner.session());
-        log << "this database is new and counts as dev. Before it serves a bar, run: "
-               "tapline-central environment production\n";
+    if (is_new_) {
+        access::mark_as_dev(session());
+        log_ << "this database is new and counts as dev. Before it serves a bar, run: "
+                "tapline-central environment production\n";
     }
     return report;
 }

@@ -16,15 +16,35 @@ struct Request {
     bool discard_rows = false;  ///< Lets a downgrade drop tables that hold rows.
 };
 
-/// Marks an empty database as dev. Throws Error{refused, "production" | "unstamped" | "lint" |
-/// "rows_would_go"} and the errors of revision::Runner.
-[[nodiscard]] revision::RunReport migrate(
-    const Scope& scope,
-    const revision::LineageSet& set,
-    const Request& request,
-    revision::RunOptions run,
-    std::ostream& log
-);
+/// One upgrade or downgrade. It needs the files only in run(), so they can be read while it
+/// connects.
+class Migration {
+  public:
+    /// Connects. Throws Error{refused, "production"}.
+    Migration(Scope scope, Request request, revision::RunOptions run, std::ostream& log);
+    Migration(const Migration&) = delete;
+    Migration& operator=(const Migration&) = delete;
+
+    /// Marks an empty database as dev. Throws Error{refused, "unstamped" | "lint" |
+    /// "rows_would_go"} and the errors of revision::Runner.
+    [[nodiscard]] revision::RunReport run(revision::LineageSet set);
+
+    /// Returns those that run() was given.
+    [[nodiscard]] const revision::LineageSet& lineages() const noexcept { return set_; }
+
+    [[nodiscard]] pg::Session& session() noexcept { return runner_.session(); }
+
+  private:
+    [[nodiscard]] revision::RunOptions with_gates(revision::RunOptions run);
+
+    Scope scope_;
+    Request request_;
+    std::ostream& log_;
+    revision::LineageSet set_;
+    bool is_new_ = false;
+    bool beside_alembic_ = false;
+    revision::Runner runner_;
+};
 
 /// Runs the same checks, also on production, and returns preflight::dry_run_json().
 [[nodiscard]] nlohmann::ordered_json dry_run(

@@ -73,10 +73,9 @@ void check_contracts(
 void note_minimums(pg::Session& session, const LineageSet& set, const AppliedHeads& heads) {
     std::vector<compat::Contract> contracts;
     for (std::size_t i = 0; i < set.size(); ++i) {
-        const IdSet there = applied_with_files(set[i].lineage, heads[i]);
         for (const Revision& revision : set[i].lineage.revisions()) {
             auto contract = contract_of(set[i].name, revision);
-            if (contract && there.contains(revision.id)) {
+            if (contract && applied_with_files(set[i].lineage, heads[i]).contains(revision.id)) {
                 contracts.push_back(*std::move(contract));
             }
         }

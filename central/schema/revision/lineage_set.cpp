@@ -142,18 +142,20 @@ LineageSet load_lineages(const LineageOptions& options) {
         }
     }
     Lineage app_lineage = load(app, Dialect::postgres);
+    const std::string typed = options.directory ? options.directory->string() : std::string{};
+    LineageSet set;
+    if (only == LineageName::app) {
+        set.push_back({LineageName::app, std::move(app_lineage), typed});
+        return set;
+    }
     IdSet app_ids = ids_of(app_lineage);
     // A bar with files of its own needn't have those that our first revisions stand on: beside its
     // own tables they don't (own_tables.hpp), else running them says what is missing.
     app_ids.merge(ids_of(load(embedded(LineageName::app), Dialect::postgres)));
-    const std::string typed = options.directory ? options.directory->string() : std::string{};
-    LineageSet set;
     if (only != LineageName::tapline) {
         set.push_back({LineageName::app, std::move(app_lineage), typed});
     }
-    if (only != LineageName::app) {
-        set.push_back({LineageName::tapline, load(tapline, Dialect::postgres, app_ids), typed});
-    }
+    set.push_back({LineageName::tapline, load(tapline, Dialect::postgres, app_ids), typed});
     return set;
 }
 

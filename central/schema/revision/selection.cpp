@@ -50,11 +50,14 @@ std::vector<std::string> ignored_sql_files(const fs::path& root) {
     for (fs::recursive_directory_iterator entry(root, unreadable), end;
          !unreadable && entry != end && ++seen < max_entries;
          entry.increment(unreadable)) {
+        if (entry.depth() == 0 && entry->path().native().ends_with(".sql")) {
+            continue;
+        }
         const fs::path folder = entry->path().parent_path().filename();
         const bool is_lineage =
             entry.depth() == 1 && (folder == "app" || folder == "tapline" || folder == "journal");
         const std::string extension = entry->path().extension().string();
-        const bool is_read = extension == ".sql" && (entry.depth() == 0 || is_lineage);
+        const bool is_read = extension == ".sql" && is_lineage;
         if (!is_read && entry->is_regular_file(unreadable) && lower_case(extension) == ".sql") {
             files.push_back(fs::relative(entry->path(), root, unreadable).string());
         }
