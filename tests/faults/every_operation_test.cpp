@@ -55,6 +55,8 @@ void work(const fs::path& file, Centre& centre, std::set<std::string>& promised)
     writer.pour(103);
     journal->mark_held(1'000, 5);
     drain(*journal, centre);
+    writer.pour(104);  // the checkpoint stores the hash of a single pour
+    drain(*journal, centre);
     journal->checkpoint();
 }
 
