@@ -9,7 +9,7 @@ import unittest
 import uuid
 from typing import Any
 
-from lab.aged_bar import KINDS, AgedBar, counting_cluster
+from lab.aged_bar import AUTHORISE, KINDS, AgedBar, counting_cluster
 from lab.cluster import Cluster
 from lab.long_run import LONG
 from lab.programs import ROOT
@@ -125,6 +125,17 @@ class HistoryCost(unittest.TestCase):
         for since, is_found in ((None, True), (booked_at, True), (now, False)):
             found = [row[0] for row in self.ask("bar_0004", "open pours", [visit], [since])]
             self.assertEqual(booking in found, is_found, since)
+
+    def test_fill_sorts_its_parameters_once(self) -> None:
+        self.begin()
+        for card in self.bar.cards:
+            self.bar.sql(AUTHORISE, (card,))
+        self.bar.sql("SET LOCAL plan_cache_mode = force_generic_plan;" + "".join(
+            f"SET LOCAL enable_{node} = off;" for node in ("seqscan", "hashjoin", "mergejoin", "material")))
+        for rules in ("bar_0004", "bar_0009"):
+            self.bar.sql(f"PREPARE {rules} AS {section(rules, 'fill')}")
+            plan = self.bar.sql(f"EXPLAIN ANALYZE EXECUTE {rules} ({', '.join(['NULL'] * 13)})")
+            self.assertIn("loops=1)", next(line for (line,) in plan if "WindowAgg" in line))
 
     def test_a_spelling_names_one_card_or_none(self) -> None:
         self.begin()

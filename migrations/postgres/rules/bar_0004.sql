@@ -58,6 +58,8 @@ ON CONFLICT (client_tx_id) DO NOTHING RETURNING pour_id
 
 -- tapline: fill
 -- As book, for rows that an authorisation has made.
+-- The OR is never needed for the result. Without it the planner starts from the pending rows, of which it expects one, and
+-- sorts the parameters again for each.
 UPDATE pours AS p SET client_tx_id = i.client_tx_id, guest_id = i.guest_id, card_uid = i.card_uid, keg_id = i.keg_id,
     volume_ml = i.volume_ml, amount_charged = i.amount, price_per_ml_at_pour = i.price_per_ml, poured_at = i.poured_at,
     sync_status = 'synced',
@@ -68,7 +70,7 @@ FROM (SELECT u.*, row_number() OVER (PARTITION BY u.visit_id, u.short_id ORDER B
         $9::numeric[], $10::timestamptz[], $11::uuid[], $12::text[], $13::int[])
         AS u(pour_id, client_tx_id, guest_id, card_uid, tap_id, keg_id, volume_ml, amount, price_per_ml, poured_at,
         visit_id, short_id, duration_ms)) i
-WHERE p.pour_id = i.pour_id AND p.sync_status = 'pending_sync'
+WHERE p.pour_id = i.pour_id AND (p.sync_status = 'pending_sync' OR i.pour_id IS NULL)
 
 -- tapline: release
 -- A visit that was authorised after its last pour is pouring now. A pour whose time isn't known is an old one. What was

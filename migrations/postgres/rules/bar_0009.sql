@@ -23,6 +23,7 @@ ORDER BY i.client_tx_id COLLATE "C"
 ON CONFLICT (client_tx_id) DO NOTHING RETURNING pour_id
 
 -- tapline: fill
+-- bar_0004 explains the OR.
 UPDATE pours AS p SET client_tx_id = i.client_tx_id, guest_id = i.guest_id, card_uid = i.card_uid, keg_id = i.keg_id,
     volume_ml = i.volume_ml, amount_charged = i.amount, price_per_ml_at_pour = i.price_per_ml, poured_at = now(),
     sync_status = 'synced', duration_ms = i.duration_ms, synced_at = now(),
@@ -33,7 +34,7 @@ FROM (SELECT u.*, row_number() OVER (PARTITION BY u.visit_id, u.short_id ORDER B
         $9::numeric[], $10::timestamptz[], $11::uuid[], $12::text[], $13::int[])
         AS u(pour_id, client_tx_id, guest_id, card_uid, tap_id, keg_id, volume_ml, amount, price_per_ml, poured_at,
         visit_id, short_id, duration_ms)) i
-WHERE p.pour_id = i.pour_id AND p.sync_status = 'pending_sync'
+WHERE p.pour_id = i.pour_id AND (p.sync_status = 'pending_sync' OR i.pour_id IS NULL)
 
 -- tapline: draw
 UPDATE kegs AS k SET current_volume_ml = k.current_volume_ml - i.ml,
