@@ -226,6 +226,10 @@ class Reconcile(unittest.TestCase):
             self.assertEqual(len(self.json_of(code=code)["gaps"][0]["pours"]), listed)
         self.verb("pours", "seen", "--gap", "1")
         self.assertEqual(self.json_of()["gaps"], [])
+        self.run_sql("UPDATE pours SET volume_ml = 900")
+        for time in (None, "2026-11-20 17:00Z"):
+            self.run_sql("UPDATE tapline.receipt SET corrected_at = %(time)s", time=time)
+            self.assertEqual(self.verb("reconcile", "--day", "2026-11-20", code=1).count("pours has 900 ml"), 1)
         self.run_sql("DELETE FROM pours")
         self.assertEqual(self.json_of("--journal", "all", code=1)["journals"][0]["differences"][0]["code"], "pour_gone")
         for wrong in (["--tap", "1"], ["--guest", GUEST, "--keg", KEG], ["--guest", "Ada"],

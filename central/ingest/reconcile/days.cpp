@@ -26,21 +26,33 @@ constexpr std::string_view named_sql =
     "SELECT $1 !~ '[0-9]' OR $1 !~ '[+-]0*[1-9]' AND"
     " EXISTS (SELECT FROM pg_timezone_names WHERE lower(name) = lower($1))";
 
-// Defines `compared`: each pour with what it should be. An accepted edit counts as right.
+// Defines `compared`: each pour of the day with what it should be. An accepted edit counts as
+// right. A pour has its receipt's time, or else that of the bar's row. The two kinds are read
+// apart, so that each can use an index; the coalesce() of times is the expression of
+// receipt_time_idx.
 constexpr std::string_view compared_pours_sql = R"sql(
-WITH {bar}, compared AS (
-    SELECT p.*, r.pour_id IS NOT NULL AS has_receipt, r.time_quality,
-        coalesce(a.volume_ml, r.volume_ml) AS right_ml, coalesce(a.amount, r.amount) AS right_amount,
-        CASE WHEN a.seq IS NOT NULL OR r.guest_id = {erased} THEN p.guest_id ELSE r.guest_id END AS right_guest
+WITH {bar}, of_day AS (
+    SELECT p.*, r.journal_id, r.epoch, r.seq, r.time_quality,
+        r.volume_ml AS charged_ml, r.amount AS charged_amount, r.guest_id AS charged_guest
+    FROM charges r JOIN bar_pours p ON p.pour_id = r.pour_id
+    WHERE r.corrected_at IS NOT NULL
+    AND coalesce(r.corrected_at, r.settled_at, r.recorded_at, to_timestamp(0)) >= $1::timestamptz
+    AND coalesce(r.corrected_at, r.settled_at, r.recorded_at, to_timestamp(0)) < $2::timestamptz
+    UNION ALL
+    SELECT p.*, r.journal_id, r.epoch, r.seq, r.time_quality, r.volume_ml, r.amount, r.guest_id
     FROM bar_pours p LEFT JOIN charges r ON r.pour_id = p.pour_id
-    LEFT JOIN (
+    WHERE r.corrected_at IS NULL AND p.poured_at >= $1::timestamptz AND p.poured_at < $2::timestamptz),
+compared AS (
+    SELECT p.*, p.seq IS NOT NULL AS has_receipt,
+        coalesce(a.volume_ml, p.charged_ml) AS right_ml, coalesce(a.amount, p.charged_amount) AS right_amount,
+        CASE WHEN a.seq IS NOT NULL OR p.charged_guest = {erased} THEN p.guest_id ELSE p.charged_guest END AS right_guest
+    FROM of_day p LEFT JOIN (
         SELECT DISTINCT ON (d.journal_id, d.epoch, d.seq) d.* FROM accepted_pour d WHERE d.code = 'pour_changed'
         ORDER BY d.journal_id, d.epoch, d.seq, d.accepted_at DESC) a
-    ON (a.journal_id, a.epoch, a.seq, a.volume_ml, a.amount) = (r.journal_id, r.epoch, r.seq, p.volume_ml, p.amount)
+    ON (a.journal_id, a.epoch, a.seq, a.volume_ml, a.amount) = (p.journal_id, p.epoch, p.seq, p.volume_ml, p.amount)
         AND a.guest_id IN (p.guest_id::text, {erased})
-    WHERE coalesce(r.corrected_at, p.poured_at) >= $1::timestamptz AND coalesce(r.corrected_at, p.poured_at) < $2::timestamptz
     -- A till may sell other things, too.
-    AND p.tap_id IS NOT NULL AND ($3::int IS NULL OR p.tap_id = $3::int))
+    WHERE p.tap_id IS NOT NULL AND ($3::int IS NULL OR p.tap_id = $3::int))
 )sql";
 
 // $1 from, $2 to, $3 tap_id or NULL. From 0009 on poured_at is the time of settling; the receipt
@@ -50,17 +62,19 @@ SELECT p.tap_id, count(*), coalesce(sum(p.volume_ml), 0)::bigint, coalesce(sum(p
     count(*) FILTER (WHERE p.has_receipt), coalesce(sum(p.right_ml), 0)::bigint, coalesce(sum(p.right_amount) * 100, 0)::bigint,
     count(*) FILTER (WHERE p.time_quality NOT IN ('exact', 'corrected')),
     coalesce(sum(p.volume_ml) FILTER (WHERE NOT p.has_receipt), 0)::bigint,
-    coalesce(sum(p.amount) FILTER (WHERE NOT p.has_receipt) * 100, 0)::bigint
+    coalesce(sum(p.amount) FILTER (WHERE NOT p.has_receipt) * 100, 0)::bigint,
+    bool_or(p.has_receipt AND (p.volume_ml, p.amount, p.guest_id) IS DISTINCT FROM (p.right_ml, p.right_amount, p.right_guest))
 FROM compared p
 -- An authorisation that waits for its pour, or never came to one.
 WHERE p.has_receipt OR p.volume_ml <> 0 OR p.amount <> 0
 GROUP BY p.tap_id ORDER BY p.tap_id
 )sql";
 
+// OFFSET 0: with the LIMIT in sight, the planner would walk through all pours in their order.
 constexpr std::string_view day_faults_sql = R"sql(
 SELECT p.tap_id, p.pour_id, format('the table pours has %s ml, amount %s, guest %s, but the receipt has %s ml, amount %s, guest %s',
     p.volume_ml, p.amount, p.guest_id, p.right_ml, p.right_amount, p.right_guest)
-FROM compared p
+FROM (SELECT * FROM compared OFFSET 0) p
 WHERE p.has_receipt AND (p.volume_ml, p.amount, p.guest_id) IS DISTINCT FROM (p.right_ml, p.right_amount, p.right_guest)
 ORDER BY p.poured_at, p.pour_id LIMIT 20
 )sql";
@@ -160,9 +174,11 @@ std::vector<TapDay> read_days(
     if (tap_id) {
         days[*tap_id].tap_id = *tap_id;
     }
+    bool has_faults = false;
     const std::string sums = std::string(compared_pours_sql).append(sums_sql);
     for (const pg::Row row : books.query(sums, from, to, tap_id)) {
         TapDay tap;
+        bool differs = false;
         pg::decode_into(
             row,
             tap.tap_id,
@@ -174,14 +190,20 @@ std::vector<TapDay> read_days(
             tap.receipt_cents,
             tap.uncertain,
             tap.own_ml,
-            tap.own_cents
+            tap.own_cents,
+            differs
         );
+        has_faults = has_faults || differs;
         tap.own_rows = tap.rows - tap.receipt_rows;
         days[tap.tap_id] = tap;
     }
-    const std::string faults = std::string(compared_pours_sql).append(day_faults_sql);
-    for (const pg::Row row : books.query(faults, from, to, tap_id)) {
-        days[row.integer(0)].faults.push_back({std::string(row.text(1)), std::string(row.text(2))});
+    if (has_faults) {
+        const std::string faults = std::string(compared_pours_sql).append(day_faults_sql);
+        for (const pg::Row row : books.query(faults, from, to, tap_id)) {
+            days[row.integer(0)].faults.push_back(
+                {std::string(row.text(1)), std::string(row.text(2))}
+            );
+        }
     }
     for (const pg::Row row : books.query(waiting_sql, from, to)) {
         add_waiting(wire::decode_row(row.bytes(0)), tap_id, days);

@@ -13,7 +13,8 @@ constexpr std::string_view has_balances_sql =
     "SELECT to_regclass('tapline.balance_change') IS NOT NULL";
 
 // $1 the account's key or NULL, $2 'guest' or 'keg'. A pour of ours is one with a receipt; where it
-// stands now doesn't matter.
+// stands now doesn't matter. No opening is older than {closed}; the tests against it are for
+// indexes.
 constexpr std::string_view accounts_sql = R"sql(
 WITH {bar}, opening AS (
     SELECT DISTINCT ON (o.subject_id) o.subject_id, o.value, o.began_at FROM (
@@ -27,7 +28,7 @@ WITH {bar}, opening AS (
 change AS (
     SELECT c.account, sum(c.effect) AS value, count(*) AS many
     FROM bar_changes c JOIN opening o ON o.subject_id = c.account
-    WHERE c.subject = $2::text AND c.changed_at > o.began_at GROUP BY c.account),
+    WHERE c.subject = $2::text AND c.changed_at > {closed} AND c.changed_at > o.began_at GROUP BY c.account),
 settled AS (
     SELECT o.subject_id AS account, count(*) AS many,
         sum(CASE $2::text WHEN 'guest' THEN r.amount * 100 ELSE r.volume_ml END) AS value
@@ -86,13 +87,13 @@ updated AS (
     SELECT o.subject_id, o.began_at, o.new_value, sum(b.new_value - b.old_value) AS moved
     FROM opening o JOIN tapline.balance_change b
         ON b.subject_id = o.subject_id AND b.change_id > o.change_id AND b.began_at = o.began_at
-    WHERE b.subject = $2::text GROUP BY o.subject_id, o.began_at, o.new_value)
+    WHERE b.subject = $2::text AND b.began_at > {closed} GROUP BY o.subject_id, o.began_at, o.new_value)
 SELECT d.subject_id, (d.new_value * unit.factor)::bigint, (d.moved * unit.factor)::bigint, d.id, d.kind,
     to_char(d.began_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'), d.effect
 FROM (
     SELECT u.subject_id, u.began_at, u.new_value, u.moved, c.id, c.kind, c.effect
     FROM updated u JOIN bar_changes c ON c.account = u.subject_id AND c.changed_at = u.began_at
-    WHERE c.subject = $2::text
+    WHERE c.subject = $2::text AND c.changed_at > {closed}
     UNION ALL
     SELECT u.subject_id, u.began_at, u.new_value, u.moved, p.pour_id, 'pour',
         CASE $2::text WHEN 'guest' THEN -(p.amount * 100)::bigint ELSE -p.volume_ml END

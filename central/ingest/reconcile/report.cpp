@@ -11,6 +11,12 @@ namespace tapline::reconcile {
 
 namespace {
 
+// All figures must be of one moment, whatever settles meanwhile. The rows of a day or a period lie
+// close together, so looking them up is cheaper than the planner assumes.
+constexpr std::string_view begin_report_sql =
+    "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY; SET LOCAL jit = off;"
+    " SET LOCAL random_page_cost = 1.1";
+
 [[noreturn]] void throw_not_found(const char* what, const std::string& id) {
     throw Error(
         ErrorKind::usage,
@@ -72,10 +78,7 @@ bool Report::balanced() const {
 
 Report build_report(pg::Session& session, const ReportRequest& request) {
     must_have_balances(session);
-    // All figures must be of one moment, whatever settles meanwhile.
-    const pg::Transaction snapshot(
-        session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY; SET LOCAL jit = off"
-    );
+    const pg::Transaction snapshot(session, begin_report_sql);
     return build_report(Books(session), request);
 }
 
