@@ -182,7 +182,6 @@ std::string wrong_clocks_text(const std::vector<fleet::WrongClock>& clocks) {
 }
 
 std::vector<health::Problem> read_fleet_problems(const Context& context, pg::Session& session) {
-    session.run("SET jit = off");
     health::IdleTapFinder idle_taps;
     return health::find_problems(
         health::read_state(session, idle_taps), context.settings().change.backup_age_h
@@ -191,6 +190,7 @@ std::vector<health::Problem> read_fleet_problems(const Context& context, pg::Ses
 
 void list_fleet(const Context& context) {
     pg::Session session(context.connect_options());
+    session.run("SET jit = off");
     const auto terms = fleet::journal_terms(session);
     const auto buffers = buffer_seconds(session);
     Json lines = Json::array();
