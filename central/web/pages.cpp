@@ -133,6 +133,10 @@ const Snapshot& Pages::snapshot(pg::Session& session) {
     return snapshot_;
 }
 
+void Pages::preload(pg::Session& session) {
+    idle_taps_.read_activity(session, health::read_now(session).utc_s);
+}
+
 const Snapshot& Pages::background_snapshot(pg::Session& session) {
     const MonoTime fresh_until = fresh_until_;
     if (snapshot(session).dashboard.devices.size() < large_fleet) {

@@ -36,6 +36,9 @@ class Pages {
     /// unless the fleet is large enough to make reading costly.
     [[nodiscard]] const Snapshot& background_snapshot(pg::Session& session);
 
+    /// Reads the four weeks of pours that the first snapshot would otherwise have to wait for.
+    void preload(pg::Session& session);
+
     /// After an action, whose effect the person expects to see.
     void forget() noexcept { fresh_until_ = {}; }
 

@@ -191,6 +191,7 @@ class Service::Impl {
                 std::rethrow_exception(failure);
             }
         });
+        reader_.later([this] { pages_.preload(reader_.session()); });
         run_maintenance();
         spdlog::info(
             "the page listens on {}:{}{}",

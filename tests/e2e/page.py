@@ -242,12 +242,11 @@ class Morning(PageCase):
 
     def test_a_large_fleet_is_read_by_two_sessions_and_by_one_if_the_role_may_have_no_more(self):
         furnish(self.stage.cluster, 1_000, 3_000)
-        self.sql(f"ALTER ROLE {PAGE_ROLE} CONNECTION LIMIT 2")
         site = self.serve()
         sessions = f"SELECT count(*) FROM pg_stat_activity WHERE usename = '{PAGE_ROLE}'"
-        wait_until(lambda: self.sql(sessions) == [(1,)], 30, "the actor connects before a second reader can")
+        wait_until(lambda: self.sql(sessions) == [(2,)], 30, "reader and actor connect before anybody looks")
+        self.sql(f"ALTER ROLE {PAGE_ROLE} CONNECTION LIMIT 2")
         site.get("/")
-        wait_until(lambda: self.sql(sessions) == [(2,)], 30, "reader and actor are connected")
         by_one = site.get("/")
         self.assertNotIn("unread", dict(by_one.needs()))
         self.assertTrue(by_one.rows("yesterday"))

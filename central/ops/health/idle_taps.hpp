@@ -4,6 +4,7 @@
 
 #include <map>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "central/db/pg/session.hpp"
@@ -19,17 +20,19 @@ class IdleTapFinder {
     /// Sets Device::idle_since. It needs the revision t0009_page.
     void mark(pg::Session& session, When now, std::vector<Device>& devices);
 
+    /// Reads the pours that it hasn't seen yet. An early call spares the first mark() that work.
+    void read_activity(pg::Session& session, std::int64_t now_s);
+
   private:
     struct Activity {
         PourHours hours;
         std::int64_t last_pour_s = 0;
     };
 
-    void read_activity(pg::Session& session, std::int64_t now_s);
     void add_activity(const pg::Result& rows);
     [[nodiscard]] std::map<std::string, When> find(pg::Session& session, std::int64_t now_s);
 
-    std::map<std::string, Activity> by_journal_;
+    std::unordered_map<std::string, Activity> by_journal_;
     std::int64_t pours_read_ = 0;
     std::int64_t read_until_s_ = 0;
     std::map<std::string, When> idle_since_;  ///< by device
