@@ -66,13 +66,14 @@ void Service::watch_files() {
     if (!loader_.keeps_running()) {
         return;
     }
-    const MonoTime retry_at = on_fallback_ || offline_ ? retry_files_at_ : MonoTime::max();
+    const bool faulty = on_fallback_ || offline_;
+    const MonoTime retry_at = faulty ? retry_files_at_ : MonoTime::max();
     auto compare = [this, settings = settings_, stamp = files_stamp_, retry_at] {
         if (clock_.now_mono() >= retry_at || loader_.change_stamp(settings) != stamp) {
             boost::asio::post(io_, [this] { check_files(); });
         }
     };
-    boost::asio::post(storage_, [this, compare] { watch_.on_tick(compare); });
+    boost::asio::post(storage_, [this, compare, faulty] { watch_.on_tick(compare, faulty); });
 }
 
 void Service::check_files() {

@@ -106,6 +106,14 @@ void Watch::remove(Store& store) {
     }
 }
 
+void Watch::on_tick(std::function<void()> handler, bool urgent) {
+    on_tick_ = std::move(handler);
+    on_tick_urgent_ = urgent;
+    if (urgent && !stopped_) {
+        tick_soon();
+    }
+}
+
 void Watch::start() {
     asio::post(tick_.get_executor(), [this] {
         arm_tick(0ms);
@@ -162,7 +170,7 @@ void Watch::tick() {
         on_tick_();
     }
     const bool fast =
-        !clock_alarm_.is_armed() ||
+        on_tick_urgent_ || !clock_alarm_.is_armed() ||
         std::ranges::any_of(entries_, [](const auto& entry) { return needs_fast_tick(*entry); });
     arm_tick(fast ? tick_period_ : idle_period_);
 }

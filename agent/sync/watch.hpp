@@ -14,7 +14,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -39,7 +38,7 @@ class Watch {
     };
 
     static constexpr std::chrono::milliseconds usual_tick_period{250};
-    static constexpr std::chrono::milliseconds usual_idle_period{2'000};
+    static constexpr std::chrono::milliseconds usual_idle_period{4'000};
 
     /// Only tests choose other periods, to see what the hints do without the poll.
     explicit Watch(
@@ -62,8 +61,9 @@ class Watch {
     /// On the storage executor. What was told before is still on its way to `home`.
     void remove(Store& store);
 
-    /// Lets another poll share the tick's wake-up. On the storage executor, as is the handler.
-    void on_tick(std::function<void()> handler) { on_tick_ = std::move(handler); }
+    /// Lets another poll share the tick's wake-up; an `urgent` one keeps the tick fast. On the
+    /// storage executor, as is the handler.
+    void on_tick(std::function<void()> handler, bool urgent = false);
 
     /// Polls at once, also when it is called again.
     void start();
@@ -126,6 +126,7 @@ class Watch {
     boost::asio::posix::stream_descriptor inotify_;
     ClockStepAlarm clock_alarm_;
     std::function<void()> on_tick_;
+    bool on_tick_urgent_ = false;
     std::vector<std::unique_ptr<Entry>> entries_;
     alignas(8) std::array<char, 4096> events_{};
     bool hint_armed_ = false;
