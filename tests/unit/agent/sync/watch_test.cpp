@@ -167,10 +167,11 @@ TEST_CASE("Watch: a commit without a hint brings the fast tick back until hints 
     REQUIRE(watched.falls_asleep());
     tap.exec(insert_pour);
     for (const auto& descriptor : fs::directory_iterator("/proc/self/fd")) {
-        if (fs::read_symlink(descriptor) == "anon_inode:inotify") {
-            std::array<char, 4096> lost{};
-            REQUIRE(::read(std::stoi(descriptor.path().filename()), lost.data(), lost.size()) > 0);
+        if (fs::read_symlink(descriptor) != "anon_inode:inotify") {
+            continue;
         }
+        std::array<char, 4096> lost{};
+        REQUIRE(::read(std::stoi(descriptor.path().filename()), lost.data(), lost.size()) > 0);
     }
     watched.watch.start();  // stands for the idle tick
     REQUIRE(watched.sees_change());
