@@ -8,9 +8,9 @@ from .cluster import Cluster
 TAPS = 20
 # The statements of docs/reconcile.md.
 TIME_INDEXES = [
-    "CREATE INDEX CONCURRENTLY ON pours (poured_at)",
-    "CREATE INDEX CONCURRENTLY ON pours (created_at)",
-    "CREATE INDEX CONCURRENTLY ON transactions (created_at)",
+    "CREATE INDEX CONCURRENTLY find_pours_by_poured_at ON pours (poured_at)",
+    "CREATE INDEX CONCURRENTLY find_pours_by_created_at ON pours (created_at)",
+    "CREATE INDEX CONCURRENTLY find_transactions_by_created_at ON transactions (created_at)",
 ]
 
 # A keg holds 140 pours, and there is a top-up for every ten. Of 199 pours, staff book one by hand, one is quarantined,
