@@ -70,6 +70,15 @@ class HistoryCost(unittest.TestCase):
         text = re.sub(r"\$(\d)", r"%(\1)s", re.sub(r"--.*", "", section(rules, name)).replace("%", "%%"))
         return self.bar.sql(text, {str(number): value for number, value in enumerate(values, 1)})
 
+    def apply_in_revision(self, bar: AgedBar, statements: list[str]) -> None:
+        project, file = (os.path.join(self.cluster.directory, name) for name in ("migrations", "indexes.sql"))
+        pathlib.Path(file).write_text("-- tapline: upgrade transaction=off\n" + ";\n".join(statements)
+                                      + ";\n-- tapline: downgrade\nSELECT 1;\n", encoding="utf-8")
+        revision = ["revision", "-m", "indexes", "--lineage", "app", "--dir", project, "--sql", file]
+        for words in (["init", project], revision, ["upgrade", "--dir", project]):
+            done = bar.command(*words)
+            self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
     def test_a_pour_reads_no_more_pages_in_an_old_bar(self) -> None:
         old = self.enterContext(AgedBar(self.cluster, "old").serving(1500 if LONG else 150, guests=30))
 
@@ -83,11 +92,11 @@ class HistoryCost(unittest.TestCase):
 
         expect_flat("live")
         advised = old.missing_indexes()
-        self.assertCountEqual([sql.split()[4] for sql in advised], ["visits", "cards", "audit_logs", "shifts"])
-        self.assertIn("CREATE INDEX CONCURRENTLY ON cards", " ".join(warnings(old)))
+        self.assertCountEqual([sql.split()[5] for sql in advised], ["visits", "cards", "audit_logs", "shifts"])
+        self.assertIn("CREATE INDEX CONCURRENTLY find_cards_by_card_uid ON cards", " ".join(warnings(old)))
         self.assertEqual(warnings(self.bar), [])
+        self.apply_in_revision(old, advised)
         for create in advised:
-            old.sql(create)
             self.bar.sql(create)
         self.assertEqual(old.missing_indexes() + warnings(old), [])
         for kind in KINDS:
@@ -148,7 +157,8 @@ class HistoryCost(unittest.TestCase):
     def test_own_rules_may_name_indexes_and_give_open_pours_one_parameter(self) -> None:
         path = pathlib.Path(self.cluster.directory, "mine.sql")
         open_pours = section("bar_0004", "open pours").replace("$2", "NULL")
-        for line, note in (("guests (last_name, balance)", "CONCURRENTLY ON guests (last_name, balance)"),
+        for line, note in (("guests (last_name, balance)", "find_guests_by_last_name_balance ON guests"),
+                           (f"guests ({'balance, ' * 6}last_name)", f"find_guests_by{'_balance' * 6}_ ON guests"),
                            ("guests", "must have the form"), ("guests (balance); SELECT (1)", "must have the form"),
                            ("guests (nickname)", "nickname")):
             path.write_text("-- Rules: mine\n-- Based On: bar_0016\n-- tapline: open pours\n"

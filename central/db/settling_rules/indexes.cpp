@@ -7,7 +7,9 @@
 #include <fmt/format.h>
 
 #include "central/db/sql/parse_tree.hpp"
+#include "central/db/sql/text.hpp"
 #include "common/error.hpp"
+#include "common/pour.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::bar {
@@ -30,17 +32,38 @@ struct IndexLine {
     std::string ordered_sql;  ///< reads the table in the order of the index
 };
 
+/// A revision needs the name to resume an interrupted build. The prefix avoids the names that
+/// PostgreSQL and SQLAlchemy give to other indexes of the same columns.
+std::string index_name(sql::Node ordered_select) {
+    constexpr std::size_t max_index_name_bytes = 63;
+    std::string table, columns;
+    sql::walk(ordered_select, [&](std::string_view key, sql::Node node) {
+        if (key == "RangeVar") {
+            table = node["relname"].text();
+        } else if (key == "ColumnRef") {
+            columns += "_" + joined(node["fields"].strings(), "_");
+        }
+        return true;
+    });
+    std::string name = fmt::format("find_{}_by{}", table, columns);
+    // Don't cut a UTF-8 character in two.
+    while (name.size() > max_index_name_bytes || !is_valid_utf8(name)) {
+        name.pop_back();
+    }
+    return sql::quote(name);
+}
+
 IndexLine parse_index_line(const SqlStatement& section, std::string_view text) {
     if (const auto open = text.find('('); open != std::string_view::npos && text.ends_with(')')) {
         const auto table = trimmed(text.substr(0, open));
         const auto keys = text.substr(open + 1, text.size() - open - 2);
-        IndexLine line{
-            std::string(table),
-            fmt::format("CREATE INDEX CONCURRENTLY ON {} ({})", table, keys),
-            fmt::format("SELECT FROM {} ORDER BY {}", table, keys)};
-        if (sql::Tree::parse(line.create_sql).statement() &&
-            sql::Tree::parse(line.ordered_sql).statement()) {
-            return line;
+        const std::string ordered = fmt::format("SELECT FROM {} ORDER BY {}", table, keys);
+        const sql::Tree tree = sql::Tree::parse(ordered);
+        const std::string create = fmt::format(
+            "CREATE INDEX CONCURRENTLY {} ON {} ({})", index_name(tree.statement()), table, keys
+        );
+        if (tree.statement() && sql::Tree::parse(create).statement()) {
+            return {std::string(table), create, ordered};
         }
     }
     refuse_text(section, fmt::format("`Index: {}` must have the form `Index: TABLE (KEYS)`", text));
