@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/file/backup.hpp"
 #include "agent/journal/file/checkpoint.hpp"
 #include "agent/journal/file/damaged_files.hpp"
 #include "agent/journal/file/database.hpp"
@@ -62,9 +61,6 @@ constexpr std::string_view sql_shrink = "PRAGMA shrink_memory";
 constexpr std::string_view sql_page_size = "PRAGMA page_size";
 constexpr std::string_view sql_page_count = "PRAGMA page_count";
 constexpr std::string_view sql_free_pages = "PRAGMA freelist_count";
-constexpr std::string_view sql_count_other_tables = R"sql(
-SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name <> 'pours'
-AND ltrim(name, '_') NOT GLOB 'tapline_*' AND name NOT GLOB 'sqlite_*')sql";
 // A number with less than a tenth of the busiest tap's pours is a stray row, not one of our taps.
 constexpr std::string_view sql_newest_taps =
     "WITH newest AS (SELECT tap_id, card_uid FROM pours ORDER BY seq DESC LIMIT 200), "
@@ -295,11 +291,6 @@ class SqliteJournal final : public Journal {
 
     std::int64_t checkpoint() override;
 
-    void sync_wal() override {
-        sync_file(database_.file().string() + "-wal");
-        database_.exec(sql_shrink);
-    }
-
     void watch_clock(const ClockSource& source) override { clock_.watch(source); }
 
     bool add_clock_measurement(const ClockMeasurement& measured) override {
@@ -527,7 +518,6 @@ Counts SqliteJournal::counts() {
     counts.file_bytes = database_.integer(sql_page_count) * page_bytes;
     counts.reusable_bytes = database_.integer(sql_free_pages) * page_bytes;
     counts.rows_kept = counts.max_seq - identity.pruned_through;
-    counts.has_other_tables = first_integer(database_.cached(sql_count_other_tables)) > 0;
     counts.free_bytes = free_bytes_beside(database_.file()).value_or(counts.free_bytes);
     return counts;
 }

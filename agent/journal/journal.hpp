@@ -146,10 +146,6 @@ class Journal : public JournalReader {
     /// up at once when somebody writes. Returns WAL pages left.
     virtual std::int64_t checkpoint() = 0;
 
-    /// Makes all commits survive a power cut, as a checkpoint does, but copies nothing and takes no
-    /// lock. Like a checkpoint, it frees the page cache.
-    virtual void sync_wal() {}
-
     /// From now on the journal compares new rows with this clock. Acks, marks and checkpoints store
     /// the result. It doesn't write, and repeating it has no effect.
     virtual void watch_clock(const ClockSource& source) = 0;

@@ -95,7 +95,7 @@ void Upkeep::opened() {
     prune_begun_ = false;
     counted_seq_ = -1;
     clock_due_ = true;
-    request_checkpoint();
+    wal_dirty_ = true;
     checkpoint_pause_ = {};
     heal_at_ = clock_.now_mono() + heal_pause;
     changed();
@@ -116,29 +116,12 @@ void Upkeep::wrote() {
     const auto now = clock_.now_mono();
     last_activity_ = now;
     wal_dirty_ = true;
-    wal_synced_ = false;
     if (!count_at_) {
         count_at_ = now + count_pause;
     }
-    wake_if_due_sooner();
-}
-
-void Upkeep::wake_if_due_sooner() {
     if (const Due due = next_due(); due.task != Task::none && due.at < sleeps_until_) {
         signal_.notify();
     }
-}
-
-void Upkeep::request_checkpoint() {
-    wal_dirty_ = true;
-    checkpoint_requested_ = true;
-}
-
-/// What central lacks must not depend on the -wal for long, because people remove that file or copy
-/// the journal without it.
-bool Upkeep::checkpoint_can_wait() const {
-    return !checkpoint_requested_ && status_.depth == 0 && status_.room < Room::alarm &&
-           !wal_is_large();
 }
 
 void Upkeep::found_full() {
@@ -184,19 +167,13 @@ Upkeep::Due Upkeep::next_due() const {
     if (count_at_) {
         consider(Task::count, *count_at_);
     }
-    const auto quiet = last_activity_ + rules_.checkpoint_quiet;
-    if (wal_dirty_ && checkpoint_can_wait()) {
-        if (!wal_synced_) {
-            consider(Task::sync_wal, quiet);
-        }
-        const auto at = last_activity_ + rules_.checkpoint_quiet_when_acked;
-        consider(Task::checkpoint, std::max(at, checkpoint_not_before_));
-    } else if (wal_dirty_) {
-        const auto at = wal_is_large() ? last_activity_ : quiet;
+    if (wal_dirty_) {
+        const auto at = wal_is_large() ? last_activity_ : last_activity_ + rules_.checkpoint_quiet;
         consider(Task::checkpoint, std::max(at, checkpoint_not_before_));
     }
     // The writer's time counts more; but a full card would stop it altogether.
     const bool at_once = status_.room >= Room::scarce;
+    const auto quiet = last_activity_ + rules_.checkpoint_quiet;
     consider(Task::prune, at_once ? prune_at_ : std::max(prune_at_, quiet));
     return due;
 }
@@ -211,10 +188,6 @@ asio::awaitable<void> Upkeep::perform(Task task) {
         }
         case Task::mark: {
             co_await mark();
-            co_return;
-        }
-        case Task::sync_wal: {
-            co_await sync_wal();
             co_return;
         }
         case Task::checkpoint: {
@@ -258,15 +231,7 @@ asio::awaitable<void> Upkeep::mark() {
     }
 }
 
-asio::awaitable<void> Upkeep::sync_wal() {
-    const auto activity = last_activity_;
-    auto work = [](journal::Journal& journal) { journal.sync_wal(); };
-    co_await store_.with(work);
-    wal_synced_ = last_activity_ == activity;
-}
-
 asio::awaitable<void> Upkeep::checkpoint() {
-    const bool was_quiet = clock_.now_mono() >= last_activity_ + rules_.checkpoint_quiet;
     const auto activity = last_activity_;
     const auto before = status_.wal_pages;
     auto work = [](journal::Journal& journal) { return journal.checkpoint(); };
@@ -277,8 +242,6 @@ asio::awaitable<void> Upkeep::checkpoint() {
     if (status_.wal_pages == 0) {
         // A commit that came meanwhile has pages of its own in the WAL.
         wal_dirty_ = last_activity_ != activity;
-        // A request stands until the writes that caused it have ended.
-        checkpoint_requested_ = checkpoint_requested_ && (wal_dirty_ || !was_quiet);
         checkpoint_pause_ = {};
         co_return;
     }
@@ -332,9 +295,6 @@ asio::awaitable<void> Upkeep::count() {
     if (others_wrote && poured && counted_seq_ >= 0) {
         status_.left_wal_mode = false;
     }
-    if (others_wrote && (!poured || counts.has_other_tables)) {
-        request_checkpoint();
-    }
     if (others_wrote && !poured) {
         heal_anew_ = true;
         heal_at_ = std::max(now, heal_anew_not_before_);
@@ -375,7 +335,6 @@ asio::awaitable<void> Upkeep::heal() {
         heal_at_ = clock_.now_mono() + heal_pause;
     }
     if (healed.rows > 0) {
-        request_checkpoint();
         wrote();
     }
 }
@@ -405,9 +364,7 @@ asio::awaitable<void> Upkeep::prune() {
     // is full it is too late to write.
     const auto period = scarce ? rules_.first_prune : rules_.prune_period;
     prune_at_ = clock_.now_mono() + (pruned.more ? prune_pause : period);
-    if (pruned.rows > 0) {
-        request_checkpoint();
-    }
+    wal_dirty_ = wal_dirty_ || pruned.rows > 0;
     if (!count_at_) {
         count_at_ = clock_.now_mono();  // others fill the card, too
     }
@@ -477,7 +434,6 @@ asio::awaitable<void> Upkeep::note_clock() {
     const bool written = co_await store_.with(work);
     clock_due_ = clock_stepped();
     if (written) {
-        request_checkpoint();
         wrote();
     }
 }

@@ -25,9 +25,6 @@ struct UpkeepRules {
     /// Rows under one lock; the writer's program waits 100 ms at most before it gives up.
     std::int64_t marks_per_lock = 500;
     std::chrono::milliseconds checkpoint_quiet{5'000};
-    /// Applies instead while the WAL holds only pours that central has. They are synced after
-    /// checkpoint_quiet. A checkpoint for each pour would more than double the agent's writes.
-    std::chrono::milliseconds checkpoint_quiet_when_acked{600'000};
     /// The writer's own checkpoint comes at 1000 pages and must not meet ours.
     std::int64_t checkpoint_pages = 250;
     /// The same where the room that a long WAL takes is what the tap's next pours need.
@@ -87,7 +84,7 @@ class Upkeep {
     void on_counted(std::function<void()> handler) { on_counted_ = std::move(handler); }
 
   private:
-    enum class Task { none, clock, mark, sync_wal, checkpoint, count, heal, prune, make_room };
+    enum class Task { none, clock, mark, checkpoint, count, heal, prune, make_room };
 
     struct Due {
         Task task = Task::none;
@@ -95,13 +92,8 @@ class Upkeep {
     };
 
     [[nodiscard]] Due next_due() const;
-    void wake_if_due_sooner();
-    [[nodiscard]] bool checkpoint_can_wait() const;
-    /// After a write that is neither a pour nor an ack.
-    void request_checkpoint();
     [[nodiscard]] boost::asio::awaitable<void> perform(Task task);
     [[nodiscard]] boost::asio::awaitable<void> mark();
-    [[nodiscard]] boost::asio::awaitable<void> sync_wal();
     [[nodiscard]] boost::asio::awaitable<void> checkpoint();
     [[nodiscard]] boost::asio::awaitable<void> count();
     [[nodiscard]] boost::asio::awaitable<void> heal();
@@ -140,8 +132,6 @@ class Upkeep {
     bool heal_anew_ = false;
     MonoTime heal_anew_not_before_;
     bool wal_dirty_ = false;
-    bool wal_synced_ = false;
-    bool checkpoint_requested_ = false;
     MonoTime last_activity_;
     std::chrono::milliseconds checkpoint_pause_{};
     MonoTime checkpoint_not_before_;

@@ -3,8 +3,6 @@
 // bench/README.md has them as a table.
 #include <optional>
 
-#include <boost/asio/co_spawn.hpp>
-#include <boost/asio/io_context.hpp>
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 #include <sqlite3.h>
@@ -12,11 +10,9 @@
 #include "agent/journal/file/disk_use.hpp"
 #include "agent/journal/journal.hpp"
 #include "agent/journal/schema/adopt.hpp"
-#include "agent/sync/upkeep.hpp"
 #include "tests/faults/shim_vfs.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/sqlite/test_boot.hpp"
-#include "tests/support/fake_clock.hpp"
 #include "tests/support/report.hpp"
 
 namespace fs = std::filesystem;
@@ -75,8 +71,7 @@ struct PerPour {
 class WearBar {
   public:
     explicit WearBar(const TempDir& dir) : file_(make(dir)), disk_(file_) {
-        spawn(store_.open());
-        journal_ = store_.peek();
+        journal_ = Journal::open(file_);
         note_boot(*journal_, "1");
         writer_.emplace(file_);
         drain();
@@ -84,49 +79,16 @@ class WearBar {
         start();
     }
 
-    ~WearBar() {
-        upkeep_.stop();
-        run_ready();
-    }
-
-    /// From now on the agent's own upkeep decides when to sync and checkpoint, in virtual time.
-    void start_upkeep() {
-        upkeep_.opened();
-        upkeep_.expect_ack(true);
-        spawn(upkeep_.run());
-        pass(std::chrono::minutes(2));
-        start();
-    }
-
-    void pass(std::chrono::seconds time) {
-        for (auto left = time.count(); left > 0; --left) {
-            run_ready();
-            clock_.advance(std::chrono::seconds(1));
-        }
-        run_ready();
-    }
-
-    void write(std::string_view sql) {
-        writer_->exec(sql);
-        upkeep_.changed();
-    }
-
     void start() {
         all_before_ = disk_.all();
         agent_before_ = disk_use();
-        writers_ = {};
         pours_ = 0;
     }
 
     void pour() {
         ++number_;
         ++pours_;
-        const auto before = disk_.all();
         REQUIRE(writer_->insert(release("gen8").insert, id_of(number_), 250) == SQLITE_OK);
-        const auto used = disk_.all() - before;
-        writers_.written_bytes += used.written_bytes;
-        writers_.syncs += used.syncs;
-        upkeep_.changed();
     }
 
     /// Batches until nothing is left, acks written down.
@@ -146,7 +108,6 @@ class WearBar {
                 ack.evidence.push_back({row.seq, std::string(usual_evidence_bytes, 'x')});
             }
             journal_->record_ack(ack);
-            upkeep_.wrote();
         }
     }
 
@@ -163,24 +124,13 @@ class WearBar {
     }
 
     [[nodiscard]] PerPour writers_per_pour() const {
+        const auto theirs = all() - agents();
         return {
-            static_cast<double>(writers_.written_bytes) / pours_,
-            static_cast<double>(writers_.syncs) / pours_};
+            static_cast<double>(theirs.written_bytes) / pours_,
+            static_cast<double>(theirs.syncs) / pours_};
     }
 
   private:
-    void run_ready() {
-        io_.restart();
-        io_.poll();
-    }
-
-    void spawn(boost::asio::awaitable<void> work) {
-        boost::asio::co_spawn(io_, std::move(work), [](const std::exception_ptr& failure) {
-            CHECK(failure == nullptr);
-        });
-        run_ready();
-    }
-
     static fs::path make(const TempDir& dir) {
         auto file = dir / "local_journal.db";
         make_journal(file, "gen8", 0);
@@ -197,15 +147,9 @@ class WearBar {
     fs::path file_;
     TallyDisk disk_;
     std::optional<Plain> writer_;
-    boost::asio::io_context io_;
-    FakeClock clock_;
-    sync::Store store_{io_.get_executor(), [this] { return Journal::open(file_); }};
-    sync::SyncStatus status_;
-    sync::Upkeep upkeep_{{}, clock_, store_, status_};
-    Journal* journal_ = nullptr;
+    std::unique_ptr<Journal> journal_;
     DiskUse all_before_;
     DiskUse agent_before_;
-    DiskUse writers_;
     int number_ = pours_of_a_week;
     int pours_ = 0;
 };
@@ -219,22 +163,6 @@ void tell_wear(const std::string& what, const PerPour& writer, const PerPour& ag
         agent.bytes / 1'000,
         agent.syncs
     ));
-}
-
-/// Includes the checkpoint after the last pour.
-PerPour wear_at_intervals(const std::string& what, int pours, std::chrono::seconds interval) {
-    const TempDir dir;
-    WearBar bar(dir);
-    bar.start_upkeep();
-    for (int pour = 0; pour < pours; ++pour) {
-        bar.pour();
-        bar.drain();
-        bar.pass(interval);
-    }
-    bar.pass(std::chrono::minutes(11));
-    REQUIRE(bar.journal().counts().wal_pages == 0);
-    tell_wear(what, bar.writers_per_pour(), bar.agents_per_pour());
-    return bar.agents_per_pour();
 }
 
 }  // namespace
@@ -284,50 +212,38 @@ TEST_CASE("what the agent says of its writes and syncs is what the disk saw") {
 }
 
 TEST_CASE("a pour now and then costs the card no more than it does today") {
-    const auto agent = wear_at_intervals("a pour every 5 minutes", 100, std::chrono::minutes(5));
-    CHECK(agent.bytes <= 17'000);
-    CHECK(agent.syncs <= 1.1);
-}
-
-TEST_CASE("A pour long after any other costs the card a checkpoint of its own") {
-    const auto agent = wear_at_intervals("a pour every 15 minutes", 100, std::chrono::minutes(15));
+    const TempDir dir;
+    WearBar bar(dir);
+    constexpr int pours = 100;
+    for (int pour = 0; pour < pours; ++pour) {
+        bar.pour();
+        bar.drain();
+        REQUIRE(bar.journal().checkpoint() == 0);
+    }
+    const auto agent = bar.agents_per_pour();
+    tell_wear("a pour now and then", bar.writers_per_pour(), agent);
     CHECK(agent.bytes <= 42'000);
-    CHECK(agent.syncs <= 3);
+    CHECK(agent.syncs <= 2);
 }
 
 TEST_CASE("a full bar costs the card no more than it does today") {
-    const auto agent = wear_at_intervals("a pour every second", 400, std::chrono::seconds(1));
-    CHECK(agent.bytes <= 17'000);
-    CHECK(agent.syncs <= 0.06);
-}
-
-TEST_CASE("After five quiet seconds the WAL is synced, and holds nothing that central lacks") {
     const TempDir dir;
     WearBar bar(dir);
-    bar.start_upkeep();
-    bar.pour();
-    bar.drain();
-    bar.pass(std::chrono::seconds(4));
-    CHECK(bar.agents().syncs == 0);
-    bar.pass(std::chrono::seconds(1));
-    CHECK(bar.agents().syncs == 1);
-    bar.pass(std::chrono::minutes(5));
-    CHECK(bar.agents().syncs == 1);
-    CHECK(bar.journal().counts().wal_pages > 0);
-
-    SECTION("a pour without an ack") {
-        bar.pour();
-    }
-    SECTION("a commit without a pour") {
-        bar.write("PRAGMA user_version = 2");
-    }
-    SECTION("the tap's own table, written together with an acked pour") {
-        bar.write("CREATE TABLE cleaning AS SELECT 1 AS day");
+    constexpr int pours = 400;
+    std::int64_t checkpoints = 0;
+    for (int pour = 0; pour < pours; ++pour) {
         bar.pour();
         bar.drain();
+        if (bar.journal().counts().wal_pages > 250) {
+            REQUIRE(bar.journal().checkpoint() == 0);
+            ++checkpoints;
+        }
     }
-    bar.pass(std::chrono::seconds(8));  // the `held` mark comes after 2 s
-    CHECK(bar.journal().counts().wal_pages == 0);
+    REQUIRE(checkpoints > 3);
+    const auto agent = bar.agents_per_pour();
+    tell_wear("a full bar", bar.writers_per_pour(), agent);
+    CHECK(agent.bytes <= 22'000);
+    CHECK(agent.syncs <= 0.06);
 }
 
 TEST_CASE("a backlog costs the card little more than its rows when it drains") {

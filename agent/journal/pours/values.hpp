@@ -37,7 +37,6 @@ struct Counts {
     std::int64_t file_bytes = 0;      ///< of the journal without its -wal
     std::int64_t reusable_bytes = 0;  ///< of these, what pruned pours left for later ones
     std::int64_t rows_kept = 0;       ///< about: from the first that may be there to the last
-    bool has_other_tables = false;    ///< besides `pours` and our own; central has no copy of them
 };
 
 struct BatchLimits {
