@@ -426,7 +426,7 @@ class SqliteJournal final : public Journal {
         Database& database, Access access
     );
     std::int64_t copy_back();
-    void save_deferred_notes();
+    void save_unmarked_rows();
     void confirm_in_steps(const AckRecord& ack, Seq acked);
     void confirm_in_steps(Seq after, Seq through, Manners manners);
     void requeue_quarantined(Seq after, Seq through, Manners manners);
@@ -609,7 +609,7 @@ std::int64_t SqliteJournal::checkpoint() {
     }
     // Who begins the -wal anew syncs its header under the write lock, so it had better not be us.
     if (checkpointer_->pages_left() > 0) {
-        save_deferred_notes();
+        save_unmarked_rows();
         reserve_.hold_pages(database_);
     }
     auto pages_left = copy_back();
@@ -628,20 +628,14 @@ std::int64_t SqliteJournal::checkpoint() {
     return pages_left;
 }
 
-/// Notes the rows that got neither an ack nor a mark, as with tap_gate = "ack" during an outage,
-/// and stores the hashes that acks have deferred.
-void SqliteJournal::save_deferred_notes() {
+/// Notes the rows that got neither an ack nor a mark, as with tap_gate = "ack" during an outage.
+void SqliteJournal::save_unmarked_rows() {
     // The checkpoint matters more, and must not wait for a writer or for free space.
     if (reserve_.needed() || writer_of(database_.file())) {
         return;
     }
     try {
         note_clock();
-        if (witness_.is_ours() && !cursor_.deferred_points(rows_).empty()) {
-            Transaction transaction(database_, Manners::readers_first);
-            cursor_.store_deferred_points(rows_);
-            transaction.commit();
-        }
     } catch (const Error& failure) {
         if (failure.kind() != ErrorKind::storage_busy &&
             failure.kind() != ErrorKind::storage_full && failure.code() != "replaced") {

@@ -55,7 +55,10 @@ void work(const fs::path& file, Centre& centre, std::set<std::string>& promised)
     writer.pour(103);
     journal->mark_held(1'000, 5);
     drain(*journal, centre);
-    writer.pour(104);  // the checkpoint stores the hash of a single pour
+    writer.pour(104);  // the hash of a single pour is stored with the next larger batch
+    drain(*journal, centre);
+    writer.pour(105);
+    writer.pour(106);
     drain(*journal, centre);
     journal->checkpoint();
 }

@@ -222,7 +222,7 @@ TEST_CASE("a pour now and then costs the card no more than it does today") {
     }
     const auto agent = bar.agents_per_pour();
     tell_wear("a pour now and then", bar.writers_per_pour(), agent);
-    CHECK(agent.bytes <= 42'000);
+    CHECK(agent.bytes <= 33'000);
     CHECK(agent.syncs <= 2);
 }
 
@@ -242,7 +242,7 @@ TEST_CASE("a full bar costs the card no more than it does today") {
     REQUIRE(checkpoints > 3);
     const auto agent = bar.agents_per_pour();
     tell_wear("a full bar", bar.writers_per_pour(), agent);
-    CHECK(agent.bytes <= 22'000);
+    CHECK(agent.bytes <= 17'000);
     CHECK(agent.syncs <= 0.06);
 }
 

@@ -350,7 +350,10 @@ TEST_CASE("The hashes of single pours are stored in groups, and a restart loses 
         chain.erase(chain.begin() + 32, chain.begin() + 39);
     }
     CHECK(opened->chain_points(100) == chain);
-    opened->checkpoint();
+    opened->note_prunable(38);
+    journal::PruneOrder order;
+    order.at_least = 1;
+    CHECK(opened->prune(order).rows == 38);
     CHECK(stored() == std::to_string(chain.size() - 1));
     CHECK(opened->chain_points(100) == chain);
 }

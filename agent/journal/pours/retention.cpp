@@ -59,6 +59,7 @@ Pruned Retention::prune(Database& database, Rows& rows, Cursor& cursor, const Pr
     if (!has_guards(database)) {
         return result;  // these may be unsent pours with new numbers
     }
+    cursor.store_deferred_points(rows);  // they are computed from the rows
     result.rows = rows.remove(identity.pruned_through, part.last);
     // Twice as many, to catch up with pours that an older agent has pruned.
     prune_evidence(database, part.last, 2 * order.rows);
