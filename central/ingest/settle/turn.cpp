@@ -16,8 +16,18 @@ bool TurnQueue::empty() {
 
 Ticket::Ticket(TurnQueue& queue, Mode mode) : queue_(queue), mode_(mode) {
     std::unique_lock lock(queue_.mutex_);
-    if (std::chrono::steady_clock::now() < queue_.suspended_until_) {
+    const auto now = std::chrono::steady_clock::now();
+    if (now < queue_.suspended_until_) {
         mode_ = Mode::exclusive;
+    }
+    // A round's time counts from its first overlap, so that slow transactions overlap too.
+    const auto& tickets = queue_.tickets_;
+    const bool has_overlap = std::any_of(tickets.begin(), tickets.end(), [](const Ticket* other) {
+        return other->overlapped_;
+    });
+    starts_round_ = has_overlap && now - queue_.round_start_ >= queue_.round_length_;
+    if (starts_round_ || !has_overlap) {
+        queue_.round_start_ = now;
     }
     queue_.tickets_.push_back(this);
     queue_.changed_.wait(lock, [this] { return may_begin(); });
@@ -63,8 +73,9 @@ void Ticket::will_change(const std::string& payer, const std::string& keg) {
 bool Ticket::may_begin() const {
     const auto& tickets = queue_.tickets_;
     const auto own = std::find(tickets.begin(), tickets.end(), this);
-    return std::none_of(tickets.begin(), own, [this](const Ticket* older) {
-        return is_exclusive() || older->is_exclusive();
+    return std::none_of(tickets.begin(), own, [&](const Ticket* older) {
+        const bool awaits_round = older->starts_round_ && older != tickets.front();
+        return starts_round_ || awaits_round || is_exclusive() || older->is_exclusive();
     });
 }
 

@@ -19,8 +19,15 @@ struct AccountKeys {
 class Ticket;
 
 /// The running and waiting transactions, the oldest first. Thread-safe; must outlive its tickets.
+///
+/// Only tickets of the same round overlap. PostgreSQL lets the share locks of new inserts pass a
+/// waiting FOR UPDATE, so the bar's backend needs the gap between two rounds.
 class TurnQueue {
   public:
+    TurnQueue() = default;
+
+    explicit TurnQueue(std::chrono::milliseconds round_length) : round_length_(round_length) {}
+
     /// Makes the tickets that are created during this time exclusive.
     void suspend_overlap(std::chrono::milliseconds duration);
     [[nodiscard]] bool empty();
@@ -32,6 +39,8 @@ class TurnQueue {
     std::condition_variable changed_;
     std::vector<Ticket*> tickets_;
     std::chrono::steady_clock::time_point suspended_until_;
+    std::chrono::milliseconds round_length_{1'000};
+    std::chrono::steady_clock::time_point round_start_;
 };
 
 /// A transaction's place in the queue, from before its BEGIN until after its COMMIT or ROLLBACK.
@@ -69,6 +78,7 @@ class Ticket {
 
     TurnQueue& queue_;
     Mode mode_;
+    bool starts_round_ = false;
     State state_ = State::queued;
     bool overlapped_ = false;
     AccountKeys stale_;

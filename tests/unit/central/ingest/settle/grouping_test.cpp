@@ -78,6 +78,21 @@ TEST_CASE("Turns: one ticket has the turn, and the next learns what it changed")
     CHECK(older.stale_accounts().kegs.contains("lager"));
 }
 
+TEST_CASE("Turns: a new round waits until the last one has released its locks") {
+    TurnQueue queue(std::chrono::milliseconds(0));
+    auto first = std::make_unique<Ticket>(queue, Ticket::Mode::overlapping);
+    auto second = std::make_unique<Ticket>(queue, Ticket::Mode::overlapping);
+    first.reset();
+    bool overlapped = true;
+    std::thread third([&] {
+        overlapped = Ticket(queue, Ticket::Mode::overlapping).has_overlapped();
+    });
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    second.reset();
+    third.join();
+    CHECK_FALSE(overlapped);
+}
+
 TEST_CASE("Turns: while overlap is suspended, each ticket runs alone") {
     TurnQueue queue;
     queue.suspend_overlap(std::chrono::hours(1));
