@@ -85,7 +85,6 @@ void Service::write_status() {
     std::int64_t depth = 0;
     std::int64_t acked = 0;
     Seq newest = 0;
-    std::int64_t wal_pages = 0;
     std::vector<std::string> states;
     for (const auto& served : served_) {
         const auto& journal = served.syncer.status();
@@ -93,10 +92,9 @@ void Service::write_status() {
         depth += journal.depth;
         acked += journal.acked_pours;
         newest += journal.max_seq;
-        wal_pages += journal.wal_pages;
         states.emplace_back(sync::name_of(journal.state));
     }
-    wear_.note(clock_.now_mono(), journal::disk_use(), acked, newest, wal_pages);
+    wear_.note(clock_.now_mono(), journal::disk_use(), acked, newest);
     status.wear = wear_.figures();
     if (status_file_) {
         status_file_->write(encode(status));

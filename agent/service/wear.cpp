@@ -4,24 +4,17 @@
 
 namespace tapline::service {
 
-void Wear::note(
-    MonoTime now,
-    const journal::DiskUse& use,
-    std::int64_t acked,
-    Seq newest,
-    std::int64_t wal_pages
-) {
-    const Look look{now, use, acked, newest, wal_pages};
+void Wear::note(MonoTime now, const journal::DiskUse& use, std::int64_t acked, Seq newest) {
+    const Look look{now, use, acked, newest};
     if (!last_) {
         // Counters begin at 0 with the program. Its start writes down the boot: no idle hour's.
         last_ = Look{now, {}, 0, newest};
         busy_until_ = now + wear_quiet;
     }
     const bool moved = acked != last_->acked || newest != last_->newest;
+    const bool idle = !moved && last_->at >= busy_until_;
     const auto bytes = use.written_bytes - last_->use.written_bytes;
     const auto syncs = use.syncs - last_->use.syncs;
-    const bool checkpointed = wal_pages < last_->wal_pages;
-    const bool idle = !moved && !checkpointed && last_->at >= busy_until_;
     if (idle) {
         figures_.idle_ms += (now - last_->at).count();
         figures_.idle_bytes += bytes;

@@ -21,7 +21,7 @@ struct WearFigures {
 };
 
 /// Until so long after the last sign of a pour, writing is that pour's: marks come after 2 s, the
-/// sync of the -wal after 5 quiet ones.
+/// checkpoint after 5 quiet ones.
 inline constexpr std::chrono::milliseconds wear_quiet{15'000};
 
 /// Pure: whoever writes the status tells it the counters as they are. What lies between two looks
@@ -29,14 +29,8 @@ inline constexpr std::chrono::milliseconds wear_quiet{15'000};
 class Wear {
   public:
     /// acked: pours acked so far; newest: sum of the journals' newest seqs. Both only matter by
-    /// their change. Fewer wal_pages mean a checkpoint, which belongs to pours however late it is.
-    void note(
-        MonoTime now,
-        const journal::DiskUse& use,
-        std::int64_t acked,
-        Seq newest,
-        std::int64_t wal_pages = 0
-    );
+    /// their change.
+    void note(MonoTime now, const journal::DiskUse& use, std::int64_t acked, Seq newest);
 
     [[nodiscard]] const WearFigures& figures() const noexcept { return figures_; }
 
@@ -46,7 +40,6 @@ class Wear {
         journal::DiskUse use;
         std::int64_t acked = 0;
         Seq newest = 0;
-        std::int64_t wal_pages = 0;
     };
 
     std::optional<Look> last_;

@@ -298,9 +298,4 @@ TEST_CASE("Wear: what is written is a pour's until the card had time to rest, th
     wear.note(MonoTime(180s), {13, 2'600, 7}, 1, 3);
     CHECK(wear.figures().pours == 4);
     CHECK(wear.figures().idle_ms == 60'000);
-    // A late checkpoint belongs to the pours that it copies.
-    wear.note(MonoTime(240s), {13, 2'600, 7}, 1, 3, 12);
-    wear.note(MonoTime(900s), {14, 3'600, 9}, 1, 3, 0);
-    CHECK(wear.figures().idle_bytes == 100);
-    CHECK(wear.figures().busy_bytes == 3'500);
 }
