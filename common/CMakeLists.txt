@@ -23,6 +23,7 @@ endif()
 target_link_libraries(tapline_common PUBLIC tapline_version)
 # An object, so that a program links it before all libraries.
 add_library(tapline_string OBJECT string_impl.cpp)
+target_include_directories(tapline_string PRIVATE ${CMAKE_SOURCE_DIR})
 # Most tests link the library above and need no command line.
 tapline_library(tapline_command_line SMALL SOURCES command_line.cpp LINK tapline_common CLI11::CLI11)
 add_subdirectory(revision)
