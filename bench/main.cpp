@@ -48,6 +48,15 @@ void add_drain(CLI::App& app, DrainOptions& options) {
         ->check(CLI::Range(1, 50));
     app.add_option("--agents", options.agents, "Agent processes")->check(CLI::Range(1, 16));
     app.add_option("--rounds", options.rounds, "Runs of each side")->check(CLI::Range(1, 50));
+    const auto set_revision = [&options](const std::string& name) {
+        options.revision = name == "0016" ? BarRevision::r0016 : BarRevision::r0001;
+    };
+    app.add_option_function<std::string>("--revision", set_revision, "Of the bar's schema")
+        ->check(CLI::IsMember({"0001", "0016"}));
+    app.add_flag("--tls", options.tls, "Also drain with TLS");
+    app.add_flag("--undated", options.undated, "Pours whose time is unknown");
+    app.add_option("--bare-rows", options.bare_rows, "Per bare transaction (default: the fastest)")
+        ->check(CLI::Range(1, 100'000));
 }
 
 void add_bare(CLI::App& app, BareOptions& options) {
@@ -72,6 +81,7 @@ void add_latency(CLI::App& app, LatencyOptions& options) {
 
 void add_footprint(CLI::App& app, FootprintOptions& options) {
     app.add_option("--seconds", options.seconds, "Of each period")->check(CLI::Range(1, 3'600));
+    app.add_flag("--idle-only", options.idle_only, "Measure only the idle agent");
 }
 
 void add_connections(CLI::App& app, ConnectionOptions& options) {
@@ -95,6 +105,7 @@ void add_revisions(CLI::App& app, RevisionOptions& options) {
     app.add_option("--noop-rounds", options.noop_rounds)->check(CLI::Range(1, 200));
     app.add_option("--small-rounds", options.small_rounds)->check(CLI::Range(1, 200));
     app.add_option("--check-rounds", options.check_rounds)->check(CLI::Range(1, 200));
+    app.add_flag("--only-psql", options.only_psql, "Leave out Alembic and check");
 }
 
 void add_writer(CLI::App& app, WriterOptions& options, const std::string& prefix) {
@@ -111,6 +122,8 @@ std::filesystem::path own_directory() {
 void add_common(CLI::App& app, Options& options) {
     options.lab.programs = own_directory();
     app.add_option("--bin", options.lab.programs, "Directory of tapline's programs");
+    app.add_option("--before", options.lab.before, "Another build's programs, to compare with")
+        ->check(CLI::ExistingDirectory);
     app.add_option("--work-in", options.lab.work_in, "Where files go: a directory on a real disk");
     app.add_option("--limit-s", options.limit_s, "Longest wait for any one piece of work")
         ->check(CLI::Range(10, 7'200));

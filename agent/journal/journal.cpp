@@ -664,7 +664,7 @@ void SqliteJournal::record_ack(const AckRecord& ack) {
     if (ack.acked_through > identity.acked_through) {
         rows_.confirm(identity.acked_through, ack.acked_through);
         delete_held_copies(database_, ack.acked_through);
-        cursor_.advance(identity.epoch, ack.first_seq, {ack.acked_through, ack.hash});
+        cursor_.advance(rows_, ack.first_seq, {ack.acked_through, ack.hash});
     }
     std::int64_t released_through = 0;
     for (const auto& released : ack.released) {
@@ -725,7 +725,7 @@ void SqliteJournal::move_cursor(Seq cursor, const RowHash& hash) {
     requeue_quarantined(cursor, identity.acked_through, Manners::readers_first);
     Transaction transaction(database_, Manners::readers_first);
     if (cursor > identity.acked_through) {
-        cursor_.advance(identity.epoch, identity.acked_through + 1, {cursor, hash});
+        cursor_.advance(rows_, identity.acked_through + 1, {cursor, hash});
     } else {
         remember_acked(database_, identity.acked_through, rows_.max_seq());
         acked_before_ = last_remembered_ack(database_);
@@ -739,7 +739,14 @@ void SqliteJournal::move_cursor(Seq cursor, const RowHash& hash) {
 std::vector<wire::ChainPoint> SqliteJournal::chain_points(std::int64_t limit) {
     const auto identity = cursor_.read();
     const std::int64_t fresh = limit / 4;
-    auto points = cursor_.newest(limit - fresh - 1);
+    const std::int64_t past = limit - fresh - 1;
+    auto points = cursor_.newest(past);
+    const auto deferred = cursor_.deferred_points(rows_);
+    points.insert(points.end(), deferred.begin(), deferred.end());
+    points.erase(
+        points.begin(),
+        points.end() - std::min(std::ssize(points), static_cast<std::ptrdiff_t>(past))
+    );
     std::erase_if(points, [&](const auto& point) { return point.seq >= identity.acked_through; });
     wire::ChainPoint last{identity.acked_through, identity.acked_hash};
     points.push_back(last);
@@ -765,6 +772,7 @@ void SqliteJournal::start_epoch(const wire::EpochGrant& grant) {
     Transaction transaction(database_);
     remember_acked(database_, identity.acked_through, rows_.max_seq());
     acked_before_ = last_remembered_ack(database_);
+    cursor_.store_deferred_points(rows_);
     cursor_.begin_epoch(grant.epoch, {grant.cursor, grant.hash});
     cursor_.set_prunable(std::min(grant.prunable_through, grant.cursor));
     note_salvage_epoch(database_, grant.epoch);

@@ -53,7 +53,9 @@ asio::awaitable<void> Upkeep::run() {
                 limit = std::min(forever, due.at - now);
             }
             progress_.step("wait for upkeep", limit);
+            sleeps_until_ = now + limit;
             static_cast<void>(co_await signal_.wait(limit));
+            sleeps_until_ = MonoTime::min();
             continue;
         }
         progress_.step("upkeep", disk_limit);
@@ -117,7 +119,9 @@ void Upkeep::wrote() {
     if (!count_at_) {
         count_at_ = now + count_pause;
     }
-    signal_.notify();
+    if (const Due due = next_due(); due.task != Task::none && due.at < sleeps_until_) {
+        signal_.notify();
+    }
 }
 
 void Upkeep::found_full() {

@@ -118,6 +118,7 @@ class Upkeep {
     std::function<void()> on_counted_;
     bool stopping_ = false;
     bool open_ = false;
+    MonoTime sleeps_until_ = MonoTime::min();  ///< min() while run() is awake
 
     bool clock_due_ = false;
     bool synchronized_ = false;                               ///< as it was noted last

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
+#include "agent/journal/file/database.hpp"
 #include "agent/journal/file/restored.hpp"
 #include "agent/journal/schema/adopt.hpp"
 #include "tests/sqlite/files.hpp"
@@ -297,6 +298,64 @@ TEST_CASE("stored hashes stay few, and any past point of the chain can still be 
     CHECK_FALSE(opened->hash_at(500));
     CHECK(opened->hash_at(640) == chain[640]);
     CHECK(opened->hash_at(900) == hash);
+}
+
+TEST_CASE("A cached statement may be nested, ends its read and follows schema changes") {
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    Plain other(file);
+    other.exec("PRAGMA journal_mode=WAL; CREATE TABLE t (n); INSERT INTO t VALUES (1), (2)");
+    journal::Database database(file);
+    const auto first_row = [&database] {
+        auto row = database.cached("SELECT n FROM t");
+        REQUIRE(row.step());
+        return row;
+    };
+    CHECK(first_row().integer(0) == 1);
+    {
+        auto outer = first_row();
+        CHECK(first_row().integer(0) == 1);
+        REQUIRE(outer.step());
+        CHECK(outer.integer(0) == 2);
+    }
+    other.exec("DROP TABLE t; CREATE TABLE t (m, n); INSERT INTO t VALUES (6, 7)");
+    CHECK(first_row().integer(0) == 7);
+}
+
+TEST_CASE("The hashes of single pours are stored in groups, and a restart loses none") {
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    auto opened = make(file, 0, 40);
+    journal::BatchLimits one;
+    one.rows = 1;
+    std::vector<wire::ChainPoint> chain;
+    for (wire::ChainPoint acked; acked.seq < 40; chain.push_back(acked)) {
+        const auto batch = opened->next_batch(acked.seq, acked.hash, one);
+        REQUIRE(batch);
+        opened->record_ack(ack_of(*batch));
+        acked = {batch->last_seq, batch->hash};
+    }
+    const auto stored = [&file] { return Plain(file).one("SELECT count(*) FROM tapline_hash"); };
+    CHECK(stored() == "32");
+    opened.reset();
+    opened = Journal::open(file);
+    pour(file, 41, 41);
+    chain.push_back({41, *opened->hash_at(41)});
+
+    SECTION("with unchanged rows") {}
+    SECTION("a changed row gets no hash that central has never seen") {
+        Plain(file).exec(
+            "DROP TRIGGER tapline_pour_is_fixed; UPDATE pours SET volume_ml = 1 WHERE seq = 35"
+        );
+        chain.erase(chain.begin() + 32, chain.begin() + 39);
+    }
+    CHECK(opened->chain_points(100) == chain);
+    opened->note_prunable(38);
+    journal::PruneOrder order;
+    order.at_least = 1;
+    CHECK(opened->prune(order).rows == 38);
+    CHECK(stored() == std::to_string(chain.size() - 1));
+    CHECK(opened->chain_points(100) == chain);
 }
 
 TEST_CASE("a settled pour that a technician set to new closes no tap") {

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/pipeline.hpp"
 #include "central/ingest/settle/added_values.hpp"
 #include "central/ingest/settle/assign_rows.hpp"
 #include "central/ingest/settle/bookings.hpp"
@@ -118,9 +119,9 @@ void add_obstacles(
     pg::Session& session,
     const std::vector<SettleRow>& rows,
     FoundFacts& found,
-    const DecideOptions& options
+    const DecideOptions& options,
+    const RetentionLimits& limits
 ) {
-    const RetentionLimits limits = read_retention_limits(session, *found.rules);
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const SettleRow& row = rows[i];
         if (row.decision || found.facts[i].existing ||
@@ -279,34 +280,45 @@ class RowDecider {
 
 }  // namespace
 
-void settle_rows(
+void settle_rows(pg::Session& session, std::vector<SettleRow>& rows, const DecideOptions& options) {
+    queue_rows(session, rows, options, nullptr, nullptr);
+    pg::flush(session);
+}
+
+void queue_rows(
     pg::Session& session,
     std::vector<SettleRow>& rows,
     const DecideOptions& options,
-    const bar::Chosen* chosen
+    const bar::Chosen* chosen,
+    RowHooks* hooks
 ) {
     if (rows.empty()) {
         return;
     }
+    const ForeignTaps foreign_taps(session, rows);
     FoundFacts found = find_facts(session, rows, chosen);
     auto& [rules, facts] = found;
-    mark_foreign_taps(session, rows, facts);
+    foreign_taps.mark(facts);
     auto settled_before = find_settled_before(session, rows);
     for (std::size_t i = 0; i < rows.size(); ++i) {
         rows[i].decision = std::move(settled_before[i]);
         rows[i].pour_id.clear();
         rows[i].authorised = false;
         rows[i].claims_booking = false;
+        rows[i].booked = false;
         rows[i].authorised_us.reset();
         rows[i].narrowed.reset();
     }
     decide_quarantined_twins(session, rows, facts);
     const auto reclaimed = decide_copied_rows(session, rows, facts);
-    assign_rows(session, rows, found, options);
-    add_obstacles(session, rows, found, options);
-    auto open = open_pours(session, *rules, facts);
-    const VisitReview review = review_visits(session, found, rows, open, options);
-    RowDecider decider(session, *rules, open, options);
+    const RetentionLimits limits = assign_rows(session, rows, found, options);
+    add_obstacles(session, rows, found, options, limits);
+    if (hooks != nullptr) {
+        hooks->before_locks(session, rows, found, options);
+    }
+    const pg::Pending open = queue_open_pours(session, *rules, rows, facts);
+    VisitReview review = review_visits(session, found, rows, open, options);
+    RowDecider decider(session, *rules, review.open, options);
     for (std::size_t i = 0; i < rows.size(); ++i) {
         auto& row = rows[i];
         if (row.decision) {
@@ -321,6 +333,9 @@ void settle_rows(
     }
     recognise_own_pours(session, rows, facts);
     recognise_corrected_pours(session, rows, found);
+    if (hooks != nullptr) {
+        hooks->after_decisions(rows);
+    }
     claim_bookings(session, *rules, rows, facts);
     charge_rows(session, *rules, rows);
     settle_added_values(session, *rules, rows);
