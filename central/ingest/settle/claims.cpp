@@ -136,9 +136,10 @@ pg::Pending queue_open_pours(
     return queue_open_section(session, rules, starts.visits, starts.since);
 }
 
-OpenPours read_open_pours(pg::Session& session, const bar::Rules& rules, pg::ArrayBuilder& visits) {
-    pg::ArrayBuilder no_limit;
-    return decode_open_pours(queue_open_section(session, rules, visits, no_limit).get());
+OpenPours read_open_pours(
+    pg::Session& session, const bar::Rules& rules, pg::ArrayBuilder& visits, pg::ArrayBuilder since
+) {
+    return decode_open_pours(queue_open_section(session, rules, visits, since).get());
 }
 
 OpenPours decode_open_pours(const pg::Result& rows) {

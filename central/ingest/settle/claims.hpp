@@ -70,9 +70,12 @@ class OpenPours {
 
 [[nodiscard]] OpenPours decode_open_pours(const pg::Result& rows);
 
-/// Both steps, without the locks.
+/// Both steps, without the locks. `since` is as in VisitStarts; an empty one sets no limit.
 [[nodiscard]] OpenPours read_open_pours(
-    pg::Session& session, const bar::Rules& rules, pg::ArrayBuilder& visits
+    pg::Session& session,
+    const bar::Rules& rules,
+    pg::ArrayBuilder& visits,
+    pg::ArrayBuilder since = {}
 );
 
 /// Whether the backend authorised at a price that a change had set only temporarily, or that a

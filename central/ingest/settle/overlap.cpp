@@ -5,7 +5,6 @@
 #include <unordered_map>
 #include <unordered_set>
 
-#include "central/db/settling_rules/analysis.hpp"
 #include "central/ingest/settle/charge.hpp"
 #include "central/ingest/settle/claims.hpp"
 #include "central/ingest/settle/facts.hpp"
@@ -53,21 +52,6 @@ bool repeats_an_id(const std::vector<SettleRow>& rows) {
         const auto* pour = std::get_if<CleanPour>(row.pour);
         return pour != nullptr && !ids.insert(pour->client_tx_id).second;
     });
-}
-
-OpenPours peek_open_pours(
-    pg::Session& session, const std::vector<SettleRow>& rows, const FoundFacts& found
-) {
-    const bar::SqlStatement& query = found.rules->open_pours;
-    if (query.empty()) {
-        return {};
-    }
-    VisitStarts starts = visit_starts(rows, found.facts);
-    return decode_open_pours(
-        bar::analysis_of(query).parameter_count < 2
-            ? session.exec(query, starts.visits)
-            : session.exec(query, starts.visits, starts.since)
-    );
 }
 
 /// Predicts whether a booking by hand or a pending row will change the pour's row. Marks the
@@ -189,7 +173,8 @@ void Overlap::book_early(
     const FoundFacts& found,
     const DecideOptions& options
 ) {
-    OpenPours open = peek_open_pours(session, rows, found);
+    VisitStarts starts = visit_starts(rows, found.facts);
+    OpenPours open = read_open_pours(session, *found.rules, starts.visits, std::move(starts.since));
     std::vector<SettleRow*> ordinary;
     Running running;
     Facts facts;
