@@ -8,6 +8,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from pathlib import Path
 
 from lab import must, program
 from lab.programs import ROOT
@@ -129,6 +130,16 @@ class Manual(unittest.TestCase):
             self.assertEqual(done.returncode, 1, done.stderr)
             self.assertIn(complaint, done.stderr)
             self.assertFalse(os.path.exists(self.page("odd")))
+
+
+class Links(unittest.TestCase):
+    def test_docs_link_only_to_files_that_are_packaged_with_them(self):
+        docs = Path(ROOT, "docs").resolve()
+        packaged = set(docs.rglob("*"))
+        broken = [f"{page.name}: {link}" for page in docs.rglob("*.md")
+                  for link in re.findall(r"\]\(([^):#]+)[)#]", page.read_text(encoding="utf-8"))
+                  if (page.parent / link).resolve() not in packaged]
+        self.assertEqual(broken, [])
 
 
 class RemovalWarning(unittest.TestCase):
