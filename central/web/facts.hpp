@@ -107,6 +107,7 @@ struct Takings {
     std::int64_t altered = 0;         ///< pours whose row is gone or differs from its receipt
     std::int64_t corrected = 0;       ///< pours that were voided or amended
     std::int64_t written_off_ml = 0;
+    std::string day{};  ///< the date of the bar's yesterday
 
     [[nodiscard]] std::int64_t poured_ml() const { return drawn_ml + quarantined_ml; }
 
@@ -149,6 +150,7 @@ struct ChangeDetails {
     bool clipped = false;
     std::map<std::string, std::string> people;     ///< by role; empty: it is missing
     std::vector<std::vector<std::string>> events;  ///< time, kind, who
+    std::string rejection;                         ///< the reviewer's comment
 };
 
 struct DashboardData : health::State {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/strings.hpp"
 #include "common/system/shell.hpp"
 
 namespace tapline::page {
@@ -229,6 +230,29 @@ Html device_link(const std::string& name) {
 Html section(const View& view, const std::string& name, const Html& body) {
     return html(
         "<section id='{}'><h2>{}</h2>{}</section>", {name, view.translate("part." + name), body}
+    );
+}
+
+bool is_disclosed(const View& view, const std::string& id) {
+    return has_item(split_at(view.query.text("open"), '.'), id);
+}
+
+Html disclosure(const View& view, const std::string& id, const Html& summary, const Html& body) {
+    std::vector<std::string> open = split_at(view.query.text("open"), '.');
+    std::erase(open, "");
+    const bool is_open = std::erase(open, id) > 0;
+    if (!is_open) {
+        open.push_back(id);
+    }
+    return html(
+        "<p class='expander' id='open-{0}'><a aria-expanded='{1}' href='{2}#open-{0}'>{3}</a></p>"
+        "<div{4}>{5}</div>",
+        {id,
+         is_open ? "true" : "false",
+         view.here_with("open", joined(open, ".")),
+         summary,
+         is_open ? "" : " hidden",
+         body}
     );
 }
 

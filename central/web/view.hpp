@@ -61,6 +61,12 @@ class Table {
 [[nodiscard]] Html device_link(const std::string& name);
 /// name: its id, and the key of its heading after "part.".
 [[nodiscard]] Html section(const View& view, const std::string& name, const Html& body);
+/// Replaces <details> on pages that refresh, because a reload would close that. The field `open` of
+/// the query lists the ids that are open, so an id must not contain a dot.
+[[nodiscard]] Html disclosure(
+    const View& view, const std::string& id, const Html& summary, const Html& body
+);
+[[nodiscard]] bool is_disclosed(const View& view, const std::string& id);
 /// One entry of a <dl>.
 [[nodiscard]] Html fact(const Html& name, const Html& value);
 /// What the commands say, which is English in every language.

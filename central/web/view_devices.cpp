@@ -257,14 +257,14 @@ Page device_page(const View& view, const DeviceDetails& details) {
     return {details.device.name, body, true};
 }
 
-Page enrol_page(const View& view) {
+Page enrol_page(const View& view, const Html& bar_field) {
     const auto& translate = view.translate;
     const Html fields = html(
                             "<label>{}<input name='name' value='{}' required maxlength='64' "
                             "autocapitalize='none'></label>",
                             {translate("column.device"), view.query.text("name")}
                         ) +
-                        input(translate("enrol.taps"), "taps", "");
+                        bar_field + input(translate("enrol.taps"), "taps", "");
     return {
         translate("part.enrol"),
         html(

@@ -37,7 +37,7 @@ inline constexpr std::int64_t token_minutes = 60;
     const KeepTimes& keeps
 );
 [[nodiscard]] Page device_page(const View& view, const DeviceDetails& details);
-[[nodiscard]] Page enrol_page(const View& view);
+[[nodiscard]] Page enrol_page(const View& view, const Html& bar_field = {});
 /// taken: a device works under this name now.
 [[nodiscard]] Page token_page(
     const View& view,
