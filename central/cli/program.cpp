@@ -42,7 +42,8 @@ constexpr const char* examples =
     "  tapline-central serve --embedded DIR           the same with a private PostgreSQL\n"
     "  tapline-central current -v\n"
     "Exit codes: 0 ok, 1 negative finding, 2 usage, 3 refused by a gate, 4 unreachable,\n"
-    "5 data needs attention. DATABASE_URL names the database.";
+    "5 data needs attention. DATABASE_URL names the database, and TAPLINE_CENTRAL_CONFIG\n"
+    "the default of --config.";
 
 struct VerbGroup {
     std::string_view heading;
@@ -171,6 +172,7 @@ int run_program(int argc, char** argv) {
         start_logging(program_name, "warn");
     }
     Context context;
+    context.config_path = context.environment("TAPLINE_CENTRAL_CONFIG").value_or("");
     CommandLine line(program_name, about);
     Command& app = line.program();
     add_commands(app, context, argc > 1 ? argv[1] : "");
