@@ -3,11 +3,11 @@ tapline_library(tapline_central_cli SMALL
         ingest/change_charges.cpp ingest/controllers.cpp ingest/controllers_forks.cpp ingest/fleet.cpp ingest/hold.cpp
         ingest/import_pours.cpp ingest/pours.cpp ingest/pours_json.cpp ingest/pours_text.cpp ingest/problems_output.cpp
         ingest/quarantine.cpp ingest/quarantine_output.cpp ingest/reconcile.cpp ingest/reconcile_output.cpp
-        ingest/retention.cpp ingest/rollout.cpp ingest/rollout_output.cpp ingest/tls.cpp ingest/tls_guards.cpp
-        ops/backup.cpp ops/backup_files.cpp ops/backup_offsite.cpp ops/backup_sources.cpp ops/backup_work.cpp
-        ops/change_apply.cpp ops/change_common.cpp ops/change_looks.cpp ops/change_plan.cpp ops/change_recover.cpp
-        ops/change_rehearse.cpp ops/change_run.cpp ops/change_sync.cpp ops/change_transfer.cpp ops/rebuild.cpp
-        ops/setup.cpp ops/setup_questions.cpp program.cpp schema/accepted.cpp schema/draft_report.cpp
+        ingest/retention.cpp ingest/rollout.cpp ingest/rollout_output.cpp ingest/takings.cpp ingest/tls.cpp
+        ingest/tls_guards.cpp ops/backup.cpp ops/backup_files.cpp ops/backup_offsite.cpp ops/backup_sources.cpp
+        ops/backup_work.cpp ops/change_apply.cpp ops/change_common.cpp ops/change_looks.cpp ops/change_plan.cpp
+        ops/change_recover.cpp ops/change_rehearse.cpp ops/change_run.cpp ops/change_sync.cpp ops/change_transfer.cpp
+        ops/rebuild.cpp ops/setup.cpp ops/setup_questions.cpp program.cpp schema/accepted.cpp schema/draft_report.cpp
         schema/catalog_verbs.cpp schema/import_alembic.cpp schema/import_report.cpp schema/lint.cpp schema/recognise.cpp
         schema/rekey_in_place.cpp schema/rekey_output.cpp schema/rekey_commands.cpp schema/revision_entries.cpp
         schema/revision_export.cpp schema/revision_init.cpp schema/revision_list.cpp schema/revision_new.cpp

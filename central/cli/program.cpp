@@ -12,6 +12,7 @@
 #include "central/cli/ingest/pours.hpp"
 #include "central/cli/ingest/retention.hpp"
 #include "central/cli/ingest/rollout.hpp"
+#include "central/cli/ingest/takings.hpp"
 #include "central/cli/ops/rebuild.hpp"
 #include "central/cli/ops/setup.hpp"
 #include "central/cli/schema/rekey_commands.hpp"
@@ -52,7 +53,7 @@ struct VerbGroup {
 
 constexpr VerbGroup verb_groups[] = {
     {"Commands to receive and check pours",
-     " serve doctor pours quarantine reconcile import people "},
+     " serve doctor pours takings quarantine reconcile import people "},
     {"Commands to remove old data", " period archive erase "},
     {"Commands to manage taps", " tls controllers bars fleet alerts rollout hold "},
     {"Commands to connect an existing database",
@@ -77,7 +78,7 @@ void add_commands(Command& app, Context& context, std::string_view wanted) {
         add_tls_verbs,         add_controllers_verbs, add_bars_commands,
         add_fleet_verbs,       add_alerts_commands,   add_rollout_commands,
         add_backup_verbs,      add_rebuild_command,   add_change_verbs,
-        add_rekey_commands,    add_audit_verbs,
+        add_rekey_commands,    add_audit_verbs,       add_takings_command,
     };
     for (const auto add : families) {
         add(app, context);

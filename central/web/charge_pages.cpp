@@ -14,25 +14,27 @@ namespace tapline::page {
 
 namespace {
 
-// $1 is the start of a day and $2 a minute. The sum is in local time, because the clocks may
-// change.
-constexpr std::string_view wall_clock_sql = R"sql(
-SELECT (extract(epoch FROM (to_timestamp($1::bigint / 1000000)::date + make_interval(mins => $2::int))::timestamptz)
-    * 1000000)::bigint
-)sql";
-
-void set_time_range(pg::Session& session, const Fields& query, pours::Filter& filter) {
+void set_bar_and_time(pg::Session& session, const Fields& query, pours::Filter& filter) {
     const std::string day = query.trimmed("day");
     const std::string from = query.trimmed("start");
     const std::string until = query.trimmed("end");
-    if (day.empty() && from.empty() && until.empty()) {
+    const std::string name = query.trimmed("bar");
+    const bool has_time = !day.empty() || !from.empty() || !until.empty();
+    if (!has_time && name.empty()) {
         return;
     }
-    const MinuteRange minutes = minutes_of_day(from, until);
-    const std::int64_t day_us =
-        pours::parse_day(session, day.empty() ? "today" : day_in_english(day)).from_us;
-    filter.from_us = session.query(wall_clock_sql, day_us, minutes.from)[0].integer(0);
-    filter.until_us = session.query(wall_clock_sql, day_us, minutes.until)[0].integer(0);
+    auto days = pours::BarDays(session).find(
+        day.empty() ? "today" : day_in_english(day), minutes_of_day(from, until)
+    );
+    pours::set_days(filter, std::move(days), name.empty() ? std::nullopt : std::optional(name));
+    if (has_time) {
+        // The page shows these two.
+        const pours::TimeRange span = pours::span_of(filter.days);
+        filter.from_us = span.from_us;
+        filter.until_us = span.until_us;
+    } else {
+        filter.days.front().time = {pours::min_time_us, pours::max_time_us};
+    }
 }
 
 pours::Filter search_filter(pg::Session& session, const Fields& query) {
@@ -41,7 +43,7 @@ pours::Filter search_filter(pg::Session& session, const Fields& query) {
     filter.card = query.trimmed("card");
     filter.guest = query.trimmed("guest");
     filter.tap_id = query.number("tap", INT32_MAX);
-    set_time_range(session, query, filter);
+    set_bar_and_time(session, query, filter);
     if (const std::string amount = query.trimmed("amount"); !amount.empty()) {
         const std::size_t dash = amount.find('-');
         filter.min_cents = pours::parse_cents(trimmed(amount.substr(0, dash)));
@@ -61,7 +63,7 @@ pours::Filter search_filter(pg::Session& session, const Fields& query) {
 
 bool selects_all_unseen(const pours::Filter& filter) {
     return filter.unseen && filter.id.empty() && filter.card.empty() && filter.guest.empty() &&
-           !filter.tap_id && !filter.from_us && !filter.min_cents && filter.after.empty();
+           !filter.tap_id && filter.days.empty() && !filter.min_cents && filter.after.empty();
 }
 
 std::vector<std::optional<std::int64_t>> times_in(const pours::Explanation& explanation) {

@@ -12,9 +12,6 @@ namespace tapline::page {
 
 namespace {
 
-constexpr std::int64_t minutes_per_day = 1'440;
-constexpr std::int64_t end_of_night_minute = 360;
-
 /// The text `day.MEANING` lists a word's forms in one language.
 bool has_meaning(const std::string& word, std::string_view meaning) {
     const std::string key = fmt::format("day.{}", meaning);
@@ -38,12 +35,15 @@ std::string word_in_english(const std::string& word) {
     return has_meaning(word, "last") ? "last" : word;
 }
 
-std::int64_t minute_of(std::string_view time) {
+std::optional<int> minute_of(std::string_view time) {
+    if (time.empty()) {
+        return std::nullopt;
+    }
     constexpr std::string_view digits = "0123456789";
     if (time.size() == 5 && time[2] == ':' && time.find_first_not_of(digits) == 2 &&
         time.find_last_not_of(digits) == 2 && time < "24" && time[3] < '6') {
         const std::string text(time);
-        return std::stoll(text) * 60 + std::stoll(text.substr(3));
+        return std::stoi(text) * 60 + std::stoi(text.substr(3));
     }
     throw Error(ErrorKind::usage, "bad_time", "a time isn't HH:MM", "write it like 21:30");
 }
@@ -60,13 +60,8 @@ std::string day_in_english(const std::string& typed) {
     return joined(words, " ");
 }
 
-MinuteRange minutes_of_day(std::string_view from, std::string_view until) {
-    MinuteRange range{from.empty() ? 0 : minute_of(from), minutes_per_day + end_of_night_minute};
-    if (!until.empty()) {
-        range.until = minute_of(until) + 1;
-        range.until += range.until <= range.from ? minutes_per_day : 0;
-    }
-    return range;
+pours::MinuteRange minutes_of_day(std::string_view from, std::string_view until) {
+    return {minute_of(from), minute_of(until)};
 }
 
 }  // namespace tapline::page

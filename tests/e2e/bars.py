@@ -40,7 +40,7 @@ class Bars(ChangeCase):
         self.good("bars", "set", "Ёрш", "--hours", "daily 00:00-24:00")
         self.assertEqual(self.good("bars", "rename", "Ёрш", "Joe's")["bar"], {
             "name": "Joe's", "time_zone": "Europe/Berlin", "hours": "mon-sun 00:00-24:00", "open_now": True,
-            "devices": ["pi-1"], "taps": [1, 3]})
+            "day_starts": "00:00", "devices": ["pi-1"], "taps": [1, 3]})
         self.good("controllers", "bar", "Hafen", "pi-2")
         self.good("bars", "remove", "Old Town")
         for kind, *words in (("bad_bar_name", "set", " "), ("bad_bar_name", "rename", "Hafen", "x" * 101),

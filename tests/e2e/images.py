@@ -42,9 +42,9 @@ class Tokens(ImageCase):
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return json.loads(done.stdout or "{}")
 
-    def create(self, devices):
+    def create(self, devices, *options):
         return self.controllers("token", "create", self.stage.central.url, "--devices", str(devices),
-                                "--tls", self.stage.tls)
+                                "--tls", self.stage.tls, *options)
 
     def enroll(self, device, token, more='name = "pi"', encoding="utf-8", stop_at=""):
         """Returns the device's name, the error's code, or "killed"."""
@@ -79,6 +79,20 @@ class Tokens(ImageCase):
 
         self.controllers("approve", *names, "unknown", code=2)
         self.assertEqual(self.controllers("approve", *names)["controllers"], sorted(names))
+
+    def test_tokens_and_approvals_name_the_bar(self):
+        token = self.create(2, "--bar", "Nord")
+        self.stage.verb("bars", "rename", "Nord", "North")
+        for name in ("a", "b"):
+            self.enroll(name, token, f'name = "{name}"')
+        self.controllers("approve", "a")
+        self.controllers("approve", "b", "--bar", "South")
+        self.controllers("enroll", "c", "--bar", "South", "--tls", self.stage.tls)
+        self.controllers("enroll", "c", "--tls", self.stage.tls)
+        self.controllers("enroll", "d", "--bar", " ", "--tls", self.stage.tls, code=2)
+        self.assertNotIn("d", self.statuses())
+        self.assertEqual({bar["name"]: bar["devices"] for bar in self.stage.verb("bars", "list")["bars"]},
+                         {"North": ["a"], "South": ["b", "c"]})
 
     def test_approving_all_leaves_out_shared_taps_and_revoked_tokens(self):
         token, leaked = self.create(3), self.create(3)

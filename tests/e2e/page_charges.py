@@ -37,6 +37,7 @@ class Charges(PageCase):
 
     def test_each_field_narrows_the_search_and_bad_input_keeps_the_form(self):
         boris = add_guest(self.stage.cluster, "Boris", "Berg", "BB01")
+        self.good("bars", "set", "Club", "--day-starts", "06:00", "--device", "a")
         friday = local_time("last friday", 21)
         for hours, ml in ((-24, 100), (0, 9600), (4, 200), (9, 300)):
             self.tap.pour(volume_ml=ml, at=friday + datetime.timedelta(days=-7, hours=hours))
@@ -49,6 +50,7 @@ class Charges(PageCase):
                 ({"day": day, "end": "23:59"}, [9600]), ({"day": "Last Friday"}, [400]),
                 ({"day": "в прошлую пятницу"}, [400]), ({"guest": boris}, [400]), ({"tap": 2}, [400]),
                 ({"amount": "86,4"}, [9600]), ({"amount": "1 - 3"}, [300, 200]), ({"id": "a-3"}, [200]),
+                ({"day": day, "start": "00:30"}, [200]), ({"bar": "Club", "tap": 2}, [400]), ({"bar": "Old Town"}, []),
                 ({"flag": "price_differs"}, [400]), ({"card": "BB01", "tap": 1}, []), ({"card": NASTY}, [])):
             page = search(site, **fields)
             self.assertEqual((page.status, [int(row["Volume, ml"]) for row in page.rows()]), (200, volumes), fields)

@@ -1,5 +1,6 @@
 #include "central/cli/ingest/bars.hpp"
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -10,7 +11,10 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/bars.hpp"
+#include "central/ingest/pours/bar_days.hpp"
+#include "central/ingest/pours/store.hpp"
 #include "central/schema/revision/ledger.hpp"
+#include "common/error.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -19,19 +23,25 @@ namespace tapline::cli {
 
 namespace {
 
-constexpr const char* can_read_bars_sql =
-    "SELECT has_table_privilege(to_regclass('tapline.bar'), 'SELECT') IS TRUE";
+// PostgreSQL reads a name with an offset by POSIX, where UTC+1 is west of UTC.
+constexpr std::string_view set_named_zone_sql =
+    "SELECT set_config('TimeZone', $1, false) WHERE $1 ~ '^[A-Za-z_/-]+$'";
+
+constexpr std::string_view use_bar_zone_sql =
+    "SELECT set_config('TimeZone', time_zone, false) FROM tapline.bar"
+    " WHERE name = btrim($1) AND time_zone IS NOT NULL";
 
 struct BarOptions {
     std::string name;
     std::string new_name;
+    std::string since;
     fleet::BarUpdate update;
 };
 
 pg::Session connect_for_bars(const Context& context) {
     pg::Session session(context.connect_options());
     // A downgrade that refuses to lose the hours stops at t0015_bars. They must be editable there.
-    if (!session.run(can_read_bars_sql)[0].boolean(0)) {
+    if (!session.run(fleet::can_read_bars_sql)[0].boolean(0)) {
         bar::require_rollout_tables(session);
     }
     return session;
@@ -41,11 +51,16 @@ std::optional<std::string> bar_hours_text(const fleet::Bar& record) {
     return record.hours ? std::optional(fleet::format_opening_hours(*record.hours)) : std::nullopt;
 }
 
+std::string day_start_text(const fleet::Bar& record) {
+    return fmt::format("{:02}:{:02}", record.day_start_minute / 60, record.day_start_minute % 60);
+}
+
 nlohmann::ordered_json bar_json(const fleet::Bar& record) {
     return {
         {"name", record.name},
         {"time_zone", record.time_zone},
         {"hours", bar_hours_text(record)},
+        {"day_starts", day_start_text(record)},
         {"open_now", record.open_now},
         {"devices", record.devices},
         {"taps", record.taps}};
@@ -57,10 +72,11 @@ std::string bar_text(const fleet::Bar& record) {
         title += *record.open_now ? " (open now)" : " (closed now)";
     }
     return fmt::format(
-        "{}\n  time zone  {}\n  hours      {}\n  devices    {}\n  taps       {}\n",
+        "{}\n  time zone  {}\n  hours      {}\n  day starts {}\n  devices    {}\n  taps       {}\n",
         title,
         record.time_zone.value_or("not set"),
         bar_hours_text(record).value_or("not set"),
+        day_start_text(record),
         record.devices.empty() ? "none" : joined(record.devices),
         record.taps.empty() ? "none enrolled" : joined(record.taps)
     );
@@ -93,6 +109,12 @@ void add_bars_set(Command& family, Context& context, const std::shared_ptr<BarOp
     set->add_option("--hours", options->update.hours, "the whole week's hours, or closed, or none")
         ->type_name("HOURS");
     set->add_option(
+           "--day-starts",
+           options->update.day_start,
+           "when its business day starts, or none for its latest closing time"
+    )
+        ->type_name("HH:MM");
+    set->add_option(
            "--device", options->update.add_devices, "move these devices and their taps to the bar"
     )
         ->type_name("NAME");
@@ -104,7 +126,87 @@ void add_bars_set(Command& family, Context& context, const std::shared_ptr<BarOp
     });
 }
 
+/// A day or a local time is read by the bar's own clock, or else by the page's.
+fleet::Backdating read_backdating(pg::Session& session, const BarOptions& options) {
+    if (options.since == "always") {
+        return {};
+    }
+    if (options.since.find(':') != std::string::npos) {
+        session.query(use_bar_zone_sql, options.name);
+        return {pours::parse_time_us(session, options.since)};
+    }
+    const auto days = pours::BarDays(session).find(options.since);
+    const auto own = std::ranges::find(days, trimmed(options.name, " "), &pours::BarDay::bar);
+    return {(own == days.end() ? days.front() : *own).time.from_us};
+}
+
+void run_assign_bar(const Context& context, const BarOptions& options) {
+    const std::vector<std::string>& devices = options.update.add_devices;
+    pg::Session session = options.since.empty() ? pg::Session(context.connect_options())
+                                                : connect_in_zone(context, "");
+    std::optional<fleet::Backdating> backdating;
+    if (!options.since.empty()) {
+        fleet::require_bar_days(session, "--since");
+        backdating = read_backdating(session, options);
+    }
+    fleet::assign_to_bar(session, devices, options.name, revision::who(), backdating);
+    print(
+        context,
+        {{"bar", options.name}, {"controllers", devices}},
+        fmt::format(
+            "the page shows {} under {}\n",
+            joined(devices),
+            options.name.empty() ? "no bar" : options.name
+        )
+    );
+}
+
 }  // namespace
+
+pg::Session connect_in_zone(const Context& context, const std::string& option) {
+    pg::Session session(context.connect_options());
+    const std::string& zone = option.empty() ? context.settings().page.zone : option;
+    if (pours::query_or_empty(session, set_named_zone_sql, zone).empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "bad_zone",
+            fmt::format("'{}' isn't the name of a time zone", printable(zone, 40)),
+            "give --zone a name such as Europe/Berlin"
+        );
+    }
+    // The check above was rolled back.
+    session.query(set_named_zone_sql, zone);
+    return session;
+}
+
+void add_bar_option(Command& command, std::string& name) {
+    command.add_option("--bar", name, "the bar in which it stands; a new name creates the bar")
+        ->type_name("NAME");
+}
+
+void add_bar_filter(Command& command, std::optional<std::string>& name) {
+    const auto take = [&name](const std::string& value) { name = value; };
+    command.add_option_function("--bar", take, "only this bar; '' for devices without one")
+        ->type_name("NAME");
+}
+
+void add_assign_bar_command(Command& controllers, Context& context) {
+    const auto options = std::make_shared<BarOptions>();
+    Command* verb = add_verb(controllers, context, "bar", "move devices to a bar");
+    verb->add_option("bar", options->name, "the bar's name; '' for none")->required();
+    verb->add_option("names", options->update.add_devices, "the controllers")->required();
+    verb->add_option(
+            "--since", options->since, "they have been there since this day or time, or always"
+    )
+        ->type_name("WHEN");
+    verb->footer(
+        "Earlier pours stay with a device's previous bar, if it had one.\n"
+        "Examples:\n"
+        "  tapline-central controllers bar 'Old Town' tap-1 tap-2\n"
+        "  tapline-central controllers bar Harbour tap-3 --since 'last friday'"
+    );
+    verb->callback([&context, options] { run_assign_bar(context, *options); });
+}
 
 void add_bars_commands(Command& app, Context& context) {
     const auto options = std::make_shared<BarOptions>();

@@ -1,10 +1,24 @@
-// The commands `bars list`, `set`, `rename` and `remove`.
+// The commands `bars` and `controllers bar`, and what other commands need for bars and their days.
 #pragma once
 
+#include <optional>
+#include <string>
+
 #include "central/cli/support/context.hpp"
+#include "central/db/pg/session.hpp"
 
 namespace tapline::cli {
 
 void add_bars_commands(Command& app, Context& context);
+void add_assign_bar_command(Command& controllers, Context& context);
+
+/// Adds --bar to a command that enrols devices.
+void add_bar_option(Command& command, std::string& name);
+
+/// Adds --bar to a report.
+void add_bar_filter(Command& command, std::optional<std::string>& name);
+
+/// Connects in this time zone, or in the page's if it is empty. Throws Error{usage, "bad_zone"}.
+[[nodiscard]] pg::Session connect_in_zone(const Context& context, const std::string& option);
 
 }  // namespace tapline::cli

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/cli/ingest/bars.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/fleet/code.hpp"
 #include "central/ingest/fleet/image_tokens.hpp"
@@ -37,7 +38,7 @@ TAPLINE_TO_JSON(
     code_until
 )
 TAPLINE_TO_JSON(SharedTap, tap, controller)
-TAPLINE_TO_JSON(ImageToken, id, state, used_devices, max_devices, expires_at, created_by)
+TAPLINE_TO_JSON(ImageToken, id, state, used_devices, max_devices, expires_at, created_by, bar)
 
 }  // namespace tapline::fleet
 
@@ -55,6 +56,7 @@ struct ControllerFlags {
     std::string name;
     std::vector<std::int64_t> taps;
     std::string reason;
+    std::string bar;
     std::string journal;
     std::string tls_directory;
     std::string ca;
@@ -120,7 +122,10 @@ void enroll(const Context& context, const ControllerFlags& flags) {
     const auto root = root_of(context, flags);
     pg::Session session(context.connect_options());
     const auto made = fleet::invite(
-        session, flags.name, flags.taps, std::chrono::minutes(flags.minutes), revision::who()
+        session,
+        {flags.name, flags.taps, flags.bar},
+        std::chrono::minutes(flags.minutes),
+        revision::who()
     );
     const std::string token = fleet::token_of(root.fingerprint(), made.code);
     const auto shared = fleet::find_shared_taps(session, flags.name, made.taps);
@@ -235,7 +240,7 @@ void approve_controllers(Context& context, const ControllerFlags& flags) {
             warnings += shared_taps_text(device.name, shared);
         }
     }
-    fleet::approve(session, approved, revision::who());
+    fleet::approve(session, approved, revision::who(), flags.bar);
     std::string text = candidates.empty() ? "no device with an image token is waiting\n" : "";
     for (const std::string& name : approved) {
         text += name + " may send pours\n";
@@ -259,7 +264,7 @@ void create_token(const Context& context, const ControllerFlags& flags) {
     const auto root = root_of(context, flags);
     pg::Session session(context.connect_options());
     const auto made =
-        fleet::create_image_token(session, flags.devices, flags.days, revision::who());
+        fleet::create_image_token(session, flags.devices, flags.days, revision::who(), flags.bar);
     const std::string token = fleet::token_of(root.fingerprint(), made.code);
     const std::string id = fleet::code_id(made.code);
     print(
@@ -287,11 +292,20 @@ void create_token(const Context& context, const ControllerFlags& flags) {
 void print_tokens(const Context& context) {
     pg::Session session(context.connect_options());
     const auto tokens = fleet::list_image_tokens(session);
-    const TextTable table({{"id", 9}, {"state", 8}, {"devices", 12}, {"expires", 21}, {"by"}});
+    const TextTable table(
+        {{"id", 9}, {"state", 8}, {"devices", 12}, {"expires", 21}, {"by", 20}, {"bar"}}
+    );
     std::string text = tokens.empty() ? "no image tokens\n" : table.header();
     for (const auto& token : tokens) {
         const auto devices = fmt::format("{} of {}", token.used_devices, token.max_devices);
-        text += table.row(token.id, token.state, devices, token.expires_at, token.created_by);
+        text += table.row(
+            token.id,
+            token.state,
+            devices,
+            token.expires_at,
+            token.created_by,
+            token.bar.value_or("-")
+        );
     }
     print(context, {{"tokens", tokens}}, text);
 }
@@ -339,6 +353,7 @@ void add_root_options(Command& verb, ControllerFlags& flags) {
 
 void add_enroll_options(Command& verb, ControllerFlags& flags) {
     add_taps(verb, flags);
+    add_bar_option(verb, flags.bar);
     verb.add_option("--minutes", flags.minutes, "how long the token can be used")
         ->in_range(std::int64_t{1}, max_minutes)
         ->capture_default_str();
@@ -369,6 +384,7 @@ void add_token_commands(Command& controllers, Context& context) {
     verb->add_option("--days", flags->days, "how long the token can be used")
         ->in_range(std::int64_t{1}, max_token_days)
         ->capture_default_str();
+    add_bar_option(*verb, flags->bar);
     add_root_options(*verb, *flags);
     verb->callback([&context, flags] { create_token(context, *flags); });
 
@@ -386,7 +402,7 @@ void add_controllers_verbs(Command& app, Context& context) {
     Command* family = add_verb(app, context, "controllers", "enrol, list and manage the devices");
     family->require_subcommand();
     family->footer(
-        "Examples:\n  tapline-central controllers enroll bar-3 --tap 3 --tap 4\n"
+        "Examples:\n  tapline-central controllers enroll bar-3 --tap 3 --tap 4 --bar 'Old Town'\n"
         "  tapline-central controllers list\n"
         "  tapline-central controllers revoke bar-3 --reason 'stolen on Saturday'"
     );
@@ -424,6 +440,7 @@ void add_controllers_verbs(Command& app, Context& context) {
     const Option* names = verb->add_option("name", flags->names, "the controllers");
     verb->add_flag("--all", flags->all, "every waiting device that enrolled with an image token")
         ->excludes(names);
+    add_bar_option(*verb, flags->bar);
     verb->footer("--all skips a device that shares its tap number with another, and then exits 1.");
     verb->callback([&context, flags] { approve_controllers(context, *flags); });
 
@@ -432,7 +449,7 @@ void add_controllers_verbs(Command& app, Context& context) {
     verb->footer("Without --tap the device may report for every tap.");
 
     add_token_commands(*family, context);
-    add_bar_verb(*family, context);
+    add_assign_bar_command(*family, context);
     add_forks_verbs(*family, context);
 }
 

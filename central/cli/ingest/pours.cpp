@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/pours_output.hpp"
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/operator_name.hpp"
@@ -27,12 +28,9 @@ namespace {
 constexpr const char* pour_id_help =
     "the pour's id from `pours list`, the tap's id for it, or its short id";
 
-// PostgreSQL reads a name with an offset by POSIX, where UTC+1 is west of UTC.
-constexpr std::string_view set_named_zone_sql =
-    "SELECT set_config('TimeZone', $1, false) WHERE $1 ~ '^[A-Za-z_/-]+$'";
-
 struct PourListOptions {
     pours::Filter filter;
+    std::optional<std::string> bar;
     std::string zone;
     std::string day;
     std::string from;
@@ -77,22 +75,6 @@ void add_pours_zone_option(Command& command, std::string& zone) {
         ->type_name("NAME");
 }
 
-pg::Session connect_in_zone(const Context& context, const std::string& option) {
-    pg::Session session(context.connect_options());
-    const std::string& zone = option.empty() ? context.settings().page.zone : option;
-    if (pours::query_or_empty(session, set_named_zone_sql, zone).empty()) {
-        throw Error(
-            ErrorKind::usage,
-            "bad_zone",
-            fmt::format("'{}' isn't the name of a time zone", printable(zone, 40)),
-            "give --zone a name such as Europe/Berlin"
-        );
-    }
-    // The check above was rolled back.
-    session.query(set_named_zone_sql, zone);
-    return session;
-}
-
 std::optional<std::int64_t> parse_amount_option(const std::string& text) {
     return text.empty() ? std::nullopt : std::optional(pours::parse_cents(text));
 }
@@ -105,6 +87,36 @@ settle::Flags parse_flag_options(const std::vector<std::string>& names) {
     return flags;
 }
 
+/// A day is each bar's own, unless --zone asks for the calendar's.
+std::vector<pours::BarDay> searched_days(pg::Session& session, const PourListOptions& options) {
+    const pg::Transaction same_bars(session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
+    const pours::BarDays calendar(session);
+    const auto everywhere = [&calendar](pours::TimeRange time) {
+        auto days = calendar.find("today");
+        for (pours::BarDay& day : days) {
+            day.time = time;
+        }
+        return days;
+    };
+    const bool is_own = options.zone.empty();
+    if (!options.day.empty()) {
+        return is_own ? calendar.find(options.day)
+                      : everywhere(pours::parse_day(session, options.day));
+    }
+    const auto starts = [&](const std::string& text, std::int64_t default_us) {
+        if (is_own && !text.empty() && text.find(':') == std::string::npos) {
+            return calendar.find(text);
+        }
+        return everywhere({text.empty() ? default_us : pours::parse_time_us(session, text), 0});
+    };
+    auto days = starts(options.from, pours::min_time_us);
+    const auto ends = starts(options.until, pours::max_time_us);
+    for (std::size_t i = 0; i < days.size(); ++i) {
+        days[i].time.until_us = ends.at(i).time.from_us;
+    }
+    return days;
+}
+
 void list_settled_pours(const Context& context, const PourListOptions& options) {
     pours::Filter filter = options.filter;
     filter.flags = parse_flag_options(options.flags);
@@ -113,16 +125,8 @@ void list_settled_pours(const Context& context, const PourListOptions& options) 
     filter.max_cents =
         parse_amount_option(options.amount.empty() ? options.max_amount : options.amount);
     pg::Session session = connect_in_zone(context, options.zone);
-    if (!options.day.empty()) {
-        const pours::TimeRange day = pours::parse_day(session, options.day);
-        filter.from_us = day.from_us;
-        filter.until_us = day.until_us;
-    }
-    if (!options.from.empty()) {
-        filter.from_us = pours::parse_time_us(session, options.from);
-    }
-    if (!options.until.empty()) {
-        filter.until_us = pours::parse_time_us(session, options.until);
+    if (options.bar || !options.day.empty() || !options.from.empty() || !options.until.empty()) {
+        pours::set_days(filter, searched_days(session, options), options.bar);
     }
     const pours::SearchPage page = pours::search(pours::Store(session), filter);
     print(
@@ -212,12 +216,14 @@ void add_pours_list(Command& family, Context& context) {
         "Examples:\n"
         "  tapline-central pours list --card '8C 5E FC 0C' --day 'last friday'\n"
         "  tapline-central pours list --guest Ivanova --min-amount 50\n"
-        "  tapline-central pours list --unseen"
+        "  tapline-central pours list --unseen\n"
+        "Days are each bar's own (docs/bars.md). With --zone they run from midnight to midnight."
     );
     add_nonblank_option(command, "--id", filter.id, pour_id_help);
     add_nonblank_option(command, "--card", filter.card, "a card's number, in any spelling");
     add_nonblank_option(command, "--guest", filter.guest, "a guest's key, or parts of the name");
     command.add_option("--tap", filter.tap_id, "a tap's number")->in_range(0, 2147483647);
+    add_bar_filter(command, options->bar);
     add_nonblank_option(
         command, "--day", options->day, "a date, today, yesterday or 'last friday'"
     );

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/change_charges.hpp"
 #include "central/cli/ingest/reconcile_output.hpp"
 #include "central/cli/support/context.hpp"
@@ -33,6 +34,8 @@ struct ReconcileOptions {
     std::string keg;
     std::string journal;
     std::int64_t tap_id = 0;
+    std::string zone;
+    std::optional<std::string> bar;
     reconcile::ReportRequest request;
     bool correct = false;
     bool accept = false;
@@ -72,6 +75,9 @@ void check(const ReconcileOptions& options) {
     }
     if (options.tap_id != 0 && options.request.day.empty()) {
         usage("--tap requires --day");
+    }
+    if (options.bar && (options.request.day.empty() || !options.zone.empty())) {
+        usage("--bar requires --day, and can't be combined with --zone");
     }
     for (const auto* id : {&options.guest, &options.keg, &options.journal}) {
         if (!id->empty() && *id != "all" && !is_uuid(*id)) {
@@ -174,6 +180,30 @@ void accept_repairs(const Context& context, const ReconcileOptions& options) {
     print(context, json, reconcile_text(accepted.before, request) + summary);
 }
 
+/// A day was always UTC's by default, and it stays so until a bar is named or has a day of its own.
+void choose_days(
+    const Context& context,
+    pg::Session& session,
+    const ReconcileOptions& options,
+    reconcile::ReportRequest& request
+) {
+    if (!options.zone.empty()) {
+        request.zone = options.zone;
+        return;
+    }
+    const std::string page_zone = context.settings().page.zone;
+    const pours::BarDays calendar(session, page_zone);
+    if (options.bar || calendar.has_own_days()) {
+        request.zone = page_zone;
+        request.bar_days = pours::only_bar(calendar.find(request.day), options.bar);
+        request.day = request.bar_days.back().date;
+    } else if (page_zone != request.zone) {
+        std::cerr << fmt::format(
+            "This is the day in UTC. For the page's day, add --zone {}.\n", page_zone
+        );
+    }
+}
+
 void reconcile_all(Context& context, const ReconcileOptions& options) {
     check(options);
     if (!options.change_id.empty()) {
@@ -189,7 +219,10 @@ void reconcile_all(Context& context, const ReconcileOptions& options) {
         return;
     }
     pg::Session session(context.connect_options());
-    const auto request = to_request(options);
+    auto request = to_request(options);
+    if (request.scope == Scope::day) {
+        choose_days(context, session, options, request);
+    }
     const auto report = reconcile::build_report(session, request);
     print(context, reconcile_json(report, request), reconcile_text(report, request));
     context.exit_code = report.balanced() ? 0 : 1;
@@ -210,9 +243,11 @@ void add_reconcile_verb(Command& app, Context& context) {
         ->type_name("N");
     verb->add_option("--day", options->request.day, "show that day's pours, per tap")
         ->type_name("YYYY-MM-DD");
-    verb->add_option("--zone", options->request.zone, "the time zone for --day")
-        ->type_name("NAME")
-        ->option_text("NAME (UTC)");
+    verb->add_option(
+            "--zone", options->zone, "use this time zone's calendar day, not each bar's day"
+    )
+        ->type_name("NAME");
+    add_bar_filter(*verb, options->bar);
     verb->add_option(
             "--limit", options->request.limit, "explain at most N differing guests and kegs"
     )
@@ -250,7 +285,7 @@ void add_reconcile_verb(Command& app, Context& context) {
         "Examples:\n"
         "  tapline-central reconcile\n"
         "  tapline-central reconcile --guest 00000000-0000-4000-8001-000000000001\n"
-        "  tapline-central reconcile --tap 3 --day 2026-11-20 --zone Europe/Berlin\n"
+        "  tapline-central reconcile --tap 3 --day 2026-11-20 --bar Harbour\n"
         "  tapline-central reconcile --journal all --json\n"
         "  tapline-central reconcile --correct --reason 'charged after the change of price'\n"
         "  tapline-central reconcile --accept --keg all --reason 'the kegs were weighed'\n"

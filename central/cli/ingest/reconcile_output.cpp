@@ -571,6 +571,7 @@ Json reconcile_json(const reconcile::Report& report, const reconcile::ReportRequ
     if (report.taps) {
         json["day"] = request.day;
         json["zone"] = request.zone;
+        json["business_days"] = !request.bar_days.empty();
         json["taps"] = json_array_of(*report.taps, day_json);
     }
     if (report.gaps) {

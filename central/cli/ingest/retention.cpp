@@ -144,6 +144,7 @@ void run_archive(const Context& context, const PeriodOptions& options) {
     request.file = options.output;
     request.directory = std::filesystem::path(context.settings().backup.directory) / "archives";
     request.who = revision::who();
+    request.zone = context.settings().page.zone;
     const auto result = retention::archive_closed_periods(session, request);
     std::string text = fmt::format(
         "archived up to {} in {}:\n{}", result.ends_at, result.file, rows_by_table_text(result.rows)

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/cli/ingest/bars.hpp"
 #include "central/cli/ops/backup_offsite.hpp"
 #include "central/cli/ops/backup_sources.hpp"
 #include "central/cli/ops/change_common.hpp"
@@ -40,6 +41,7 @@ struct SetupOptions {
     bool no_start = false;
     std::string controller = "bar-1";
     std::vector<std::int64_t> taps;
+    std::string bar;
     std::vector<std::string> accept;
     std::string recovery_key;
     std::string root = "/";
@@ -201,7 +203,7 @@ class SetupCommand {
         }
         setup::collect(problems, [&] { listen_ = parse_listen(answers_.listen, true); });
         setup::collect(problems, [&] {
-            fleet::check_invitation(options_.controller, options_.taps);
+            fleet::check_invitation({options_.controller, options_.taps, options_.bar});
         });
         setup::check_files(files_, answers_, url_.url, problems);
         setup::check_writable(settings.backup.directory, problems);
@@ -324,8 +326,9 @@ class SetupCommand {
         }
         const auto root =
             pki::Certificate::all_from_pem(trust::load(files_.tls).server_chain).back();
-        const auto invitation =
-            fleet::invite(session, name, options_.taps, first_token_lifetime, revision::who());
+        const auto invitation = fleet::invite(
+            session, {name, options_.taps, options_.bar}, first_token_lifetime, revision::who()
+        );
         const std::string token = fleet::token_of(root.fingerprint(), invitation.code);
         json_["token"] = token;
         json_["expires_at"] = invitation.expires_at;
@@ -409,6 +412,7 @@ void add_setup_command(Command& app, Context& context) {
     command->add_option("--controller", options->controller, "the name of the Pi to invite")
         ->type_name("NAME")
         ->capture_default_str();
+    add_bar_option(*command, options->bar);
     command->add_option("--tap", options->taps, "a tap that this Pi may report; default: any")
         ->in_range(1, 2147483647)
         ->type_name("N");

@@ -31,6 +31,7 @@ constexpr const char* since_t0016 = "tapline.rollout";
 constexpr const char* since_t0017 = "tapline.pour_value";
 constexpr const char* since_t0018 = "tapline.alert";
 constexpr const char* since_t0019 = "tapline.central";
+constexpr const char* since_t0021 = "tapline.former_bar";
 
 constexpr Right rights[] = {
     {"tapline.alembic_version", "SELECT"},
@@ -88,9 +89,10 @@ constexpr Right page_rights[] = {
     {"tapline.revision_log, tapline.setting, tapline.hold, tapline.backup", "SELECT"},
     {"tapline.certificate, tapline.cursor, tapline.journal_side, tapline.epoch_grant", "SELECT"},
     {"tapline.tap_keg_history, tapline.card_guest_history, tapline.price_history", "SELECT"},
-    {"tapline.settling_rules, tapline.page_account", "SELECT"},
+    {"tapline.settling_rules", "SELECT"},
+    {"tapline.page_account", "SELECT, UPDATE (password_hash)"},
     // Locking a row needs UPDATE of some column.
-    {"tapline.controller", "SELECT, INSERT, UPDATE (status_at)"},
+    {"tapline.controller", "SELECT, INSERT, UPDATE (status_at, bar)"},
     {"tapline.controller_tap, tapline.page_session", "SELECT, INSERT, DELETE"},
     {"tapline.enrollment", "SELECT, INSERT, UPDATE (cancelled_at)"},
     {"tapline.journal", "SELECT, UPDATE (last_release)"},
@@ -103,11 +105,15 @@ constexpr Right page_rights[] = {
     {"tapline.flag_watermark", "SELECT, UPDATE", since_t0014},
     {"tapline.gap", "SELECT, UPDATE (seen_by, seen_at)", since_t0014},
     {"tapline.gap_journal, tapline.accepted_pour", "SELECT", since_t0014},
+    {"tapline.period, tapline.archive_file", "SELECT", since_t0014},
     {"tapline.bar, tapline.user_revision, tapline.user_journal_minimum", "SELECT", since_t0016},
     {"tapline.rollout, tapline.journal_report", "SELECT", since_t0016},
     {"tapline.pour_value", "SELECT, INSERT, UPDATE (added)", since_t0017},
     {"tapline.device_trust, tapline.served_trust, tapline.image_token_use", "SELECT", since_t0018},
     {"tapline.central", "SELECT", since_t0019},
+    {"tapline.former_bar, tapline.former_controller", "SELECT", since_t0021},
+    {"tapline.archived_takings", "SELECT", since_t0021},
+    {"tapline.planned_window", "DELETE", since_t0021},
 };
 
 constexpr std::string_view columns_read_sql = R"sql(
@@ -124,6 +130,9 @@ FROM pg_attrdef a JOIN pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.o
 JOIN pg_class s ON d.refclassid = 'pg_class'::regclass AND s.oid = d.refobjid AND s.relkind = 'S'
 WHERE a.adrelid = to_regclass($1) ORDER BY 1
 )sql";
+constexpr std::string_view has_keg_size_sql =
+    "SELECT FROM pg_attribute WHERE attrelid = to_regclass('public.kegs')"
+    " AND attname = 'initial_volume_ml'";
 constexpr std::string_view has_page_sql = "SELECT to_regclass('tapline.page_account') IS NOT NULL";
 constexpr std::string_view has_charge_tables_sql =
     "SELECT to_regclass('tapline.period') IS NOT NULL";
@@ -261,6 +270,11 @@ std::vector<bar::Right> bar_rights_of_page(
     std::vector<bar::Right> all = rules.rights;
     add_rights_to_read(session, rules.pours, all);
     add_rights_to_read(session, rules.on_tap, all);
+    // The gauges use a keg's size where the bar has one. It isn't in `on tap`, which must go on
+    // working with older grants.
+    if (!session.run(has_keg_size_sql).empty()) {
+        all.push_back({"public.kegs", "SELECT (initial_volume_ml)"});
+    }
     if (session.run(has_charge_tables_sql)[0].boolean(0)) {
         all.insert(all.end(), rules.operator_rights.begin(), rules.operator_rights.end());
         add_rights_to_read(session, rules.search, all);

@@ -1,12 +1,15 @@
 #include "central/ingest/fleet/bars.hpp"
 
+#include <algorithm>
 #include <string_view>
 
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
+#include "central/ingest/pours/bar_days.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/natural_order.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::fleet {
@@ -15,18 +18,19 @@ namespace {
 
 constexpr std::size_t max_bar_name_bytes = 100;
 
-// $1 is a name, or NULL for all bars. After each bar's own row, every row holds one of its opening
-// periods, devices or taps. One statement sees them all at the same moment.
+// $1 is a name, or NULL for all but removed bars. After each bar's own row, every row holds one of
+// its opening periods, devices or taps. One statement sees them all at the same moment.
 constexpr std::string_view select_bars_sql = R"sql(
 WITH device AS (SELECT bar, name FROM tapline.controller WHERE status NOT IN ('revoked', 'retired'))
-SELECT b.name, b.time_zone, b.opening_hours IS NOT NULL, i.is_open, lower(i.period), upper(i.period), i.device, i.tap
-FROM tapline.bar b JOIN (
+SELECT b.name, b.time_zone, b.opening_hours IS NOT NULL, i.is_open, lower(i.period), upper(i.period), i.device, i.tap,
+    b.starts
+FROM (SELECT b.*, {} AS starts FROM tapline.bar b
+    WHERE b.name = btrim($1) OR $1::text IS NULL AND (to_jsonb(b) ->> 'removed')::boolean IS NOT TRUE OFFSET 0) b JOIN (
     SELECT name, tapline.bar_is_open(name, now()), NULL::int4range, NULL::text, NULL::integer FROM tapline.bar
     UNION ALL SELECT name, NULL, unnest(opening_hours), NULL, NULL FROM tapline.bar
     UNION ALL SELECT bar, NULL, NULL, name, NULL FROM device
     UNION SELECT d.bar, NULL, NULL, NULL, t.tap_id FROM device d JOIN tapline.controller_tap t ON t.controller = d.name
 ) AS i (bar, is_open, period, device, tap) ON i.bar = b.name
-WHERE $1::text IS NULL OR b.name = btrim($1)
 ORDER BY b.name, i.period NULLS FIRST, i.device NULLS FIRST, i.tap NULLS FIRST
 )sql";
 
@@ -39,6 +43,7 @@ struct BarRow {
     std::optional<int> closes_minute;
     std::optional<std::string> device;
     std::optional<std::int64_t> tap;
+    int day_start_minute = 0;
 };
 
 // AT TIME ZONE reads CET as a fixed offset without summer time, and Etc/GMT+1 as west of Greenwich.
@@ -65,15 +70,40 @@ INSERT INTO tapline.controller_event (controller, action, who, detail)
 SELECT name, 'bar', $3, $2 FROM tapline.controller WHERE bar = $1
 )sql";
 
-void check_bar_name(const std::string& name) {
-    if (trimmed(name).empty() || name.size() > max_bar_name_bytes || printable(name) != name) {
-        throw Error(
-            ErrorKind::usage,
-            "bad_bar_name",
-            "'" + printable(name) + "' can't be the name of a bar",
-            fmt::format("use one line of at most {} bytes", max_bar_name_bytes)
-        );
-    }
+// $1 a device, $2 an array of one time. It ends the stay that the device was in at that time.
+constexpr std::string_view split_stay_sql = R"sql(
+INSERT INTO tapline.former_bar (controller, left_at, bar)
+SELECT $1, t.at, s.bar FROM unnest($2::timestamptz[]) AS t (at) JOIN (
+    SELECT left_at, bar FROM tapline.former_bar WHERE controller = $1
+    UNION ALL SELECT 'infinity', bar FROM tapline.controller WHERE name = $1) s ON s.left_at >= t.at
+ORDER BY s.left_at LIMIT 1 ON CONFLICT DO NOTHING
+)sql";
+
+// $1 and $2 as above, where a NULL time means always; $3 who
+constexpr std::string_view forget_later_moves_sql = R"sql(
+WITH forgotten AS (
+    DELETE FROM tapline.former_bar WHERE controller = $1 AND left_at > coalesce(($2::timestamptz[])[1], '-infinity'))
+INSERT INTO tapline.controller_event (controller, action, who, detail)
+VALUES ($1, 'bar_since', $3, coalesce(($2::timestamptz[])[1]::text, 'always'))
+)sql";
+
+constexpr std::string_view mark_bar_removed_sql = R"sql(
+WITH tokens AS (UPDATE tapline.image_token SET bar = NULL WHERE bar = $1)
+UPDATE tapline.bar SET removed = true WHERE name = $1
+AND (EXISTS (SELECT FROM tapline.former_bar WHERE bar = $1) OR EXISTS (SELECT FROM tapline.archived_takings WHERE bar = $1))
+)sql";
+
+bool has_bar_days(pg::Session& session) {
+    return !session.run("SELECT to_regclass('tapline.former_bar')")[0].is_null(0);
+}
+
+[[noreturn]] void throw_needs_revision(std::string_view feature, std::string_view revision) {
+    throw Error(
+        ErrorKind::refused,
+        "behind_head",
+        fmt::format("{} needs the revision {}, which this database lacks", feature, revision),
+        "run `tapline-central upgrade`, or in production `tapline-central change apply`"
+    );
 }
 
 std::string find_time_zone(pg::Session& session, const std::string& name) {
@@ -91,7 +121,8 @@ std::string find_time_zone(pg::Session& session, const std::string& name) {
 
 std::vector<Bar> select_bars(pg::Session& session, const std::optional<std::string>& name) {
     std::vector<Bar> bars;
-    for (const BarRow& row : pg::decode_all<BarRow>(session.query(select_bars_sql, name))) {
+    const std::string sql = fmt::format(select_bars_sql, pours::day_start_minute_sql);
+    for (const BarRow& row : pg::decode_all<BarRow>(session.query(sql, name))) {
         if (row.opens_minute && row.closes_minute) {
             bars.back().hours->push_back({*row.opens_minute, *row.closes_minute});
         } else if (row.device) {
@@ -100,8 +131,13 @@ std::vector<Bar> select_bars(pg::Session& session, const std::optional<std::stri
             bars.back().taps.push_back(*row.tap);
         } else {
             const auto hours = row.has_hours ? std::optional(OpeningHours()) : std::nullopt;
-            bars.push_back({row.name, row.time_zone, hours, row.open_now, {}, {}});
+            bars.push_back(
+                {row.name, row.time_zone, hours, row.open_now, {}, {}, row.day_start_minute}
+            );
         }
+    }
+    for (Bar& record : bars) {
+        std::ranges::sort(record.devices, natural_less);
     }
     return bars;
 }
@@ -134,6 +170,9 @@ void move_devices(
     const std::string& name,
     const std::string& who
 ) {
+    if (session.run("SELECT to_regclass('tapline.page_account')")[0].is_null(0)) {
+        throw_needs_revision("a device's bar", "t0009_page");
+    }
     for (const std::string& device : devices) {
         if (session.query(move_device_sql, device, name, who).affected() == 0) {
             throw Error(
@@ -146,10 +185,66 @@ void move_devices(
     }
 }
 
+void move_devices_since(
+    pg::Session& session,
+    const std::vector<std::string>& devices,
+    const std::string& name,
+    const std::string& who,
+    std::optional<std::int64_t> since_us
+) {
+    const pg::Result now = session.run("SELECT (extract(epoch FROM now()) * 1000000)::bigint");
+    if (since_us > now[0].integer(0)) {
+        throw Error(
+            ErrorKind::usage,
+            "future_move",
+            "the time of the move is in the future",
+            "run this command once the device has moved"
+        );
+    }
+    pg::ArrayBuilder since;
+    since.timestamp_us(since_us > 0 ? since_us : std::nullopt);
+    for (const std::string& device : devices) {
+        session.query("SELECT FROM tapline.controller WHERE name = $1 FOR NO KEY UPDATE", device);
+        session.query(split_stay_sql, device, since);
+        move_devices(session, {device}, name, who);
+        session.query(forget_later_moves_sql, device, since, who);
+    }
+}
+
 }  // namespace
 
+void check_bar_name(const std::string& name) {
+    if (trimmed(name).empty() || name.size() > max_bar_name_bytes || printable(name) != name) {
+        throw Error(
+            ErrorKind::usage,
+            "bad_bar_name",
+            "'" + printable(name) + "' can't be the name of a bar",
+            fmt::format("use one line of at most {} bytes", max_bar_name_bytes)
+        );
+    }
+}
+
+void require_bar_days(pg::Session& session, std::string_view feature) {
+    if (!has_bar_days(session)) {
+        throw_needs_revision(feature, "t0021_bar_days");
+    }
+}
+
+std::vector<std::string> bar_names(pg::Session& session) {
+    auto names = pg::decode_all<std::string>(session.run(
+        session.run(can_read_bars_sql)[0].boolean(0)
+            ? "SELECT name FROM tapline.bar b WHERE (to_jsonb(b) ->> 'removed')::boolean IS NOT "
+              "TRUE"
+            : "SELECT DISTINCT bar FROM tapline.controller WHERE bar IS NOT NULL"
+    ));
+    std::sort(names.begin(), names.end(), natural_less);
+    return names;
+}
+
 std::vector<Bar> list_bars(pg::Session& session) {
-    return select_bars(session, std::nullopt);
+    std::vector<Bar> bars = select_bars(session, std::nullopt);
+    std::ranges::sort(bars, natural_less, &Bar::name);
+    return bars;
 }
 
 Bar get_bar(pg::Session& session, const std::string& name) {
@@ -168,9 +263,8 @@ Bar get_bar(pg::Session& session, const std::string& name) {
 Bar set_bar(
     pg::Session& session, const std::string& name, const BarUpdate& update, const std::string& who
 ) {
-    check_bar_name(name);
     pg::Transaction transaction(session);
-    session.query(create_and_lock_bar_sql, name);
+    create_bar(session, name);
     Bar record = get_bar(session, name);
     if (update.time_zone == "none") {
         record.time_zone.reset();
@@ -183,6 +277,15 @@ Bar set_bar(
         record.hours = parse_opening_hours(update.hours);
     }
     store_bar(session, record);
+    if (!update.day_start.empty()) {
+        require_bar_days(session, "--day-starts");
+        const auto minute = update.day_start == "none"
+                                ? std::nullopt
+                                : std::optional(parse_day_start(update.day_start));
+        session.query(
+            "UPDATE tapline.bar SET day_start_minute = $2 WHERE name = $1", record.name, minute
+        );
+    }
     move_devices(session, update.add_devices, record.name, who);
     record = get_bar(session, name);
     transaction.commit();
@@ -203,7 +306,8 @@ Bar rename_bar(
             ErrorKind::refused,
             "bar_exists",
             fmt::format("there is already a bar '{}'", new_name),
-            "to merge two bars, move the devices with `tapline-central controllers bar`"
+            "to merge two bars, move the devices with `tapline-central controllers bar`; "
+            "a removed bar keeps its name until you rename it"
         );
     }
     session.query(log_bar_devices_sql, record.name, new_name, who);
@@ -226,7 +330,7 @@ void remove_bar(pg::Session& session, const std::string& name, const std::string
     }
     session.query(log_bar_devices_sql, record.name, "", who);
     session.query("UPDATE tapline.controller SET bar = NULL WHERE bar = $1", record.name);
-    session.query("DELETE FROM tapline.bar WHERE name = $1", record.name);
+    drop_empty_bar(session, record.name);
     transaction.commit();
 }
 
@@ -234,14 +338,42 @@ void assign_to_bar(
     pg::Session& session,
     const std::vector<std::string>& devices,
     const std::string& name,
-    const std::string& who
+    const std::string& who,
+    const std::optional<Backdating>& backdating
 ) {
     if (!trimmed(name, " ").empty()) {
         check_bar_name(name);
     }
     pg::Transaction transaction(session);
-    move_devices(session, devices, name, who);
+    if (backdating) {
+        move_devices_since(session, devices, name, who, backdating->since_us);
+    } else {
+        move_devices(session, devices, name, who);
+    }
     transaction.commit();
+}
+
+void create_bar(pg::Session& session, const std::string& name) {
+    check_bar_name(name);
+    session.query(create_and_lock_bar_sql, name);
+    if (has_bar_days(session)) {
+        session.query("UPDATE tapline.bar SET removed = false WHERE name = btrim($1)", name);
+    }
+}
+
+void place_device(
+    pg::Session& session, const std::string& device, const std::string& name, const std::string& who
+) {
+    if (!name.empty()) {
+        check_bar_name(name);
+        move_devices(session, {device}, name, who);
+    }
+}
+
+void drop_empty_bar(pg::Session& session, const std::string& name) {
+    if (!has_bar_days(session) || session.query(mark_bar_removed_sql, name).affected() == 0) {
+        session.query("DELETE FROM tapline.bar WHERE name = $1", name);
+    }
 }
 
 }  // namespace tapline::fleet

@@ -1,16 +1,20 @@
-// The bars of a chain. Only controller.bar says which bar a device belongs to, and a tap belongs to
-// the bar of the device that is enrolled for it. Each change is one transaction.
+// The bars of a chain. controller.bar says where a device is now, and a trigger records its moves.
+// A tap belongs to the bar of the device that is enrolled for it. Each change is one transaction.
 #pragma once
 
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "central/db/pg/session.hpp"
 #include "central/ingest/fleet/opening_hours.hpp"
 
 namespace tapline::fleet {
+
+inline constexpr const char* can_read_bars_sql =
+    "SELECT has_table_privilege(to_regclass('tapline.bar'), 'SELECT') IS TRUE";
 
 struct Bar {
     std::string name;
@@ -19,23 +23,39 @@ struct Bar {
     std::optional<bool> open_now;      ///< absent if the hours are unknown
     std::vector<std::string> devices;  ///< without revoked and retired ones
     std::vector<std::int64_t> taps;
+    int day_start_minute = 0;  ///< given, or taken from the hours
 };
 
 /// The operator's input. An empty text keeps the stored value, and "none" clears it.
 struct BarUpdate {
     std::string time_zone;
     std::string hours;
+    std::string day_start;
     std::vector<std::string> add_devices;
 };
 
-/// Sorted by name.
+/// Says that devices were in a bar before the command that assigns them.
+struct Backdating {
+    std::optional<std::int64_t> since_us;  ///< absent: always
+};
+
+/// Throws Error{usage, "bad_bar_name"}.
+void check_bar_name(const std::string& name);
+
+/// Throws Error{refused, "behind_head"} before t0021_bar_days.
+void require_bar_days(pg::Session& session, std::string_view feature);
+
+/// In natural order, without removed bars. It works from t0009_page on.
+[[nodiscard]] std::vector<std::string> bar_names(pg::Session& session);
+
+/// In natural order, without removed bars.
 [[nodiscard]] std::vector<Bar> list_bars(pg::Session& session);
 
 /// Throws Error{usage, "unknown_bar"}.
 [[nodiscard]] Bar get_bar(pg::Session& session, const std::string& name);
 
 /// Creates or changes a bar. Throws Error{usage, "bad_bar_name" | "bad_time_zone" |
-/// "bad_opening_hours" | "time_zone_needed" | "unknown_controller"}.
+/// "bad_opening_hours" | "bad_day_start" | "time_zone_needed" | "unknown_controller"}.
 Bar set_bar(
     pg::Session& session, const std::string& name, const BarUpdate& update, const std::string& who
 );
@@ -53,12 +73,26 @@ void remove_bar(pg::Session& session, const std::string& name, const std::string
 
 /// Moves devices to a bar, which is created if it is new. An empty name takes them out of their
 /// bar. Unlike the functions above, it needs only the revision t0009_page.
-/// Throws Error{usage, "unknown_controller" | "bad_bar_name"}.
+/// Throws Error{usage, "unknown_controller" | "bad_bar_name" | "future_move"}.
 void assign_to_bar(
     pg::Session& session,
     const std::vector<std::string>& devices,
     const std::string& name,
-    const std::string& who
+    const std::string& who,
+    const std::optional<Backdating>& backdating = std::nullopt
 );
+
+// The rest run in the caller's transaction.
+
+/// Creates the bar unless it exists, and locks it. A removed bar comes back with its past.
+void create_bar(pg::Session& session, const std::string& name);
+
+/// Moves a device that is being enrolled. An empty name leaves it where it is.
+void place_device(
+    pg::Session& session, const std::string& device, const std::string& name, const std::string& who
+);
+
+/// Deletes a bar that has no devices, or marks it as removed if past pours may belong to it.
+void drop_empty_bar(pg::Session& session, const std::string& name);
 
 }  // namespace tapline::fleet

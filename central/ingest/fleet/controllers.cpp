@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
+#include "central/ingest/fleet/bars.hpp"
 #include "central/ingest/fleet/caller.hpp"
 #include "central/ingest/fleet/code.hpp"
 #include "central/ingest/fleet/controller_rows.hpp"
@@ -12,6 +13,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/natural_order.hpp"
 #include "common/net/pki.hpp"
 #include "common/strings.hpp"
 
@@ -106,9 +108,12 @@ void approve_one(pg::Session& session, const std::string& name, const std::strin
 
 }  // namespace
 
-void check_invitation(const std::string& name, const std::vector<std::int64_t>& taps) {
-    check_name(name);
-    static_cast<void>(array_of(taps));
+void check_invitation(const Invitee& device) {
+    check_name(device.name);
+    static_cast<void>(array_of(device.taps));
+    if (!device.bar.empty()) {
+        check_bar_name(device.bar);
+    }
 }
 
 Invitation invite(
@@ -118,7 +123,17 @@ Invitation invite(
     std::chrono::seconds lifetime,
     const std::string& who
 ) {
-    check_name(name);
+    return invite(session, {name, taps, ""}, lifetime, who);
+}
+
+Invitation invite(
+    pg::Session& session,
+    const Invitee& device,
+    std::chrono::seconds lifetime,
+    const std::string& who
+) {
+    check_invitation(device);
+    const auto& [name, taps, bar_name] = device;
     pg::Transaction transaction(session);
     session.query(add_controller_sql, name, who);
     if (lock_controller(session, name) == "retired") {
@@ -133,6 +148,7 @@ Invitation invite(
     if (!taps.empty()) {
         write_taps(session, name, taps);
     }
+    place_device(session, name, bar_name, who);
     Invitation made;
     for (const auto row : session.query(select_taps.sql, name)) {
         made.taps.push_back(row.integer(0));
@@ -182,6 +198,7 @@ std::vector<ListedController> list_controllers(pg::Session& session) {
             owner->taps.push_back(row.integer(1));
         }
     }
+    std::ranges::sort(listed, natural_less, &ListedController::name);
     return listed;
 }
 
@@ -206,10 +223,16 @@ bool revoke(
     return fresh;
 }
 
-void approve(pg::Session& session, const std::set<std::string>& names, const std::string& who) {
+void approve(
+    pg::Session& session,
+    const std::set<std::string>& names,
+    const std::string& who,
+    const std::string& bar_name
+) {
     pg::Transaction transaction(session);
     for (const std::string& name : names) {
         approve_one(session, name, who);
+        place_device(session, name, bar_name, who);
     }
     transaction.commit();
 }

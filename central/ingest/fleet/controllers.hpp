@@ -15,6 +15,12 @@ namespace tapline::fleet {
 inline constexpr int max_code_attempts = 5;
 inline constexpr std::size_t max_taps = 500;
 
+struct Invitee {
+    std::string name;
+    std::vector<std::int64_t> taps;
+    std::string bar;  ///< empty: the device stays where it is
+};
+
 struct Invitation {
     std::string code;  ///< shown once, kept nowhere
     std::string expires_at;
@@ -22,11 +28,20 @@ struct Invitation {
 };
 
 /// Throws the usage errors of invite(), without a database.
-void check_invitation(const std::string& name, const std::vector<std::int64_t>& taps);
+void check_invitation(const Invitee& device);
 
 /// Makes the controller if it is new and gives it a code; codes not used yet are cancelled. Empty
 /// taps: those that it has, and every one for a new one; set_taps widens.
-/// Error{usage, "bad_controller_name" | "too_many_taps"}; Error{refused, "retired"}.
+/// Error{usage, "bad_controller_name" | "too_many_taps" | "bad_bar_name"}; Error{refused,
+/// "retired"}.
+[[nodiscard]] Invitation invite(
+    pg::Session& session,
+    const Invitee& device,
+    std::chrono::seconds lifetime,
+    const std::string& who
+);
+
+/// The same without a bar.
 [[nodiscard]] Invitation invite(
     pg::Session& session,
     const std::string& name,
@@ -60,7 +75,12 @@ bool revoke(
 
 /// Admits devices that enrolled with an image token or are unknown after a restore: all or none.
 /// Error{usage, "unknown_controller"}; Error{refused, "nothing_pending"}.
-void approve(pg::Session& session, const std::set<std::string>& names, const std::string& who);
+void approve(
+    pg::Session& session,
+    const std::set<std::string>& names,
+    const std::string& who,
+    const std::string& bar_name = ""
+);
 
 /// Replaces the list; an empty one means every tap. Error{usage, "unknown_controller"}.
 void set_taps(

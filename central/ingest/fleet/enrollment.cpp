@@ -94,9 +94,11 @@ constexpr std::string_view find_image_device_sql =
     " JOIN tapline.certificate k ON k.fingerprint = u.fingerprint"
     " WHERE u.token_id = $1 AND k.key_hash = $2::bytea";
 
+// to_jsonb reads a column that is missing before t0021.
 constexpr std::string_view add_pending_controller_sql = R"sql(
-INSERT INTO tapline.controller (name, status, status_reason, status_by, status_at, agent_version)
-VALUES ($1, 'pending', 'enrolled with image token ' || $2, $3, now(), $4) ON CONFLICT (name) DO NOTHING
+INSERT INTO tapline.controller (name, status, status_reason, status_by, status_at, agent_version, bar)
+VALUES ($1, 'pending', 'enrolled with image token ' || $2, $3, now(), $4,
+    (SELECT to_jsonb(t) ->> 'bar' FROM tapline.image_token t WHERE t.token_id = $2)) ON CONFLICT (name) DO NOTHING
 )sql";
 
 constexpr std::string_view use_image_token_sql = R"sql(

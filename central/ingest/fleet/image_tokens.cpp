@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "central/db/pg/decode.hpp"
+#include "central/ingest/fleet/bars.hpp"
 #include "central/ingest/fleet/code.hpp"
 #include "central/ingest/settle/stored_hash.hpp"
 #include "common/error.hpp"
@@ -22,8 +23,9 @@ constexpr std::string_view list_image_tokens_sql = R"sql(
 SELECT token_id,
     CASE WHEN revoked_at IS NOT NULL THEN 'revoked' WHEN expires_at <= now() THEN 'expired'
          WHEN used_devices >= max_devices THEN 'used_up' ELSE 'valid' END,
-    used_devices, max_devices, to_char(expires_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), created_by
-FROM tapline.image_token ORDER BY created_at, token_id
+    used_devices, max_devices, to_char(expires_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), created_by,
+    to_jsonb(t) ->> 'bar'
+FROM tapline.image_token t ORDER BY created_at, token_id
 )sql";
 
 constexpr std::string_view revoke_image_token_sql = R"sql(
@@ -53,7 +55,11 @@ void require_image_tokens(pg::Session& session) {
 }  // namespace
 
 NewImageToken create_image_token(
-    pg::Session& session, std::int64_t max_devices, std::int64_t days, const std::string& who
+    pg::Session& session,
+    std::int64_t max_devices,
+    std::int64_t days,
+    const std::string& who,
+    const std::string& bar_name
 ) {
     require_image_tokens(session);
     const std::string code = pki::random_code(code_chars);
@@ -61,6 +67,15 @@ NewImageToken create_image_token(
     pg::Transaction transaction(session, "SET LOCAL synchronous_commit = on");
     const auto rows =
         session.query(create_image_token_sql, code_id(code), hash, max_devices, days, who);
+    if (!bar_name.empty()) {
+        require_bar_days(session, "a bar for an image token");
+        create_bar(session, bar_name);
+        session.query(
+            "UPDATE tapline.image_token SET bar = btrim($2) WHERE token_id = $1",
+            code_id(code),
+            bar_name
+        );
+    }
     transaction.commit();
     return {code, std::string(rows[0].text(0))};
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,7 @@ struct ImageToken {
     std::int64_t max_devices = 0;
     std::string expires_at;
     std::string created_by;
+    std::optional<std::string> bar;
 };
 
 struct NewImageToken {
@@ -29,8 +31,13 @@ struct NewImageToken {
     std::string expires_at;
 };
 
+/// Its devices join the bar, if one is named. That needs the revision t0021_bar_days.
 [[nodiscard]] NewImageToken create_image_token(
-    pg::Session& session, std::int64_t max_devices, std::int64_t days, const std::string& who
+    pg::Session& session,
+    std::int64_t max_devices,
+    std::int64_t days,
+    const std::string& who,
+    const std::string& bar_name = ""
 );
 
 /// The oldest comes first.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 
 #include <fmt/format.h>
 
@@ -52,7 +53,7 @@ std::vector<int> parse_weekdays(std::string_view text) {
     return days;
 }
 
-int parse_minute_of_day(std::string_view text) {
+std::optional<int> read_minute_of_day(std::string_view text) {
     const auto parts = split_at(trimmed(text), ':');
     if (parts.size() == 2 && !parts[0].empty() && parts[0].size() <= 2 && parts[1].size() == 2 &&
         trimmed(parts[0] + parts[1], decimal_digits).empty()) {
@@ -61,6 +62,13 @@ int parse_minute_of_day(std::string_view text) {
         if (minute < 60 && minute_of_day <= minutes_per_day) {
             return minute_of_day;
         }
+    }
+    return std::nullopt;
+}
+
+int parse_minute_of_day(std::string_view text) {
+    if (const auto minute = read_minute_of_day(text)) {
+        return *minute;
     }
     throw_bad_hours(text, "isn't a time from 00:00 to 24:00");
 }
@@ -104,6 +112,18 @@ std::string format_opening_period(const OpeningPeriod& period) {
 }
 
 }  // namespace
+
+int parse_day_start(std::string_view text) {
+    if (const auto minute = read_minute_of_day(text)) {
+        return *minute % minutes_per_day;
+    }
+    throw Error(
+        ErrorKind::usage,
+        "bad_day_start",
+        fmt::format("'{}' isn't a time of day", printable(std::string(text), 40)),
+        "write it like 05:00, or none to follow the opening hours"
+    );
+}
 
 OpeningHours parse_opening_hours(std::string_view text) {
     const std::string rules = lower_case(trimmed(text, " ;"));

@@ -26,6 +26,9 @@ using OpeningHours = std::vector<OpeningPeriod>;
 /// Throws Error{usage, "bad_opening_hours"}.
 [[nodiscard]] OpeningHours parse_opening_hours(std::string_view text);
 
+/// Reads "05:00" as minutes since midnight. Throws Error{usage, "bad_day_start"}.
+[[nodiscard]] int parse_day_start(std::string_view text);
+
 /// Returns a text that parse_opening_hours() reads back.
 [[nodiscard]] std::string format_opening_hours(const OpeningHours& hours);
 

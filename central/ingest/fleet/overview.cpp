@@ -1,7 +1,10 @@
 #include "central/ingest/fleet/overview.hpp"
 
+#include <algorithm>
+
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
+#include "common/natural_order.hpp"
 
 namespace tapline::fleet {
 
@@ -34,7 +37,9 @@ constexpr std::string_view minimum_sql =
 }  // namespace
 
 std::vector<FleetLine> overview(pg::Session& session) {
-    return pg::decode_all<FleetLine>(session.run(lines_sql));
+    auto lines = pg::decode_all<FleetLine>(session.run(lines_sql));
+    std::ranges::stable_sort(lines, natural_less, &FleetLine::controller);
+    return lines;
 }
 
 std::vector<WrongClock> find_wrong_clocks(pg::Session& session) {

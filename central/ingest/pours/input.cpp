@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <optional>
 #include <string>
 
@@ -40,7 +41,12 @@ bool is_digits(std::string_view text) {
 
 bool is_iso_date(std::string_view text) {
     const auto parts = split_at(text, '-');
-    return parts.size() == 3 && parts[0].size() == 4 && std::ranges::all_of(parts, is_digits);
+    if (parts.size() != 3 || parts[0].size() != 4 || parts[1].size() > 2 || parts[2].size() > 2 ||
+        parts[0] == "0000" || !std::ranges::all_of(parts, is_digits)) {
+        return false;
+    }
+    return (std::chrono::year(std::stoi(parts[0])) / std::stoi(parts[1]) / std::stoi(parts[2]))
+        .ok();
 }
 
 [[noreturn]] void throw_bad_day(std::string_view text) {
@@ -54,7 +60,7 @@ bool is_iso_date(std::string_view text) {
 
 }  // namespace
 
-TimeRange parse_day(pg::Session& session, std::string_view text) {
+DayName parse_day_name(std::string_view text) {
     const std::string lower = lower_case(trimmed(text));
     std::string_view word = lower;
     const int days_back = take_prefix(word, "last ") || lower == "yesterday" ? 1 : 0;
@@ -68,10 +74,12 @@ TimeRange parse_day(pg::Session& session, std::string_view text) {
     } else if (lower != "today" && lower != "yesterday") {
         throw_bad_day(text);
     }
-    const pg::Result range = query_or_empty(session, day_range_sql, date, days_back, weekday);
-    if (range.empty()) {
-        throw_bad_day(text);
-    }
+    return {date, days_back, weekday};
+}
+
+TimeRange parse_day(pg::Session& session, std::string_view text) {
+    const DayName day = parse_day_name(text);
+    const pg::Result range = session.query(day_range_sql, day.date, day.days_back, day.weekday);
     return pg::decode<TimeRange>(range[0]);
 }
 

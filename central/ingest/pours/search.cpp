@@ -34,13 +34,7 @@ constexpr std::int64_t max_card_keys = 4'000;
 constexpr std::int64_t max_retired_keys = 200'000;
 constexpr std::size_t recent_windows = 6;  // ten days
 constexpr std::int64_t first_window_us = 3'600'000'000;
-/// The years 1 and 9999, which leave a window open at that end.
-constexpr std::int64_t min_time_us = -62'000'000'000'000'000;
-constexpr std::int64_t max_time_us = 253'400'000'000'000'000;
-
-/// The expression of the index receipt_time_idx.
-constexpr std::string_view pour_time_sql =
-    "coalesce(r.corrected_at, r.settled_at, r.recorded_at, to_timestamp(0))";
+constexpr std::int64_t max_clock_lead_us = 86'400'000'000;
 
 // The planner underrates block range indexes, and a short query doesn't repay JIT or workers.
 constexpr std::string_view search_settings_sql =
@@ -57,6 +51,13 @@ FROM tapline.cursor c CROSS JOIN LATERAL (
     (SELECT {0} AS at FROM tapline.receipt r WHERE r.journal_id = c.journal_id AND r.epoch = c.epoch ORDER BY r.seq LIMIT 1)
     UNION ALL
     (SELECT {0} FROM tapline.receipt r WHERE r.journal_id = c.journal_id AND r.epoch = c.epoch ORDER BY r.seq DESC LIMIT 1)) e
+)sql";
+
+// When the pours of unknown time were settled that count ({1}) between {2} and {3}.
+constexpr std::string_view untimed_span_sql = R"sql(
+SELECT (extract(epoch FROM min(u.at)) * 1000000)::bigint, (extract(epoch FROM max(u.at)) * 1000000)::bigint + 1
+FROM (SELECT {0} AS at, {1} AS counted_at FROM tapline.receipt r WHERE r.corrected_at IS NULL AND {0} >= {4} OFFSET 0) u
+WHERE u.counted_at >= {2} AND u.counted_at < {3}
 )sql";
 
 // $1 the lowest and highest cents. receipt_time_idx skips the blocks without such extreme amounts.
@@ -80,7 +81,7 @@ FROM (
     FROM (
         SELECT {time} AS at, r.journal_id, r.epoch, r.seq, r.pour_id, r.guest_id, r.keg_id, r.volume_ml, r.amount,
             r.price_per_liter, r.flags, r.time_quality, r.settled_at
-        FROM tapline.receipt r WHERE {receipt_conditions}
+        FROM tapline.receipt r {join_bar} WHERE {receipt_conditions}
         ORDER BY 1 DESC, 2 DESC, 3 DESC, 4 DESC OFFSET 0) r
     LEFT JOIN LATERAL (SELECT b.id, b.card, b.tap FROM {bar} WHERE {same_pour} LIMIT 1) b ON true
     WHERE {bar_conditions}
@@ -143,6 +144,14 @@ struct Conditions {
         array.timestamp_us(std::clamp(time_us, min_time_us, max_time_us));
         return fmt::format("({}::timestamptz[])[1]", bind(array.literal()));
     }
+
+    [[nodiscard]] pg::Result run(pg::Session& session, const std::string& sql) const {
+        pg::Params params;
+        for (const std::string& parameter : parameters) {
+            params.add(parameter);
+        }
+        return session.exec_params(sql, params);
+    }
 };
 
 [[noreturn]] void throw_bad_page(const std::string& what) {
@@ -164,6 +173,7 @@ class Search {
         match_card(std::string(trimmed(filter.card)));
         match_tap_and_amount(filter);
         match_state(filter);
+        match_days(filter);
         continue_after(filter.after);
     }
 
@@ -373,6 +383,50 @@ class Search {
         }
     }
 
+    void match_days(const Filter& filter) {
+        if (filter.days.empty()) {
+            return;
+        }
+        const TimeRange span = span_of(filter.days);
+        const std::string time = counted_time_sql(session_, &store_.rules());
+        const auto differs = [&span](const BarDay& day) { return day.time != span; };
+        if (filter.is_one_bar || std::ranges::any_of(filter.days, differs)) {
+            join_bar_ = BarDays(session_).join_bar("r.journal_id", time);
+        }
+        const std::string days = where_.bind(days_parameter(filter.days));
+        where_.on_receipt.push_back(in_days_sql(time, join_bar_.empty() ? "''" : "place.bar", days)
+        );
+        from_us_ = std::clamp(span.from_us, min_time_us, max_time_us);
+        until_us_ = std::clamp(span.until_us, min_time_us, max_time_us);
+        if (from_us_ > min_time_us || until_us_ < max_time_us) {
+            include_untimed(time);
+        }
+    }
+
+    /// Pours of unknown time are sorted by when they were settled, which may be on another day.
+    void include_untimed(const std::string& time) {
+        Conditions untimed;
+        const std::string from = untimed.bind_time(from_us_);
+        const std::string until = untimed.bind_time(until_us_);
+        const std::string earliest = untimed.bind_time(from_us_ - max_clock_lead_us);
+        const pg::Result span = untimed.run(
+            session_, fmt::format(untimed_span_sql, indexed_time_sql, time, from, until, earliest)
+        );
+        if (span[0].is_null(0)) {
+            return;
+        }
+        // With this, the indexes skip the other pours of the added windows.
+        const std::string first = where_.bind_time(from_us_);
+        where_.on_receipt.push_back(fmt::format(
+            "(r.corrected_at IS NULL OR {0} >= {1} AND {0} < {2})",
+            indexed_time_sql,
+            first,
+            where_.bind_time(until_us_)
+        ));
+        from_us_ = std::min(from_us_, span[0].integer(0));
+        until_us_ = std::max(until_us_, span[0].integer(1));
+    }
+
     void continue_after(const std::string& after) {
         if (after.empty()) {
             return;
@@ -387,7 +441,7 @@ class Search {
         const std::string time = where_.bind_time(*time_us);
         where_.on_receipt.push_back(fmt::format(
             "({}, r.journal_id, r.epoch, r.seq) < ({}, {})",
-            pour_time_sql,
+            indexed_time_sql,
             time,
             where_.bind(*receipt)
         ));
@@ -397,7 +451,7 @@ class Search {
     std::vector<std::int64_t> window_starts() {
         std::vector<std::int64_t> starts;
         if (!is_narrow_) {
-            const pg::Result span = session_.query(fmt::format(time_span_sql, pour_time_sql));
+            const pg::Result span = session_.query(fmt::format(time_span_sql, indexed_time_sql));
             const auto oldest_us = std::max(from_us_, span[0].optional_integer(0).value_or(0));
             const auto newest_us = std::min(until_us_, span[0].optional_integer(1).value_or(0));
             for (auto age_us = first_window_us; newest_us - age_us > oldest_us; age_us *= 3) {
@@ -412,12 +466,12 @@ class Search {
         Conditions where = where_;
         if (from_us > min_time_us) {
             where.on_receipt.push_back(
-                fmt::format("{} >= {}", pour_time_sql, where.bind_time(from_us))
+                fmt::format("{} >= {}", indexed_time_sql, where.bind_time(from_us))
             );
         }
         if (until_us < max_time_us) {
             where.on_receipt.push_back(
-                fmt::format("{} < {}", pour_time_sql, where.bind_time(until_us))
+                fmt::format("{} < {}", indexed_time_sql, where.bind_time(until_us))
             );
         }
         const std::string same_pour = bar_key_type_ == key_type_
@@ -425,19 +479,16 @@ class Search {
                                           : key_equals("b.key", bar_key_type_, "r.pour_id::text");
         const std::string sql = fmt::format(
             fmt::runtime(search_page_sql),
-            fmt::arg("time", pour_time_sql),
+            fmt::arg("time", indexed_time_sql),
             fmt::arg("unseen", unseen_flags_sql()),
             fmt::arg("bar", bar_),
+            fmt::arg("join_bar", join_bar_),
             fmt::arg("same_pour", same_pour),
             fmt::arg("receipt_conditions", joined(where.on_receipt, " AND ")),
             fmt::arg("bar_conditions", joined(where.on_bar_row, " AND ")),
             fmt::arg("limit", count)
         );
-        pg::Params params;
-        for (const std::string& parameter : where.parameters) {
-            params.add(parameter);
-        }
-        return session_.exec_params(sql, params);
+        return where.run(session_, sql);
     }
 
     const Store& store_;
@@ -448,6 +499,7 @@ class Search {
     std::int64_t from_us_;
     std::int64_t until_us_;
     Conditions where_;
+    std::string join_bar_;  ///< empty unless a pour's bar matters
     /// Queries for keys, each with its parameter, that are too costly to start with.
     std::vector<std::pair<std::string, std::string>> broad_queries_;
     bool is_narrow_ = false;  ///< an index finds the few candidates, so one window is enough
@@ -469,6 +521,13 @@ void add_names(const Store& store, std::vector<SettledPour>& pours) {
 }
 
 }  // namespace
+
+void set_days(
+    Filter& filter, std::vector<BarDay> days, const std::optional<std::string>& bar_name
+) {
+    filter.days = only_bar(std::move(days), bar_name);
+    filter.is_one_bar = bar_name.has_value();
+}
 
 SearchPage search(const Store& store, const Filter& filter) {
     if (filter.limit < 1 || filter.limit > max_page_size) {

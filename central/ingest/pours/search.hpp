@@ -6,12 +6,16 @@
 #include <string>
 #include <vector>
 
+#include "central/ingest/pours/bar_days.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
 #include "central/ingest/pours/store.hpp"
 
 namespace tapline::pours {
 
 inline constexpr std::int64_t max_page_size = 1'000;
+/// The years 1 and 9999, which leave a range open at that end.
+inline constexpr std::int64_t min_time_us = -62'000'000'000'000'000;
+inline constexpr std::int64_t max_time_us = 253'400'000'000'000'000;
 
 /// A pour must match every member that is set. Guest and amount match both what was charged at
 /// first and what is charged now, so that a disputed pour can still be found after its correction.
@@ -22,6 +26,9 @@ struct Filter {
     std::optional<std::int64_t> tap_id;
     std::optional<std::int64_t> from_us;
     std::optional<std::int64_t> until_us;  ///< exclusive
+    /// The time for each bar, in place of from_us and until_us. Other bars don't match.
+    std::vector<BarDay> days;
+    bool is_one_bar = false;  ///< false if `days` has every bar
     std::optional<std::int64_t> min_cents;
     std::optional<std::int64_t> max_cents;
     settle::Flags flags = 0;  ///< any of these
@@ -30,6 +37,9 @@ struct Filter {
     std::string after;        ///< `next` of the previous page
     std::int64_t limit = 50;  ///< from 1 to max_page_size
 };
+
+/// Sets the filter's days from one for every bar. Throws Error{usage, "unknown_bar"}.
+void set_days(Filter& filter, std::vector<BarDay> days, const std::optional<std::string>& bar_name);
 
 struct SearchPage {
     std::vector<SettledPour> pours;  ///< the newest first

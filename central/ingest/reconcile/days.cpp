@@ -29,30 +29,30 @@ constexpr std::string_view named_sql =
 // Defines `compared`: each pour of the day with what it should be. An accepted edit counts as
 // right. A pour has its receipt's time, or else that of the bar's row. The two kinds are read
 // apart, so that each can use an index; the coalesce() of times is the expression of
-// receipt_time_idx.
+// receipt_time_idx. {0} and {1} narrow the pours to each bar's day, which $4 gives.
 constexpr std::string_view compared_pours_sql = R"sql(
-WITH {bar}, of_day AS (
-    SELECT p.*, r.journal_id, r.epoch, r.seq, r.time_quality,
+WITH {{bar}}, of_day AS (
+    SELECT p.*, r.journal_id, r.epoch, r.seq, r.time_quality, r.corrected_at AS at,
         r.volume_ml AS charged_ml, r.amount AS charged_amount, r.guest_id AS charged_guest
     FROM charges r JOIN bar_pours p ON p.pour_id = r.pour_id
     WHERE r.corrected_at IS NOT NULL
     AND coalesce(r.corrected_at, r.settled_at, r.recorded_at, to_timestamp(0)) >= $1::timestamptz
     AND coalesce(r.corrected_at, r.settled_at, r.recorded_at, to_timestamp(0)) < $2::timestamptz
     UNION ALL
-    SELECT p.*, r.journal_id, r.epoch, r.seq, r.time_quality, r.volume_ml, r.amount, r.guest_id
+    SELECT p.*, r.journal_id, r.epoch, r.seq, r.time_quality, p.poured_at, r.volume_ml, r.amount, r.guest_id
     FROM bar_pours p LEFT JOIN charges r ON r.pour_id = p.pour_id
     WHERE r.corrected_at IS NULL AND p.poured_at >= $1::timestamptz AND p.poured_at < $2::timestamptz),
 compared AS (
     SELECT p.*, p.seq IS NOT NULL AS has_receipt,
         coalesce(a.volume_ml, p.charged_ml) AS right_ml, coalesce(a.amount, p.charged_amount) AS right_amount,
-        CASE WHEN a.seq IS NOT NULL OR p.charged_guest = {erased} THEN p.guest_id ELSE p.charged_guest END AS right_guest
-    FROM of_day p LEFT JOIN (
+        CASE WHEN a.seq IS NOT NULL OR p.charged_guest = {{erased}} THEN p.guest_id ELSE p.charged_guest END AS right_guest
+    FROM of_day p {0} LEFT JOIN (
         SELECT DISTINCT ON (d.journal_id, d.epoch, d.seq) d.* FROM accepted_pour d WHERE d.code = 'pour_changed'
         ORDER BY d.journal_id, d.epoch, d.seq, d.accepted_at DESC) a
     ON (a.journal_id, a.epoch, a.seq, a.volume_ml, a.amount) = (p.journal_id, p.epoch, p.seq, p.volume_ml, p.amount)
-        AND a.guest_id IN (p.guest_id::text, {erased})
+        AND a.guest_id IN (p.guest_id::text, {{erased}})
     -- A till may sell other things, too.
-    WHERE p.tap_id IS NOT NULL AND ($3::int IS NULL OR p.tap_id = $3::int))
+    WHERE p.tap_id IS NOT NULL AND ($3::int IS NULL OR p.tap_id = $3::int) AND {1})
 )sql";
 
 // $1 from, $2 to, $3 tap_id or NULL. From 0009 on poured_at is the time of settling; the receipt
@@ -80,10 +80,16 @@ ORDER BY p.poured_at, p.pour_id LIMIT 20
 )sql";
 
 constexpr std::string_view waiting_sql = R"sql(
-SELECT q.raw FROM tapline.quarantine q
-WHERE q.state = 'waiting'
+SELECT q.raw FROM tapline.quarantine q {0}
+WHERE q.state = 'waiting' AND {1}
 AND coalesce(q.corrected_at, q.recorded_at, q.created_at) >= $1::timestamptz
 AND coalesce(q.corrected_at, q.recorded_at, q.created_at) < $2::timestamptz
+)sql";
+
+constexpr std::string_view join_tap_bar_sql = R"sql(
+LEFT JOIN (SELECT t.tap_id, min(to_jsonb(c) ->> 'bar') AS bar
+    FROM tapline.controller_tap t JOIN tapline.controller c ON c.name = t.controller
+    WHERE c.status NOT IN ('revoked', 'retired') GROUP BY t.tap_id) own ON own.tap_id = p.tap_id AND p.seq IS NULL
 )sql";
 
 bool is_day(const std::string& day) {
@@ -161,22 +167,24 @@ void add_waiting(
     }
 }
 
-}  // namespace
+struct DayQueries {
+    Bounds bounds;
+    std::string compared;
+    std::string waiting;
+    std::optional<std::string> bar_days;  ///< the last parameter of both; NULL for a calendar day
+};
 
-std::vector<TapDay> read_days(
-    const Books& books,
-    const std::optional<std::int64_t>& tap_id,
-    const std::string& day,
-    const std::string& zone
+std::vector<TapDay> read_taps(
+    const Books& books, const std::optional<std::int64_t>& tap_id, const DayQueries& queries
 ) {
-    const auto [from, to] = bounds_of(books.session(), day, zone);
+    const auto& [from, to] = queries.bounds;
     std::map<std::int64_t, TapDay> days;
     if (tap_id) {
         days[*tap_id].tap_id = *tap_id;
     }
     bool has_faults = false;
-    const std::string sums = std::string(compared_pours_sql).append(sums_sql);
-    for (const pg::Row row : books.query(sums, from, to, tap_id)) {
+    const std::string sums = std::string(queries.compared).append(sums_sql);
+    for (const pg::Row row : books.query(sums, from, to, tap_id, queries.bar_days)) {
         TapDay tap;
         bool differs = false;
         pg::decode_into(
@@ -198,14 +206,14 @@ std::vector<TapDay> read_days(
         days[tap.tap_id] = tap;
     }
     if (has_faults) {
-        const std::string faults = std::string(compared_pours_sql).append(day_faults_sql);
-        for (const pg::Row row : books.query(faults, from, to, tap_id)) {
+        const std::string faults = std::string(queries.compared).append(day_faults_sql);
+        for (const pg::Row row : books.query(faults, from, to, tap_id, queries.bar_days)) {
             days[row.integer(0)].faults.push_back(
                 {std::string(row.text(1)), std::string(row.text(2))}
             );
         }
     }
-    for (const pg::Row row : books.query(waiting_sql, from, to)) {
+    for (const pg::Row row : books.query(queries.waiting, from, to, queries.bar_days)) {
         add_waiting(wire::decode_row(row.bytes(0)), tap_id, days);
     }
     std::vector<TapDay> list;
@@ -213,6 +221,53 @@ std::vector<TapDay> read_days(
         list.push_back(std::move(one));
     }
     return list;
+}
+
+}  // namespace
+
+std::vector<TapDay> read_days(
+    const Books& books,
+    const std::optional<std::int64_t>& tap_id,
+    const std::string& day,
+    const std::string& zone
+) {
+    const DayQueries queries{
+        bounds_of(books.session(), day, zone),
+        fmt::format(compared_pours_sql, "", "$4::text IS NULL"),
+        fmt::format(waiting_sql, "", "$3::text IS NULL"),
+        std::nullopt};
+    return read_taps(books, tap_id, queries);
+}
+
+std::vector<TapDay> read_bar_days(
+    const Books& books,
+    const std::optional<std::int64_t>& tap_id,
+    const std::vector<pours::BarDay>& days
+) {
+    constexpr std::string_view waiting_time =
+        "coalesce(q.corrected_at, q.recorded_at, q.created_at)";
+    const pours::BarDays calendar(books.session());
+    calendar.require_grants();
+    const pours::TimeRange span = pours::span_of(days);
+    const pg::Result bounds = books.session().query(
+        "SELECT to_timestamp($1::bigint / 1000000), to_timestamp($2::bigint / 1000000)",
+        span.from_us,
+        span.until_us
+    );
+    const DayQueries queries{
+        pg::decode<Bounds>(bounds[0]),
+        fmt::format(
+            compared_pours_sql,
+            calendar.join_bar("p.journal_id", "p.at").append(join_tap_bar_sql),
+            pours::in_days_sql("p.at", "coalesce(own.bar, place.bar)", "$4")
+        ),
+        fmt::format(
+            waiting_sql,
+            calendar.join_bar("q.journal_id", waiting_time),
+            pours::in_days_sql(waiting_time, "place.bar", "$3")
+        ),
+        pours::days_parameter(days)};
+    return read_taps(books, tap_id, queries);
 }
 
 }  // namespace tapline::reconcile

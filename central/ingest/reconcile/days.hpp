@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "central/ingest/pours/bar_days.hpp"
 #include "central/ingest/reconcile/books.hpp"
 
 namespace tapline::reconcile {
@@ -45,6 +46,14 @@ struct TapDay {
     const std::optional<std::int64_t>& tap_id,
     const std::string& day,
     const std::string& zone
+);
+
+/// The same for the business days of these bars. A pour that the bar's own program booked belongs
+/// to the bar whose device is enrolled for its tap.
+[[nodiscard]] std::vector<TapDay> read_bar_days(
+    const Books& books,
+    const std::optional<std::int64_t>& tap_id,
+    const std::vector<pours::BarDay>& days
 );
 
 }  // namespace tapline::reconcile

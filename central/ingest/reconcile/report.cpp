@@ -103,7 +103,9 @@ Report build_report(const Books& books, const ReportRequest& request) {
         report.late_pours = find_late_pours(books, request.limit);
     }
     if (request.scope == Scope::day) {
-        report.taps = read_days(books, request.tap_id, request.day, request.zone);
+        report.taps = request.bar_days.empty()
+                          ? read_days(books, request.tap_id, request.day, request.zone)
+                          : read_bar_days(books, request.tap_id, request.bar_days);
     }
     if (everything && books.rules().has_charge_records) {
         report.unseen_flags = pours::count_unseen(books.session());

@@ -22,8 +22,9 @@ struct ReportRequest {
     std::optional<std::string> id;  ///< of a single guest, keg or journal
     std::string day;
     std::string zone = "UTC";
-    std::optional<std::int64_t> tap_id;  ///< with Scope::day
-    std::int64_t limit = 50;             ///< of listed guests, kegs and late pours, each
+    std::vector<pours::BarDay> bar_days;  ///< if any, they replace the calendar day in `zone`
+    std::optional<std::int64_t> tap_id;   ///< with Scope::day
+    std::int64_t limit = 50;              ///< of listed guests, kegs and late pours, each
 };
 
 /// One account with the causes of its difference.

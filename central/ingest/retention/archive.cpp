@@ -8,6 +8,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/store.hpp"
+#include "central/ingest/pours/takings.hpp"
 #include "central/ingest/reconcile/books.hpp"
 #include "central/ingest/reconcile/write_transaction.hpp"
 #include "central/ingest/retention/archive_file.hpp"
@@ -102,6 +103,8 @@ FROM tapline.quarantine q WHERE q.state = 'waiting'
 constexpr std::string_view register_file_sql =
     "INSERT INTO tapline.archive_file (period_id, path, who) VALUES ($1::int, $2::text, $3::text)"
     " RETURNING file_id";
+constexpr std::string_view mark_has_takings_sql =
+    "UPDATE tapline.archive_file SET has_takings = true WHERE file_id = $1::uuid";
 constexpr std::string_view committed_size_sql =
     "SELECT size_bytes FROM tapline.archive_file WHERE file_id = $1::uuid AND period_id = $2::int";
 constexpr std::string_view grow_file_sql =
@@ -133,6 +136,7 @@ class Archiver {
         : session_(session),
           request_(request),
           books_(session),
+          keep_takings_sql_(pours::keep_takings_sql(session, books_.rules(), request.zone)),
           result_{period.id, period.ends_at, archive_path(request, period).string(), {}},
           file_(result_.file) {}
 
@@ -166,6 +170,9 @@ class Archiver {
         const std::string id(
             session_.query(register_file_sql, result_.period, result_.file, request_.who)[0].text(0)
         );
+        if (!keep_takings_sql_.empty()) {
+            session_.query(mark_has_takings_sql, id);
+        }
         transaction.commit();
         test_stop_at("archive.registered");
         file_.write_header(id, result_.period, result_.ends_at);
@@ -185,6 +192,9 @@ class Archiver {
                 pours::reported_flags,
                 books_.has_accounts()
             );
+            if (!keep_takings_sql_.empty()) {
+                bar::query(session_, books_.rules(), keep_takings_sql_, batch[0].optional_text(0));
+            }
             const pg::Result rows = session_.query(move_receipts_sql, batch[0].optional_text(0));
             if (rows.empty()) {
                 return;
@@ -242,6 +252,7 @@ class Archiver {
     pg::Session& session_;
     const ArchiveRequest& request_;
     reconcile::Books books_;
+    std::string keep_takings_sql_;  ///< empty before t0021_bar_days
     ArchiveResult result_;
     ArchiveFile file_;
 };

@@ -20,6 +20,7 @@ struct ArchiveRequest {
     std::filesystem::path directory;  ///< is created if necessary
     std::int64_t batch_rows = 5'000;  ///< from 1 to max_batch_rows
     std::string who;
+    std::string zone;  ///< for the daily takings of bars that have no time zone
 };
 
 struct ArchiveResult {

@@ -1,5 +1,5 @@
 tapline_library(tapline_rollback SMALL
-    SOURCES carrier.cpp carry.cpp carry_flows.cpp carry_own_tables.cpp carry_page.cpp carry_rollouts.cpp
+    SOURCES carrier.cpp carry.cpp carry_bars.cpp carry_flows.cpp carry_own_tables.cpp carry_page.cpp carry_rollouts.cpp
         carry_settings.cpp carry_values.cpp change_effects.cpp charges.cpp edited_pours.cpp former_names.cpp losses.cpp
         lost_decisions.cpp lost_files.cpp lost_rows.cpp external_write_tracker.cpp restore.cpp restore_backup.cpp
         swap.cpp rollback_strategy.cpp withdrawn_prices.cpp

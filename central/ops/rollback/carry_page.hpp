@@ -6,7 +6,7 @@
 
 namespace tapline::change {
 
-/// Gives the copy the accounts, the record and the bars of the failed database, and ends its
+/// Gives the copy the accounts and the record of the failed database, and ends its
 /// sessions. Both are in a transaction; it may be repeated. Nothing happens before t0009_page.
 void carry_page(pg::Session& failed, pg::Session& copy);
 

@@ -15,12 +15,19 @@ struct LaterTable {
     const char* table;
     const char* revision;
     const char* condition = "true";
+    const char* added_table = table;  ///< one that the revision creates
 };
 
 constexpr LaterTable later_tables[] = {
     {"bars", "tapline.bar", "t0015_bars", "time_zone IS NOT NULL"},
     {"rollouts", "tapline.rollout_event", "t0016_rollouts"},
     {"added-values", "tapline.pour_value", "t0017_pour_values"},
+    {"bar-moves", "tapline.former_bar", "t0021_bar_days"},
+    {"day-starts",
+     "tapline.bar",
+     "t0021_bar_days",
+     "day_start_minute IS NOT NULL",
+     "tapline.former_bar"},
 };
 
 }  // namespace
@@ -40,8 +47,8 @@ void carry_rollouts(pg::Session& live, pg::Session& copy) {
 
 std::vector<LostTable> find_lost_tables(pg::Session& live, pg::Session& copy) {
     std::vector<LostTable> lost;
-    for (const auto& [loss, table, revision, condition] : later_tables) {
-        if (!has_table(live, table) || has_table(copy, table)) {
+    for (const auto& [loss, table, revision, condition, added_table] : later_tables) {
+        if (!has_table(live, added_table) || has_table(copy, added_table)) {
             continue;
         }
         const auto rows =

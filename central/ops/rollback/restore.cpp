@@ -20,6 +20,7 @@
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/restore.hpp"
 #include "central/ops/rollback/carry.hpp"
+#include "central/ops/rollback/carry_bars.hpp"
 #include "central/ops/rollback/carry_own_tables.hpp"
 #include "central/ops/rollback/carry_page.hpp"
 #include "central/ops/rollback/carry_rollouts.hpp"
@@ -224,7 +225,9 @@ class RestoreSequence {
         const auto resending = carrier_->carry(failed, copy);
         failed.run(pg::fixed_settings_sql);
         copy.run(pg::fixed_settings_sql);
+        carry_bars(failed, copy);
         fleet::carry_fleet(failed, copy, resending);
+        carry_bar_assignments(failed, copy);
         settle::expect_resends(failed, copy, options_.charge_again);
         carry_page(failed, copy);
         carry_rollouts(failed, copy);

@@ -17,11 +17,10 @@ TEST_CASE("Days are understood in every language of the page") {
     CHECK(day_in_english("next friday") == "next friday");
 }
 
-TEST_CASE("A searched day includes the night after it") {
-    CHECK(minutes_of_day("", "") == MinuteRange{0, 1'800});
-    CHECK(minutes_of_day("", "23:59") == MinuteRange{0, 1'440});
-    CHECK(minutes_of_day("23:00", "01:00") == MinuteRange{1'380, 1'501});
-    CHECK(minutes_of_day("10:00", "10:00") == MinuteRange{600, 601});
+TEST_CASE("Either time of a search may be left out") {
+    CHECK(minutes_of_day("", "") == pours::MinuteRange{});
+    CHECK(minutes_of_day("", "23:59") == pours::MinuteRange{std::nullopt, 1'439});
+    CHECK(minutes_of_day("23:00", "01:00") == pours::MinuteRange{1'380, 60});
 }
 
 TEST_CASE("A malformed time of day is refused") {

@@ -1,0 +1,141 @@
+#include "central/cli/ingest/takings.hpp"
+
+#include <iostream>
+#include <memory>
+
+#include <fmt/format.h>
+
+#include "central/cli/ingest/bars.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "central/ingest/pours/takings_csv.hpp"
+#include "central/ingest/settle/decide.hpp"
+#include "common/counted.hpp"
+#include "common/json_mapping.hpp"
+#include "common/log.hpp"
+#include "common/text_table.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+struct TakingsOptions {
+    pours::TakingsRequest request;
+    bool csv = false;
+};
+
+nlohmann::ordered_json with_takings(nlohmann::ordered_json json, const pours::TakingsSum& sum) {
+    json["pours"] = sum.pours;
+    json["charged_ml"] = sum.charged_ml;
+    json["charged_cents"] = sum.charged_cents;
+    return json;
+}
+
+nlohmann::ordered_json takings_json(const pours::TakingsReport& report, const std::string& by) {
+    auto rows = nlohmann::ordered_json::array();
+    for (const pours::TakingsRow& row : report.rows) {
+        rows.push_back(with_takings({{"day", row.day}, {"bar", row.bar}}, row.sum));
+    }
+    auto bars = nlohmann::ordered_json::array();
+    for (const pours::TakingsRow& row : report.bar_totals) {
+        bars.push_back(with_takings({{"bar", row.bar}}, row.sum));
+    }
+    return {
+        {"from", report.from},
+        {"to", report.until},
+        {"by", by},
+        {"rows", rows},
+        {"bars", bars},
+        {"total", with_takings({}, report.total)},
+        {"quarantined_pours", report.quarantined_pours},
+        {"incomplete_through", report.incomplete_through}};
+}
+
+std::string takings_text(const pours::TakingsReport& report, const std::string& by) {
+    std::string text = fmt::format("Takings from {} to {}\n", report.from, report.until);
+    if (report.rows.empty()) {
+        return text + "no settled pours\n";
+    }
+    const TextTable table(
+        {{by, 10},
+         {"pours", 9, TextTable::right},
+         {"litres", 12, TextTable::right},
+         {"amount", 12, TextTable::right, 2},
+         {"bar"}}
+    );
+    const auto line = [&table](std::string_view day, const pours::TakingsRow& row) {
+        return table.row(
+            day,
+            row.sum.pours,
+            fmt::format("{:.3f}", static_cast<double>(row.sum.charged_ml) / 1'000),
+            settle::money_text(row.sum.charged_cents),
+            row.bar.empty() ? "(no bar)" : printable(row.bar)
+        );
+    };
+    text += table.header();
+    for (const pours::TakingsRow& row : report.rows) {
+        text += line(row.day, row);
+    }
+    if (report.rows.size() > report.bar_totals.size()) {
+        for (const pours::TakingsRow& row : report.bar_totals) {
+            text += line("total", row);
+        }
+    }
+    if (report.bar_totals.size() > 1) {
+        text += line("total", {"", "(all bars)", report.total});
+    }
+    return text;
+}
+
+void run_takings(Context& context, const TakingsOptions& options) {
+    pg::Session session = connect_in_zone(context, "");
+    const pours::TakingsReport report = pours::read_takings(session, options.request);
+    const std::string& by = options.request.by;
+    if (options.csv) {
+        std::cout << pours::takings_csv(report);
+    } else {
+        print(context, takings_json(report, by), takings_text(report, by));
+    }
+    if (report.quarantined_pours > 0) {
+        std::cerr << fmt::format(
+            "Not counted: {} in quarantine (`tapline-central quarantine list`).\n",
+            counted(report.quarantined_pours, "pour")
+        );
+    }
+    if (report.incomplete_through) {
+        std::cerr << fmt::format(
+            "The sums up to {} are incomplete: pours that were archived before the revision "
+            "t0021_bar_days are only in their archive files.\n",
+            *report.incomplete_through
+        );
+        context.exit_code = 1;
+    }
+}
+
+}  // namespace
+
+void add_takings_command(Command& app, Context& context) {
+    const auto options = std::make_shared<TakingsOptions>();
+    pours::TakingsRequest& request = options->request;
+    Command& command = *add_verb(
+        app,
+        context,
+        "takings",
+        "show each bar's takings; exit 1 if they are incomplete",
+        "Examples:\n"
+        "  tapline-central takings --from yesterday --to yesterday\n"
+        "  tapline-central takings --from 2026-01-01 --to 2026-12-31 --by month --csv\n"
+        "Each bar's day ends at its closing time (docs/bars.md)."
+    );
+    command.add_option("--from", request.from, "the first day; by default 30 days are shown")
+        ->type_name("DAY");
+    command.add_option("--to", request.until, "the last day, such as 2026-11-20; default: today")
+        ->type_name("DAY");
+    add_bar_filter(command, request.bar);
+    command.add_option("--by", request.by, "the length of a row")
+        ->one_of({"day", "week", "month"})
+        ->capture_default_str();
+    command.add_flag("--csv", options->csv, "print CSV for a spreadsheet")->excludes("--json");
+    command.callback([&context, options] { run_takings(context, *options); });
+}
+
+}  // namespace tapline::cli

@@ -1,0 +1,206 @@
+#include "central/ingest/pours/bar_days.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/db/pg/decode.hpp"
+#include "central/ingest/pours/store.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::pours {
+
+namespace {
+
+constexpr std::string_view readable_bar_tables_sql = R"sql(
+SELECT quote_literal(coalesce(nullif($1, ''), current_setting('TimeZone'))),
+    CASE WHEN to_regclass('tapline.page_account') IS NOT NULL THEN has_table_privilege('tapline.controller', 'SELECT') END,
+    has_table_privilege(to_regclass('tapline.bar'), 'SELECT'),
+    has_table_privilege(to_regclass('tapline.former_bar'), 'SELECT')
+        AND has_table_privilege(to_regclass('tapline.former_controller'), 'SELECT')
+)sql";
+
+// {0} an instant, {1} the alias of a bar's clock. A day starts at the later reading of a local time
+// that is repeated or skipped, so the wall clock alone may show the new day too early.
+constexpr std::string_view day_at_sql = R"sql(
+(SELECT w.day - ({0} < (w.day + {1}.starts) AT TIME ZONE {1}.zone)::int AS day
+    FROM (SELECT (({0} AT TIME ZONE {1}.zone) - {1}.starts)::date AS day) w))sql";
+
+// {0} the clocks, {1} today; $1 to $3 a DayName, $4 and $5 a MinuteRange
+constexpr std::string_view find_bar_days_sql = R"sql(
+SELECT k.bar, to_char(d.day::timestamp, 'YYYY-MM-DD'),
+    (extract(epoch FROM (d.day + make_interval(mins => f.minute)) AT TIME ZONE k.zone) * 1000000)::bigint,
+    (extract(epoch FROM (d.day + make_interval(mins => u.minute)) AT TIME ZONE k.zone) * 1000000)::bigint
+FROM {0} k, LATERAL {1} t,
+    LATERAL (SELECT coalesce($1::date, t.day) - $2::int AS day OFFSET 0) s,
+    LATERAL (SELECT s.day - coalesce((extract(isodow FROM s.day)::int - $3::int + 7) % 7, 0) AS day) d,
+    LATERAL (SELECT k.minute + coalesce(($4::int - k.minute + 1440) % 1440, 0) AS minute) f,
+    LATERAL (SELECT coalesce(f.minute + ($5::int - f.minute + 2880) % 1440 + 1, k.minute + 1440) AS minute) u
+ORDER BY k.bar
+)sql";
+
+// {0} a journal, {1} an instant
+constexpr std::string_view join_bar_at_sql = R"sql(
+LEFT JOIN tapline.journal place_journal ON place_journal.journal_id = {0}
+LEFT JOIN (SELECT f.journal_id, f.controller, f.left_at,
+        lag(f.left_at, 1, '-infinity') OVER (PARTITION BY f.journal_id ORDER BY f.left_at) AS since
+    FROM tapline.former_controller f) place_owner
+    ON place_owner.journal_id = {0} AND {1} >= place_owner.since AND {1} < place_owner.left_at
+LEFT JOIN tapline.controller place_device ON place_device.name = coalesce(place_owner.controller, place_journal.controller)
+LEFT JOIN (SELECT f.controller, coalesce(f.bar, '') AS bar, f.left_at,
+        lag(f.left_at, 1, '-infinity') OVER (PARTITION BY f.controller ORDER BY f.left_at) AS since
+    FROM tapline.former_bar f) place_stay
+    ON place_stay.controller = place_device.name AND {1} >= place_stay.since AND {1} < place_stay.left_at
+CROSS JOIN LATERAL (SELECT coalesce(place_stay.bar, place_device.bar, '') AS bar) place
+)sql";
+
+constexpr std::string_view join_present_bar_sql = R"sql(
+LEFT JOIN tapline.journal place_journal ON place_journal.journal_id = {0}
+LEFT JOIN tapline.controller place_device ON place_device.name = place_journal.controller
+CROSS JOIN LATERAL (SELECT coalesce(place_device.bar, '') AS bar) place
+)sql";
+
+}  // namespace
+
+BarDays::BarDays(pg::Session& session, const std::string& zone) : session_(&session) {
+    const pg::Result found = session.query(readable_bar_tables_sql, zone);
+    pg::decode_into(found[0], quoted_zone_, reads_names_, reads_bars_, reads_history_);
+}
+
+/// One row for each bar: (bar, zone, minute, starts).
+std::string BarDays::clocks_sql() const {
+    std::string bars = "SELECT ''::text, NULL::text, 0";
+    if (reads_bars_.value_or(false)) {
+        bars += fmt::format(
+            " UNION ALL SELECT b.name, b.time_zone, {} FROM tapline.bar b WHERE b.name <> ''",
+            day_start_minute_sql
+        );
+    } else if (reads_names_.value_or(false)) {
+        bars += " UNION SELECT c.bar, NULL, 0 FROM tapline.controller c WHERE c.bar <> ''";
+    }
+    // Materialized, so that no plan computes a bar's start again for each pour.
+    return fmt::format(
+        "(WITH k (bar, zone, minute) AS MATERIALIZED ({}) SELECT k.bar,"
+        " coalesce(k.zone, {}) AS zone, k.minute, make_interval(mins => k.minute) AS starts FROM "
+        "k)",
+        bars,
+        quoted_zone_
+    );
+}
+
+std::vector<BarDay> BarDays::find(std::string_view text, MinuteRange minutes) const {
+    const DayName day = parse_day_name(text);
+    return pg::decode_all<BarDay>(session_->query(
+        fmt::format(find_bar_days_sql, clocks_sql(), fmt::format(day_at_sql, "now()", "k")),
+        day.date,
+        day.days_back,
+        day.weekday,
+        minutes.first,
+        minutes.last
+    ));
+}
+
+std::string BarDays::join_bar(std::string_view journal_id, std::string_view time) const {
+    if (!reads_names_.value_or(false)) {
+        return " CROSS JOIN (SELECT ''::text AS bar) place ";
+    }
+    return has_history() ? fmt::format(join_bar_at_sql, journal_id, time)
+                         : fmt::format(join_present_bar_sql, journal_id);
+}
+
+std::string BarDays::join_day(std::string_view journal_id, std::string_view time) const {
+    return fmt::format(
+        "{} LEFT JOIN {} place_clock ON place_clock.bar = place.bar CROSS JOIN LATERAL {} "
+        "business ",
+        join_bar(journal_id, time),
+        clocks_sql(),
+        fmt::format(day_at_sql, time, "place_clock")
+    );
+}
+
+bool BarDays::has_own_days() const {
+    const std::string sql = fmt::format(
+        "SELECT FROM tapline.bar b WHERE b.time_zone IS NOT NULL OR {} <> 0 LIMIT 1",
+        day_start_minute_sql
+    );
+    return reads_bars_.value_or(false) && !session_->query(sql).empty();
+}
+
+void BarDays::require_grants() const {
+    if (!reads_names_.value_or(true) || !reads_bars_.value_or(true) ||
+        !reads_history_.value_or(true)) {
+        throw Error(
+            ErrorKind::refused,
+            "missing_grants",
+            "this role may not read where the devices were",
+            "repeat `tapline-central grants --page-role ROLE`, or grant SELECT on the tables "
+            "controller, bar, former_bar and former_controller of the schema tapline"
+        );
+    }
+}
+
+std::vector<BarDay> only_bar(std::vector<BarDay> days, const std::optional<std::string>& name) {
+    if (!name) {
+        return days;
+    }
+    std::erase_if(days, [&name](const BarDay& day) { return day.bar != trimmed(*name, " "); });
+    if (days.empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "unknown_bar",
+            fmt::format("there is no bar '{}'", printable(*name, 100)),
+            "`tapline-central bars list` lists the bars"
+        );
+    }
+    return days;
+}
+
+TimeRange span_of(const std::vector<BarDay>& days) {
+    TimeRange span = days.at(0).time;
+    for (const BarDay& day : days) {
+        span.from_us = std::min(span.from_us, day.time.from_us);
+        span.until_us = std::max(span.until_us, day.time.until_us);
+    }
+    return span;
+}
+
+// A lookup in JSON leaves the planner no join to misjudge. With coalesce, it expects many rows.
+std::string in_days_sql(std::string_view time, std::string_view name, std::string_view parameter) {
+    return fmt::format(
+        "coalesce((date_part('epoch', {}) * 1000000)::bigint"
+        " <@ (jsonb_object({}::text[]) ->> {})::int8range, false)",
+        time,
+        parameter,
+        name
+    );
+}
+
+std::string days_parameter(const std::vector<BarDay>& days) {
+    pg::ArrayBuilder pairs;
+    for (const auto& [name, date, time] : days) {
+        pairs.text(name);
+        pairs.text(fmt::format("[{},{})", time.from_us, std::max(time.from_us, time.until_us)));
+    }
+    return pairs.literal();
+}
+
+std::string counted_time_sql(pg::Session& session, const bar::Rules* rules) {
+    if (rules == nullptr || rules->pours.empty()) {
+        return std::string(indexed_time_sql);
+    }
+    const std::string rows =
+        fmt::format("({}\n) AS p (id, tap, payer, keg, ml, amount, poured)", rules->pours.sql);
+    const std::string type = column_type(session, rows, "p.id");
+    return fmt::format(
+        "coalesce(r.corrected_at, (SELECT p.poured::timestamptz FROM {} WHERE {} LIMIT 1), {})",
+        rows,
+        type == column_type(session, "tapline.receipt", "pour_id")
+            ? "p.id = r.pour_id"
+            : key_equals("p.id", type, "r.pour_id::text"),
+        indexed_time_sql
+    );
+}
+
+}  // namespace tapline::pours

@@ -1,0 +1,93 @@
+// Decides to which bar and which business day a pour belongs (docs/bars.md). Every report uses
+// this, so that they agree. The name "" stands for the devices that are in no bar.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+#include "central/db/settling_rules/rules.hpp"
+#include "central/ingest/pours/input.hpp"
+
+namespace tapline::pours {
+
+/// The local minute at which the day of `tapline.bar b` starts: the given one, or else the latest
+/// closing time after midnight. to_jsonb reads a column that is missing before t0021.
+inline constexpr std::string_view day_start_minute_sql = R"sql(
+coalesce((to_jsonb(b) ->> 'day_start_minute')::int,
+    (SELECT greatest(0, max(upper(h) - (lower(h) / 1440 + 1) * 1440)) FROM unnest(b.opening_hours) h))
+)sql";
+
+/// The expression of the indexes receipt_time_idx and receipt_untimed_idx.
+inline constexpr std::string_view indexed_time_sql =
+    "coalesce(r.corrected_at, r.settled_at, r.recorded_at, to_timestamp(0))";
+
+/// A business day of one bar, or another span of its time.
+struct BarDay {
+    std::string bar;
+    std::string date;  ///< such as 2026-11-20
+    TimeRange time;
+};
+
+/// Works at every revision. Where tables are missing or unreadable, days start at midnight and
+/// pours follow their device. Make one for each command or request; the session must outlive it.
+class BarDays {
+  public:
+    /// `zone` serves the bars that have none. By default it is the session's.
+    explicit BarDays(pg::Session& session, const std::string& zone = "");
+
+    /// Returns that day for every bar, including "" and removed bars, always in the same order.
+    /// `text` is as for parse_day, and each bar has its own "today". Throws Error{usage,
+    /// "bad_day"}.
+    [[nodiscard]] std::vector<BarDay> find(std::string_view text, MinuteRange minutes = {}) const;
+
+    /// Returns joins that add `place.bar`, the bar in which a journal was at a time. Both arguments
+    /// are SQL. The joins neither add nor drop rows, and all their aliases begin with "place".
+    [[nodiscard]] std::string join_bar(std::string_view journal_id, std::string_view time) const;
+
+    /// The same, and `business.day`, the date of the bar's day at that time.
+    [[nodiscard]] std::string join_day(std::string_view journal_id, std::string_view time) const;
+
+    /// Whether any bar has a time zone, or a day that doesn't start at midnight.
+    [[nodiscard]] bool has_own_days() const;
+
+    /// Whether the tables of t0021_bar_days exist and are readable.
+    [[nodiscard]] bool has_history() const noexcept { return reads_history_.value_or(false); }
+
+    /// Throws Error{refused, "missing_grants"} if a table exists that this role can't read.
+    void require_grants() const;
+
+  private:
+    [[nodiscard]] std::string clocks_sql() const;
+
+    pg::Session* session_;
+    std::string quoted_zone_;
+    // Each is absent before the revision that adds it.
+    std::optional<bool> reads_names_;
+    std::optional<bool> reads_bars_;
+    std::optional<bool> reads_history_;
+};
+
+/// Keeps the day of this bar, or all if none is named. Throws Error{usage, "unknown_bar"}.
+[[nodiscard]] std::vector<BarDay> only_bar(
+    std::vector<BarDay> days, const std::optional<std::string>& name
+);
+
+/// From the earliest start to the latest end. `days` must not be empty.
+[[nodiscard]] TimeRange span_of(const std::vector<BarDay>& days);
+
+/// Returns the SQL condition that `time` is in the day of the bar `name`. All three are SQL, and
+/// `parameter` must be bound to days_parameter().
+[[nodiscard]] std::string in_days_sql(
+    std::string_view time, std::string_view name, std::string_view parameter
+);
+[[nodiscard]] std::string days_parameter(const std::vector<BarDay>& days);
+
+/// Returns the SQL for the time at which the receipt `r` counts: its own, or else that of the bar's
+/// row, or else when it was settled. Run it under the settings of the rules, which may be null.
+[[nodiscard]] std::string counted_time_sql(pg::Session& session, const bar::Rules* rules);
+
+}  // namespace tapline::pours
