@@ -1,4 +1,4 @@
-# Prometheus rules for the six questions of the morning page. They need `serve --page --metrics` (docs/page.md).
+# Prometheus rules for the six questions of the start page. They need `serve --page --metrics` (docs/page.md).
 # Several centrals report the same figures, so each rule takes their maximum.
 groups:
   - name: tapline
@@ -17,16 +17,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Something needs somebody: {{ $labels.kind }}."
-          description: The morning page says what to do.
+          description: The start page says what to do.
       - alert: TaplineDevicesNeedSomebody
         expr: max by (bar) (tapline_bar_troubled_devices) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Devices that need somebody: {{ $value }}. {{ $labels.bar }}"
-          description: The morning page names them and says what to do.
+          description: The start page names them and says what to do.
       - alert: TaplineKegRunsOut
-        expr: max by (tap) (tapline_keg_lasts_seconds) < 6 * 3600
+        expr: max by (tap) (tapline_keg_lasts_seconds) < 2 * 3600
         for: 10m
         labels: {severity: info}
         annotations:
@@ -65,7 +65,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A restore or failover has lost a period. Its top-ups, card handovers and corrections may be missing.
-          description: The morning page names the period. Enter what is missing, then mark the gap as seen.
+          description: The start page names the period. Enter what is missing, then mark the gap as seen.
       - alert: TaplineClockIsWrong
         expr: max(tapline_needs{kind="clock"}) > 0
         for: 30m

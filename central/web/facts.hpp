@@ -12,6 +12,7 @@
 #include "central/ingest/fleet/shared_taps.hpp"
 #include "central/ops/health/state.hpp"
 #include "central/ops/plan/lock_warnings.hpp"
+#include "central/web/kegs.hpp"
 
 namespace tapline::page {
 
@@ -76,26 +77,20 @@ struct DeviceDetails {
     std::optional<RolloutStatus> rollout;
 };
 
-/// A keg that will be empty sooner than this needs somebody.
-inline constexpr std::int64_t keg_warning_s = 6 * hour_s;
+struct Versions {
+    std::string agent;
+    std::string journal;  ///< the built-in revisions of its current journals
+};
 
-struct Keg {
-    std::string tap;
-    std::string beer;
-    std::string bar;
-    std::int64_t left_ml = 0;
-    std::int64_t day_ml = 0;  ///< poured in the last 24 hours
-    When last_pour;
-    std::int64_t pace_s = day_s;  ///< in which day_ml was poured; less for a fresh keg
-    std::string id{};
+/// By the device's name.
+using DeviceVersions = std::map<std::string, Versions>;
 
-    /// nullopt: it isn't empty, and nobody drinks from it.
-    [[nodiscard]] std::optional<std::int64_t> lasts_s() const {
-        if (left_ml <= 0) {
-            return 0;
-        }
-        return day_ml > 0 ? std::optional(left_ml * pace_s / day_ml) : std::nullopt;
-    }
+/// Today's charged pours of one bar, with their corrections.
+struct Today {
+    std::int64_t volume_ml = 0;
+    std::int64_t cents = 0;
+    std::int64_t start_s = 0;  ///< since 1970
+    std::string previous_day{};
 };
 
 /// Yesterday's pours of the taps of one bar.
@@ -154,13 +149,15 @@ struct ChangeDetails {
 };
 
 struct DashboardData : health::State {
-    When yesterday;  ///< its start
-    When today;
+    When yesterday;                      ///< its midnight in the page's zone
+    std::map<std::string, Today> today;  ///< of every bar
+    // These two are read only for the devices that a page lists.
     KeepTimes keeps;
+    DeviceVersions versions;
     std::optional<std::int64_t> kegs_on_tap;  ///< nullopt: the rules don't tell
     std::vector<Keg> kegs;                    ///< those that are empty soonest
     std::int64_t empty_kegs = 0;              ///< of all kegs on tap, also those not listed
-    std::int64_t low_kegs = 0;                ///< the same for those within keg_warning_s
+    std::int64_t low_kegs = 0;                ///< the same for those that are low
     std::map<std::string, Takings> takings;   ///< by bar
     std::vector<Hour> hours;
     When window_from;

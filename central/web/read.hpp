@@ -3,6 +3,7 @@
 #pragma once
 
 #include "central/db/pg/session.hpp"
+#include "central/db/settling_rules/rules.hpp"
 #include "central/ops/health/read.hpp"
 #include "central/web/facts.hpp"
 
@@ -20,9 +21,28 @@ inline constexpr std::int64_t max_quarantined_a_day = 20'000;
     bool has_charge_records, std::string_view key_type
 );
 
-/// All but `keeps` and the server's certificate. A part that fails is named in
+/// What the parts of one reading share.
+struct Source {
+    pg::Session& session;
+    const bar::Rules* rules = nullptr;  ///< null if none fit
+    bool has_charge_records = false;
+    std::string_view key_type;
+    std::string_view now;
+
+    [[nodiscard]] std::string receipts_sql() const {
+        return corrected_receipts_sql(has_charge_records, key_type);
+    }
+};
+
+/// Fills the kegs and their counts, if the rules have the section `on tap`.
+void read_kegs(const Source& source, DashboardData& dashboard);
+
+/// Fills `today` and yesterday's `takings`, by each bar's own day.
+void read_two_days(const Source& source, DashboardData& dashboard);
+
+/// All but `keeps`, `versions` and the server's certificate. A part that fails is named in
 /// DashboardData::unread; only a lost connection throws. `second`, unless it is null, reads
-/// yesterday's takings and the hours on another thread meanwhile; in a large chain they are half of
+/// the takings and the hours on another thread meanwhile; in a large chain they are half of
 /// the work.
 [[nodiscard]] DashboardData read_dashboard(
     pg::Session& session,
@@ -33,6 +53,10 @@ inline constexpr std::int64_t max_quarantined_a_day = 20'000;
 
 /// As `hold status` has them. It reads 500 receipts of each, so ask only for what is shown.
 [[nodiscard]] KeepTimes read_keep_times(
+    pg::Session& session, const std::vector<std::string>& names
+);
+
+[[nodiscard]] DeviceVersions read_versions(
     pg::Session& session, const std::vector<std::string>& names
 );
 

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
@@ -36,7 +37,26 @@ LATERAL (SELECT epoch, seq, corrected_at, settled_at, volume_ml, amount FROM {} 
 WHERE j.controller = $1 ORDER BY coalesce(r.corrected_at, r.settled_at) DESC NULLS LAST, r.seq DESC LIMIT 10
 )sql";
 
+// The journal of a replaced SD card has stopped reporting, and is left out.
+constexpr std::string_view versions_sql = R"sql(
+SELECT c.name, left(c.agent_version, 100), string_agg(DISTINCT j.revision, ', ') FROM tapline.controller c
+LEFT JOIN tapline.journal j ON j.controller = c.name AND j.reported_at > c.last_seen - interval '2 hours'
+WHERE c.name = ANY ($1::text[]) GROUP BY c.name
+)sql";
+
 }  // namespace
+
+DeviceVersions read_versions(pg::Session& session, const std::vector<std::string>& names) {
+    pg::ArrayBuilder wanted;
+    for (const std::string& name : names) {
+        wanted.text(name);
+    }
+    DeviceVersions versions;
+    for (const pg::Row row : session.query(versions_sql, wanted)) {
+        versions[std::string(row.text(0))] = {std::string(row.text(1)), std::string(row.text(2))};
+    }
+    return versions;
+}
 
 KeepTimes read_keep_times(pg::Session& session, const std::vector<std::string>& names) {
     KeepTimes times;

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "common/strings.hpp"
-#include "common/system/shell.hpp"
 
 namespace tapline::page {
 
@@ -12,7 +11,7 @@ namespace {
 Html navigation(const View& view) {
     Html links;
     for (const std::string name :
-         {"morning", "search", "devices", "quarantine", "changes", "record"}) {
+         {"morning", "takings", "search", "kegs", "devices", "quarantine", "changes", "record"}) {
         const std::string path = name == "morning" ? "/" : name == "search" ? "/pours" : "/" + name;
         // The answer to a form keeps the default path, and has no time of reading.
         const bool current = view.path == path && view.now.known();
@@ -38,7 +37,9 @@ Html footer(const View& view) {
     }
     if (view.account) {
         parts += html("<span>{} ({})</span>", {view.account->name, to_string(view.account->role)});
-        parts += view.by_proxy ? Html() : form(view, "/logout", {}, view.translate("login.out"));
+        parts += view.by_proxy ? Html()
+                               : link_to("/password", view.translate("password.change")) +
+                                     form(view, "/logout", {}, view.translate("login.out"));
     }
     return html("<footer>{}</footer>", {parts});
 }
@@ -59,104 +60,6 @@ Html freshness(const View& view, bool refreshes) {
     return note(line);
 }
 
-Html rollout_help(const View& view, const Problem& alert) {
-    const auto command = [](const std::string& words) {
-        return html("<code>tapline-central rollout {}</code><br>", {words});
-    };
-    const Html skip = command("resume --skip " + in_shell_quotes(alert.subject));
-    Html help =
-        verbatim(alert.detail) + view.translate("help." + alert.kind, {command("resume"), skip});
-    if (alert.can_roll_back) {
-        help += " " + view.translate("rollout.or_roll_back") +
-                html(" <code>tapline-central rollout rollback</code>");
-    }
-    return help;
-}
-
-/// Returns the translated detail of an alert, and its remedy.
-std::pair<Html, Html> detail_and_help(const View& view, const Problem& alert) {
-    const auto& translate = view.translate;
-    if (alert.kind == "quarantine") {
-        return {code_text(view, "why", alert.detail), code_text(view, "fix", alert.detail)};
-    }
-    if (alert.kind == "rollout_failed" || alert.kind == "rollout_paused") {
-        return {Html(), rollout_help(view, alert)};
-    }
-    Html help = translate("help." + alert.kind, {alert.advice});
-    if (alert.kind == "flagged") {
-        return {
-            translate.term("flag.", alert.detail),
-            translate.term("advice.", alert.detail) + " " + help};
-    }
-    // A gap has a button instead, and a device's advice includes its command.
-    const std::string command = problem_command(health::code_of(alert), alert.subject);
-    if (!command.empty() && alert.kind != "gap" && alert.kind != "finding") {
-        help += html(" <code>{}</code>", {command});
-    }
-    return {alert.kind == "clock" ? translate.duration(-alert.margin) : Html(alert.detail), help};
-}
-
-/// Returns the address of the page that has the details, or "" if there is none.
-std::string details_address(const Problem& alert) {
-    if (!alert.device.empty()) {
-        return "/device?name=" + url_encoded(alert.device);
-    }
-    const std::string key = url_encoded(alert.key);
-    const std::map<std::string_view, std::string> by_part{
-        {"quarantine", "/quarantine?code=" + key},
-        {"flags", "/pours?show=unseen&flag=" + key},
-        {"gaps", "/gap?id=" + key},
-        {"changes", "/change?id=" + key},
-        {"kegs", "/kegs"},
-        {"rollout", "/rollout"}};
-    const auto found = by_part.find(health::find_kind(alert.kind)->part);
-    return found == by_part.end() ? "" : found->second;
-}
-
-/// Returns the address of the list that has all alerts of this kind.
-std::string list_address(const Problem& alert, const std::string& link) {
-    if (alert.kind == "flagged") {
-        return "/pours?show=unseen";
-    }
-    // Gaps have no list. The next one appears when one is marked as seen.
-    if (alert.kind == "gap") {
-        return link;
-    }
-    if (link.starts_with("/device")) {
-        return "/devices?need=" + alert.kind;
-    }
-    if (link.starts_with("/change")) {
-        return "/changes";
-    }
-    return link.empty() ? "/bars" : link.substr(0, link.find('?'));
-}
-
-Html alert_line(const View& view, const Problem& alert, std::int64_t more) {
-    const auto& translate = view.translate;
-    auto [detail, help] = detail_and_help(view, alert);
-    const Html what = translate(
-        "need." + alert.kind,
-        {alert.kind == "unread" ? translate("part." + alert.subject) : Html(alert.subject), detail}
-    );
-    Html where = alert.bar;
-    if (alert.since.known()) {
-        where += Html(where.empty() ? "" : " · ") +
-                 translate("needs.since", {time_ago(view, alert.since)});
-    }
-    const std::string link = details_address(alert);
-    if (more > 0) {
-        help += html(
-            "<br><b>{}</b>",
-            {link_to(list_address(alert, link), translate("needs.more", {translate.number(more)}))}
-        );
-    }
-    const bool linked = !link.empty() && view.path == "/";
-    return html(
-        "<li data-need='{}'><b>{}</b> <span class='note'>{}</span><br>{}</li>",
-        {alert.kind, linked ? link_to(link, what) : what, where, help}
-    );
-}
-
 }  // namespace
 
 std::string document(const View& view, const Page& page) {
@@ -165,8 +68,8 @@ std::string document(const View& view, const Page& page) {
                "tapline</title>"
                "<meta name='viewport' content='width=device-width, initial-scale=1'>"
                "<link rel='stylesheet' href='/page.css'></head><body>"
-               "<header><b>tapline</b>{2}</header><main><h1>{1}</h1>{3}{4}</main>{5}</body></"
-               "html>\n",
+               "<header><b>tapline</b>{2}</header>"
+               "<main><div class='title'><h1>{1}</h1>{3}</div>{4}</main>{5}</body></html>\n",
                {view.translate.language(),
                 page.title,
                 view.admitted ? navigation(view) : Html(),
@@ -302,23 +205,6 @@ Html code_text(const View& view, const std::string& part, const std::string& cod
         }
     }
     return view.translate(part + ".other");
-}
-
-Html alert_list(
-    const View& view,
-    const std::vector<Problem>& alerts,
-    const std::map<std::string, std::int64_t>& counts
-) {
-    Html lines;
-    std::map<std::string, std::int64_t> shown;
-    for (const Problem& alert : alerts) {
-        const std::int64_t place = ++shown[alert.kind];
-        const bool is_last = place == std::ranges::count(alerts, alert.kind, &Problem::kind);
-        const auto all = counts.find(alert.kind);
-        lines += alert_line(view, alert, is_last && all != counts.end() ? all->second - place : 0);
-    }
-    return lines.empty() ? html("<p class='well'>{}</p>", {view.translate("needs.nothing")})
-                         : html("<ol class='needs'>{}</ol>", {lines});
 }
 
 Html form(const View& view, const std::string& action, const Html& fields, const Html& button) {

@@ -79,12 +79,6 @@ class Table {
 [[nodiscard]] Html keep_time(const View& view, const KeepTimes& keeps, const std::string& device);
 /// Why a pour with this code waits (part "why"), or what helps (part "fix").
 [[nodiscard]] Html code_text(const View& view, const std::string& part, const std::string& code);
-/// `counts` is Findings::counts. The last line of each kind says how many were left out.
-[[nodiscard]] Html alert_list(
-    const View& view,
-    const std::vector<Problem>& alerts,
-    const std::map<std::string, std::int64_t>& counts = {}
-);
 
 [[nodiscard]] Html form(
     const View& view, const std::string& action, const Html& fields, const Html& button

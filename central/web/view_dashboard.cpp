@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <numeric>
+#include <set>
 
 #include "central/web/views.hpp"
 #include "common/strings.hpp"
@@ -8,7 +9,6 @@ namespace tapline::page {
 
 namespace {
 
-constexpr std::size_t dashboard_kegs = 8;
 constexpr std::array<std::string_view, 7> kinds_with_keep_time{
     "fork", "pending", "stuck", "silent", "unheard", "finding", "room"};
 
@@ -17,6 +17,15 @@ Html part_of(
 ) {
     const bool unread = dashboard.unread.contains(name == "bars" ? "devices" : name);
     return section(view, name, unread ? paragraph(warning(view.translate("frame.unread"))) : body);
+}
+
+/// A phone shows only the heading until the reader opens it.
+Html folded_part(
+    const View& view, const DashboardData& dashboard, const std::string& name, const Html& body
+) {
+    return part_of(
+        view, dashboard, name, disclosure(view, name, view.translate("part." + name), body)
+    );
 }
 
 Slice first_rows(const View& view, std::size_t rows, std::size_t most, const char* list) {
@@ -67,44 +76,6 @@ Html bars_table(
     return table.whole("devices.none") + slice.links;
 }
 
-Html kegs_table(const View& view, const DashboardData& dashboard, const Slice& slice) {
-    const auto& translate = view.translate;
-    if (!dashboard.kegs_on_tap) {
-        return paragraph(translate("kegs.no_rules"));
-    }
-    Table table(
-        view,
-        {"column.tap",
-         "column.beer",
-         "column.bar",
-         "#column.left",
-         "#column.last_day",
-         "column.empty"}
-    );
-    for (std::size_t i = slice.begin; i < slice.end; ++i) {
-        const Keg& keg = dashboard.kegs[i];
-        const auto lasts = keg.lasts_s();
-        const Html end = keg.left_ml <= 0 ? warning(translate("kegs.empty"))
-                         : lasts          ? translate("kegs.in", {translate.duration(*lasts)})
-                                          : translate("kegs.idle");
-        // The form that resolves a pour asks for the id. The morning page has no room for it.
-        const Html beer =
-            view.path == "/kegs" ? html("{} <code>{}</code>", {keg.beer, keg.id}) : Html(keg.beer);
-        table.add(
-            {keg.tap,
-             beer,
-             keg.bar,
-             translate.litres(keg.left_ml),
-             translate.litres(keg.day_ml),
-             end}
-        );
-    }
-    return (dashboard.kegs.empty()
-                ? Html()
-                : note(translate("kegs.about", {translate.number(*dashboard.kegs_on_tap)}))) +
-           table.whole("kegs.none") + slice.links;
-}
-
 struct TakingsLine {
     std::string name;
     Takings takings{};
@@ -118,6 +89,9 @@ std::vector<TakingsLine> takings_lines(const DashboardData& dashboard, const Fin
     for (const BarState& state : findings.bars) {
         lines.push_back({state.name, left[state.name], state.behind});
         left.erase(state.name);
+        if (const auto today = dashboard.today.find(state.name); today != dashboard.today.end()) {
+            lines.back().takings.day = today->second.previous_day;
+        }
     }
     for (const auto& [name, takings] : left) {
         lines.push_back({name, takings});
@@ -140,7 +114,7 @@ void add_takings(const View& view, Table& table, const Html& name, const Takings
     }
     if (one.corrected > 0) {
         why += link_to(
-                   "/pours?show=corrected&day=yesterday&end=23%3A59",
+                   "/pours?show=corrected&day=yesterday",
                    translate("yesterday.corrected", {translate.number(one.corrected)})
                ) +
                " ";
@@ -180,7 +154,9 @@ Html takings_table(
          "column.remark"}
     );
     TakingsLine all;
+    std::set<std::string> dates;
     for (const TakingsLine& line : lines) {
+        dates.insert(line.takings.day);
         for (const auto figure :
              {&Takings::drawn_ml,
               &Takings::charged_ml,
@@ -197,12 +173,13 @@ Html takings_table(
         add_takings(view, table, html("<b>{}</b>", {view.translate("yesterday.all")}), all);
     }
     for (std::size_t i = slice.begin; i < slice.end; ++i) {
-        add_takings(view, table, bar_name(view, lines[i].name), lines[i]);
+        const Html date = dates.size() > 1
+                              ? html(" <time class='note'>{}</time>", {lines[i].takings.day})
+                              : Html();
+        add_takings(view, table, bar_name(view, lines[i].name) + date, lines[i]);
     }
-    return note(
-               view.translate("yesterday.about", {dashboard.yesterday.day()}) + " " +
-               link_to("/yesterday.csv", "CSV")
-           ) +
+    const std::string day = dates.empty() ? dashboard.yesterday.day() : joined(dates, " / ");
+    return note(view.translate("yesterday.about", {day}) + " " + link_to("/yesterday.csv", "CSV")) +
            table.whole("pours.none") + slice.links;
 }
 
@@ -259,10 +236,7 @@ Html arrival(const View& view, const std::vector<Hour>& hours) {
         return paragraph(view.translate("pours.none"));
     }
     return note(view.translate("arrival.about")) + arrival_chart(view, hours, most) +
-           html(
-               "<details><summary>{}</summary>{}</details>",
-               {view.translate("arrival.table"), table.whole("pours.none")}
-           );
+           disclosure(view, "hours", view.translate("arrival.table"), table.whole("pours.none"));
 }
 
 Html safety(const View& view, const DashboardData& dashboard) {
@@ -296,18 +270,24 @@ Html safety(const View& view, const DashboardData& dashboard) {
 
 Page dashboard_page(const View& view, const DashboardData& dashboard, const Findings& findings) {
     const auto lines = takings_lines(dashboard, findings);
-    const Slice bars = first_rows(view, findings.bars.size(), dashboard_bars, "/bars");
-    const Slice kegs = first_rows(view, dashboard.kegs.size(), dashboard_kegs, "/kegs");
     const Slice takings = first_rows(view, lines.size(), dashboard_bars, "/bars#yesterday");
-    Html body = section(view, "needs", alert_list(view, findings.alerts, findings.counts));
-    body += part_of(view, dashboard, "bars", bars_table(view, dashboard, findings, bars));
-    body += part_of(view, dashboard, "kegs", kegs_table(view, dashboard, kegs));
-    body += part_of(view, dashboard, "yesterday", takings_table(view, dashboard, lines, takings));
-    body += part_of(view, dashboard, "arrival", arrival(view, dashboard.hours));
+    Html folded = folded_part(view, dashboard, "arrival", arrival(view, dashboard.hours));
+    folded += folded_part(view, dashboard, "safety", safety(view, dashboard));
+    folded +=
+        folded_part(view, dashboard, "yesterday", takings_table(view, dashboard, lines, takings));
     if (dashboard.rollout) {
-        body += section(view, "rollout", rollout_summary(view, dashboard.rollout->overview));
+        folded += folded_part(
+            view, dashboard, "rollout", rollout_summary(view, dashboard.rollout->overview)
+        );
     }
-    body += part_of(view, dashboard, "safety", safety(view, dashboard));
+    const Html body = html(
+        "{}<div class='board'>{}{}{}</div><div class='board folded'>{}</div>",
+        {headline_figures(view, dashboard, findings),
+         section(view, "needs", problem_summary(view, findings)),
+         part_of(view, dashboard, "bars", bar_figures(view, dashboard, findings)),
+         part_of(view, dashboard, "kegs", keg_summary(view, dashboard)),
+         folded}
+    );
     return {view.translate("part.morning"), body, true};
 }
 
@@ -319,13 +299,6 @@ Page bars_page(const View& view, const DashboardData& dashboard, const Findings&
         view.translate("part.bars"),
         part_of(view, dashboard, "devices", bars) + part_of(view, dashboard, "yesterday", takings),
         true};
-}
-
-Page kegs_page(const View& view, const DashboardData& dashboard) {
-    const Html body = dashboard.unread.contains("kegs")
-                          ? warning(view.translate("frame.unread"))
-                          : kegs_table(view, dashboard, slice_of(view, dashboard.kegs.size()));
-    return {view.translate("part.kegs"), html("<section>{}</section>", {body}), true};
 }
 
 }  // namespace tapline::page

@@ -1,17 +1,43 @@
 #include <algorithm>
 #include <cstdlib>
+#include <set>
 #include <utility>
 
 #include "central/web/qr_code.hpp"
 #include "central/web/views.hpp"
+#include "common/natural_order.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::page {
 
 namespace {
 
 Html device_state(const View& view, const Device& device, bool held) {
-    const Html troubles = troubles_in_short(view, health::problems_of(device, view.now, held));
-    return troubles.empty() ? view.translate.term("status.", device.status) : warning(troubles);
+    auto problems = health::problems_of(device, view.now, held);
+    if (problems.empty()) {
+        return view.translate.term("status.", device.status);
+    }
+    rank_problems(problems);
+    return html(
+        "<span class='badge {}'>{}</span>",
+        {severity_name(health::severity_of(problems.front())), troubles_in_short(view, problems)}
+    );
+}
+
+/// A user revision replaces the built-in one, on which it is based.
+Versions versions_of(const DashboardData& dashboard, const std::string& device) {
+    const auto found = dashboard.versions.find(device);
+    Versions versions = found == dashboard.versions.end() ? Versions() : found->second;
+    if (!dashboard.rollout) {
+        return versions;
+    }
+    std::set<std::string> heads;
+    for (const rollout::JournalStatus& status : dashboard.rollout->overview.journals) {
+        if (status.journal.device == device) {
+            heads.insert(status.journal.head.empty() ? versions.journal : status.journal.head);
+        }
+    }
+    return {versions.agent, heads.empty() ? versions.journal : joined(heads)};
 }
 
 /// One link for each kind of trouble that some device has.
@@ -140,8 +166,10 @@ std::vector<const Device*> selected_devices(const View& view, const DashboardDat
             ranked.emplace_back(Urgency{INT64_MAX}, &device);
         }
     }
-    // Equals stay in the order of their names, which is that of their addresses.
-    std::ranges::sort(ranked);
+    std::ranges::sort(ranked, [](const auto& a, const auto& b) {
+        return a.first != b.first ? a.first < b.first
+                                  : natural_less(a.second->name, b.second->name);
+    });
     std::vector<const Device*> devices;
     devices.reserve(ranked.size());
     for (const auto& [urgency, device] : ranked) {
@@ -164,16 +192,21 @@ Page devices_page(
         {"column.device",
          "column.bar",
          "column.state",
+         "column.agent",
+         "column.revision",
          "column.heard",
          "#column.waiting",
          "#column.keeps"}
     );
     for (std::size_t i = slice.begin; i < slice.end; ++i) {
         const Device& device = *devices[i];
+        const Versions versions = versions_of(dashboard, device.name);
         table.add(
             {device_link(device.name),
              bar_name(view, device.bar),
              device_state(view, device, dashboard.hold_since.known()),
+             versions.agent,
+             versions.journal,
              time_ago(view, device.heard),
              translate.number(device.waiting),
              keep_time(view, keeps, device.name)}
@@ -211,6 +244,7 @@ Page device_page(const View& view, const DeviceDetails& details) {
         stopped && details.rollout->overview.pause->failed_device == details.device.name) {
         alerts.push_back(*stopped);
     }
+    rank_problems(alerts);
     Html others;
     if (std::ranges::count(alerts, "clock", &Problem::kind) > 0) {
         others += view.may(Role::settle) ? form(

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "central/web/views.hpp"
+#include "common/natural_order.hpp"
 
 namespace tapline::page {
 
@@ -39,10 +40,12 @@ Html revision_counts_table(const View& view, const rollout::Overview& overview) 
 }
 
 Html reasons_table(const View& view, const rollout::Overview& overview) {
-    std::map<rollout::Reason, std::set<std::string_view>> devices_by_reason;
+    using Names = std::set<std::string_view, decltype(&natural_less)>;
+    std::map<rollout::Reason, Names> devices_by_reason;
     for (const auto& [journal, reason] : overview.journals) {
         if (reason != rollout::Reason::at_target) {
-            devices_by_reason[reason].insert(journal.device);
+            devices_by_reason.try_emplace(reason, &natural_less)
+                .first->second.insert(journal.device);
         }
     }
     Table table(view, {"column.why", "#part.devices", "column.which"});
@@ -76,6 +79,9 @@ Html rollout_journals_table(const View& view, const rollout::Overview& overview)
             selected.push_back(&status);
         }
     }
+    std::ranges::stable_sort(selected, [](const auto* a, const auto* b) {
+        return natural_less(a->journal.device, b->journal.device);
+    });
     const Slice slice = slice_of(view, selected.size());
     Table table(view, {"column.device", "column.bar", "column.revision", "column.state"});
     for (std::size_t i = slice.begin; i < slice.end; ++i) {

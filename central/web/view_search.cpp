@@ -54,13 +54,14 @@ Html search_form(const View& view, const Labels& labels) {
         search_field(view, "search.id", "id", "autocapitalize='none'") +
         search_field(view, "search.start", "start", "type='time'") +
         search_field(view, "search.end", "end", "type='time'") +
+        search_field(view, "column.bar", "bar", "") +
         search_field(view, "search.tap", "tap", "inputmode='numeric'") +
         search_field(view, "search.amount", "amount", "") +
         search_menu(view, "flag", pours::flag_names(INT32_MAX)) +
         search_menu(view, "show", {"unseen", "corrected"});
-    // The title names the flag, so a link from the morning page needn't unfold the fields.
+    // The title names the flag, so a link from the start page needn't unfold the fields.
     const bool unfolded = std::ranges::any_of(
-        std::array{"guest", "id", "start", "end", "tap", "amount"},
+        std::array{"guest", "id", "start", "end", "bar", "tap", "amount"},
         [&view](const char* name) { return !view.query.text(name).empty(); }
     );
     return html(

@@ -12,13 +12,37 @@ namespace tapline::page {
 inline constexpr std::int64_t max_decided_at_once = 500;
 inline constexpr std::int64_t token_minutes = 60;
 
-// view_morning.cpp
+// view_problems.cpp
+/// `counts` is Findings::counts. The last line of each kind says how many were left out.
+[[nodiscard]] Html alert_list(
+    const View& view,
+    const std::vector<Problem>& alerts,
+    const std::map<std::string, std::int64_t>& counts = {}
+);
+/// Counts the problems by severity, and shows the gravest until the reader asks for all.
+[[nodiscard]] Html problem_summary(const View& view, const Findings& findings);
+
+// view_headlines.cpp
+/// Devices online, pours waiting, and today's volume and takings.
+[[nodiscard]] Html headline_figures(
+    const View& view, const DashboardData& dashboard, const Findings& findings
+);
+/// Devices online and the takings of two days, for the first bars.
+[[nodiscard]] Html bar_figures(
+    const View& view, const DashboardData& dashboard, const Findings& findings
+);
+
+// view_dashboard.cpp
 [[nodiscard]] Page dashboard_page(
     const View& view, const DashboardData& dashboard, const Findings& findings
 );
 [[nodiscard]] Page bars_page(
     const View& view, const DashboardData& dashboard, const Findings& findings
 );
+
+// view_kegs.cpp
+/// The few kegs that will be empty first.
+[[nodiscard]] Html keg_summary(const View& view, const DashboardData& dashboard);
 [[nodiscard]] Page kegs_page(const View& view, const DashboardData& dashboard);
 
 // view_devices.cpp

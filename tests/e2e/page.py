@@ -1,6 +1,7 @@
 """What the page shows, compared with the verbs that tell the same."""
 
 import csv
+import datetime
 import io
 import unittest
 import urllib.parse
@@ -9,7 +10,7 @@ from lab import wait_until
 from lab.chain import Sender, furnish, plant_seven_problems
 from lab.change_case import revision
 from lab.long_run import only_long
-from lab.page_case import NASTY, PAGE_ROLE, ZONE, PageCase
+from lab.page_case import NASTY, PAGE_ROLE, ZONE, PageCase, local_time
 from lab.programs import Central
 from lab.waiting import free_port
 
@@ -18,8 +19,12 @@ def litres(ml):
     return f"{(ml + 5) // 10 / 100:.2f} L"
 
 
-class Morning(PageCase):
-    def test_seven_planted_problems_are_named_oldest_first_each_with_what_helps(self):
+def ago(**span):
+    return datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(**span)
+
+
+class Overview(PageCase):
+    def test_seven_planted_problems_are_named_gravest_first_each_with_what_helps(self):
         furnish(self.stage.cluster, 60, 3000)
         self.good("backup", "mark-verified", self.good("backup", "begin")["backup"])
         site = self.serve()
@@ -28,19 +33,24 @@ class Morning(PageCase):
         plant_seven_problems(self.stage)
         needs = site.get("/").needs()
         expected = {
-            "backup": "3 days ago.*tapline-central backup take",
-            "silent": "pi-3 is silent. Old Town.*20 h ago.*tapline-agent doctor",
-            "fork": "pi-44.*Невский.*5 h ago.*tapline-central controllers forks",
-            "keg_empty": "Tap 12 is empty.*Old Town.*Change the keg",
+            "silent": "pi-3 is silent. Critical Old Town.*20 h ago.*tapline-agent doctor",
+            "fork": "pi-44.*Critical Невский.*5 h ago.*tapline-central controllers forks",
             "quarantine": "quarantine: 3 – The guest's card is not known.*Add the card",
+            "backup": "Warning.*3 days ago.*tapline-central backup take",
+            "keg_empty": "Tap 12 is empty.*Old Town.*Change the keg",
             "room": "pi-25.*80 MiB.*Hafen.*never delete a journal",
             "certificate": "pi-7 has not renewed.*tapline-agent doctor",
         }
         self.assertEqual([kind for kind, _ in needs], list(expected))
         for kind, line in needs:
             self.assertRegex(line, expected[kind])
-        self.assertEqual(site.get("/device?name=pi-3").needs(), needs[1:2])
-        worst = site.get("/").rows("bars")[0]
+        self.assertEqual(site.get("/device?name=pi-3").needs(), needs[:1])
+        self.sql("UPDATE tapline.journal SET depth = 17, max_seq = 3010 WHERE controller = 'pi-3'")
+        page = site.get("/")
+        self.assertIn("Critical: 3 Warning: 4", page.text("needs"))
+        self.assertEqual(page.text("headline-online"), "Devices online 60 / 61 Offline: 1")
+        self.assertEqual(page.text("headline-waiting"), "Pours waiting 13 In quarantine: 3", "7 of 17 have arrived")
+        worst = site.get("/bars").rows("devices")[0]
         self.assertEqual((worst["Bar"], worst["Need somebody"]), ("Old Town", "3"))
         self.assertRegex(worst["Which"], "^pi-3: silent.*pi-7: certificate.*Tap 12: keg empty$")
         self.assertEqual([one["controller"] for one in self.good("fleet")["silent"]], ["pi-3"])
@@ -103,8 +113,8 @@ class Morning(PageCase):
         self.sql("INSERT INTO tapline.controller (name, status) VALUES ('new', 'enrolled'), ('invited', 'pending')")
         site = self.serve()
         needs = site.get("/").needs()
-        self.assertEqual([kind for kind, _ in needs], ["backup", "unheard"])
-        self.assertRegex(needs[1][1], "^new is enrolled, but has not reported yet.*tapline-agent doctor")
+        self.assertEqual([kind for kind, _ in needs], ["unheard", "backup"])
+        self.assertRegex(needs[0][1], "^new is enrolled, but has not reported yet.*tapline-agent doctor")
         Sender(self.stage.central, "new")
         self.assertEqual(site.get("/device?name=new").needs(), [])
 
@@ -126,7 +136,11 @@ class Morning(PageCase):
         self.assertEqual([row["Device"] for row in page.rows()[:6]], ["pi-44", "pi-3", "pi-9", "pi-25", "pi-7", "pi-1"])
         self.assertEqual([row["Device"] for row in site.get(page.link("SD card")).rows()], ["pi-9", "pi-25"])
         self.assertIsNone(page.link("waits to be admitted"))
-        self.assertRegex(site.get("/").rows("bars")[0]["Which"], "^pi-3.*pi-9.*pi-7: [^;]*; its last day is 2")
+        rest = (page.rows() + site.get(page.link("Next")).rows())[5:-1]
+        self.assertEqual([(row["Device"], row["Agent version"], row["Revision"]) for row in rest],
+                         [(f"pi-{n}", "0.1.0", "j0001") for n in range(1, 61) if n not in (44, 3, 9, 25, 7)])
+        self.assertEqual([one["controller"] for one in self.good("fleet")["fleet"][:3]], ["pi-1", "pi-2", "pi-3"])
+        self.assertRegex(site.get("/bars").rows("devices")[0]["Which"], "^pi-3.*pi-9.*pi-7: [^;]*; its last day is 2")
 
     def test_a_fresh_keg_is_forecast_at_its_pace_since_it_was_tapped(self):
         furnish(self.stage.cluster, 1)
@@ -135,20 +149,55 @@ class Morning(PageCase):
                  "UPDATE tapline.tap_keg_history SET changed_at = changed_at - interval '2 hours', visible_at = NULL")
         Sender(self.stage.central, "a").pour(40, volume_ml=500)
         page = self.serve().get("/")
-        self.assertRegex(page.rows("kegs")[0]["Will be empty"], "^in about (1 h|6. min)$")
+        self.assertRegex(page.rows("kegs")[0]["Estimate"], "^empty in ≈ 6. min$")
         self.assertIn("keg_low", dict(page.needs()))
+
+    def test_a_rush_shortens_the_estimate_and_the_gauge_shows_the_share_that_is_left(self):
+        furnish(self.stage.cluster, 4)
+        self.sql("UPDATE kegs SET initial_volume_ml = 30000, current_volume_ml = 30000")
+        device = Sender(self.stage.central, "a")
+        for tap, minutes, count in (3, 200, 12), (1, 110, 23), (1, 55, 23), (2, 55, 12), (4, 1, 1):
+            device.pour(count, tap_id=tap, volume_ml=500, at=ago(minutes=minutes))
+        site = self.serve()
+        page = site.get("/")
+        self.assertRegex("; ".join(row["Estimate"] for row in page.rows("kegs")).replace("empty in ≈ ", ""),
+                         "^3. min; 3 h; 4 days; 59 days$")
+        low, = (line for kind, line in page.needs() if kind == "keg_low")
+        self.assertRegex(low, "Tap 1.*lasts about 3. min")
+        gauge = ".//*[@class='gauge']//rect"
+        self.assertEqual(page.tree.find(gauge).get("width"), "23%")
+        self.sql(f"REVOKE SELECT (initial_volume_ml) ON kegs FROM {PAGE_ROLE}")
+        self.assertEqual(site.get("/kegs").tree.find(gauge).get("width"), "14%", "older grants: 7 of 50 litres")
+
+    def test_today_and_yesterday_follow_the_day_of_the_bar_where_the_beer_was_poured(self):
+        furnish(self.stage.cluster, 1)
+        midnight = local_time("yesterday", 0)
+        for bar, hours in ("Club", "daily 20:00-05:00"), ("Cafe", "daily 09:00-18:00"):
+            device = Sender(self.stage.central, bar)
+            self.good("bars", "set", bar, "--time-zone", ZONE, "--hours", hours, "--device", bar)
+            for hour, ml in (2, 4000), (22, 1000), (26, 2000), (30, 500):
+                device.pour(volume_ml=ml, at=midnight + datetime.timedelta(hours=hour))
+        self.good("controllers", "bar", "Cafe", "Club")
+        self.good("controllers", "bar", "Club", "pi-1")
+        self.good("pours", "void", "Cafe-4", "--reason", "foam", "--yes")
+        page = self.serve().get("/")
+        self.assertEqual({row["Bar"]: (row["Today"], row["Yesterday"]) for row in page.rows("bars")},
+                         {"Club": ("4.50", "27.00"), "Cafe": ("18.00", "45.00")})
+        self.assertEqual(page.text("headline-volume"), "Sold today 2.50 L Yesterday: 8.00 L")
+        self.assertEqual(page.text("headline-money"), "Takings today 22.50 Yesterday: 72.00")
 
     def test_a_keg_that_was_left_empty_for_days_counts_for_the_bar_whose_device_has_its_tap(self):
         furnish(self.stage.cluster, 2)
         self.sql("UPDATE kegs SET current_volume_ml = 0; DELETE FROM tapline.controller_tap;"
                  "INSERT INTO tapline.controller_tap (controller, tap_id) VALUES ('pi-2', 2)")
-        page = self.serve().get("/")
+        site = self.serve()
+        page = site.get("/")
         self.assertEqual({row["Tap"]: row["Bar"] for row in page.rows("kegs")}, {"Tap 1": "", "Tap 2": "Old Town"})
-        self.assertEqual(page.rows("bars")[0]["Which"], "Tap 2: keg empty")
+        self.assertEqual(site.get("/bars").rows("devices")[0]["Which"], "Tap 2: keg empty")
 
     def test_the_list_of_kegs_has_the_id_that_resolving_a_pour_asks_for(self):
         furnish(self.stage.cluster, 1)
-        self.assertIn(self.sql("SELECT keg_id::text FROM taps")[0][0], self.serve().get("/kegs").rows()[0]["Beer"])
+        self.assertIn(self.sql("SELECT keg_id::text FROM taps")[0][0], self.serve().get("/kegs").rows()[0]["Keg"])
 
     def test_empty_and_low_kegs_are_counted_beyond_those_that_are_listed(self):
         furnish(self.stage.cluster, 300, 3_000, days=1)
@@ -179,7 +228,7 @@ class Morning(PageCase):
         site = self.serve("cache_s = 60")
         page = site.get("/")
         self.assertEqual([kind for kind, _ in page.needs()], ["silent"] * 5 + ["backup"])
-        self.assertEqual([len(page.rows(part)) for part in ("bars", "kegs", "yesterday")], [10, 8, 11])
+        self.assertEqual([len(page.rows(part)) for part in ("bars", "kegs", "yesterday")], [10, 4, 11])
         self.assertIn("may still send more: 1001", page.text("yesterday"))
         self.assertIn("1 to 50 of 1001", site.get(page.link("More of this kind: 996")).text())
         self.assertEqual(len(site.get("/bars?from=50").rows("devices")), 1)
@@ -231,6 +280,7 @@ class Morning(PageCase):
         self.assertEqual(len(page.rows("yesterday")), 1)
         migration.cursor().execute("LOCK tapline.controller")
         self.assertIn("could not be read", site.get("/").text("bars"))
+        self.assertIn("? This part could not be read", site.get("/").text("headline-online"))
         migration.close()
         self.stage.cluster.halt()
         page = site.get("/")

@@ -50,12 +50,13 @@ class RolloutOverview(PageCase):
         self.assertEqual([tuple(row.values()) for row in page.rows("rollout")], [
             ("j0001", "63"), ("glass", "1"),
             ("the migration failed", "1", "tap-failed"),
-            ("has not reported its revision yet", "60", "pi-1, pi-10, pi-11, …"),
+            ("has not reported its revision yet", "60", "pi-1, pi-2, pi-3, …"),
             ("waits until the rollout is resumed", "1", "tap-next"),
             ("tapline-agent is too old; upgrade it", "1", "tap-old")])
         self.assertEqual([row["Device"] for row in site.get(page.link("glass")).rows("devices")], ["tap-done"])
         self.assertIn("<script>", site.get(page.link("the migration failed")).text("devices"))
         self.assertEqual(len(site.get(site.get(page.link("has not reported")).link("Next")).rows("devices")), 10)
+        self.assertEqual(site.get("/devices?find=tap-done").rows()[0]["Revision"], "glass")
         done = site.get("/device?name=tap-done")
         self.assertEqual(done.facts()["Revision"], "glass at the target")
         self.assertNotIn("rollout_failed", dict(done.needs()))

@@ -128,7 +128,7 @@ std::vector<Problem> problems_of(const Device& device, When now, bool held) {
         add("fork", device.fork_since);
     } else if (!device.heard.known() && device.status == "enrolled") {
         add("unheard");
-    } else if (device.heard.known() && now.utc_s - device.heard.utc_s > fleet::silent_after_s(device.heartbeat_s)) {
+    } else if (device.heard.known() && !device.is_online(now)) {
         add("silent", device.heard);
     } else if (device.stuck_since.known() && !held) {
         add("stuck", device.stuck_since, std::to_string(device.waiting));

@@ -33,9 +33,11 @@ WHERE $1::text IS NULL OR c.name = $1 LIMIT $2
 // {} is the heartbeat. A depth is what a device says, up to the largest number there is.
 constexpr std::string_view backlogs_sql = R"sql(
 SELECT j.controller, least(sum(j.depth), 1e15)::bigint,
-    min(k.moved) FILTER (WHERE k.moved < j.reported_at - interval '10 minutes')
+    min(k.moved) FILTER (WHERE k.moved < j.reported_at - interval '10 minutes'),
+    least(sum(least(j.depth, greatest(j.max_seq - coalesce(k.cursor, 0), 0))), 1e12)::bigint
 FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller,
-LATERAL (SELECT coalesce(max(updated_at), j.created_at) AS moved FROM tapline.cursor WHERE journal_id = j.journal_id) k
+LATERAL (SELECT coalesce(max(updated_at), j.created_at) AS moved, (array_agg(cursor ORDER BY epoch DESC))[1] AS cursor
+    FROM tapline.cursor WHERE journal_id = j.journal_id) k
 WHERE j.depth > 0 AND j.reported_at > c.last_seen - make_interval(secs => 600 + {}) AND ($1::text IS NULL OR c.name = $1)
 GROUP BY j.controller
 )sql";
@@ -144,6 +146,7 @@ std::vector<Device> read_devices(pg::Session& session, const std::optional<std::
         Device& device = named(row.text(0));
         device.waiting = row.integer(1);
         device.stuck_since = when_of(row.text(2));
+        device.unsent = row.integer(3);
     }
     for (const pg::Row row : session.query(certificates_sql, only)) {
         if (row.boolean(1)) {

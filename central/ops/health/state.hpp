@@ -49,8 +49,13 @@ struct Device {
     bool lacks_root = false;       ///< it doesn't trust the newest CA yet
     bool has_old_issuer = false;   ///< its certificate is from an older CA
     bool lacks_address = false;    ///< it doesn't use the address that central announces
+    std::int64_t unsent = 0;  ///< `waiting`, less the pours that have arrived since that report
 
     [[nodiscard]] bool is_in_service() const { return status != "revoked" && status != "retired"; }
+
+    [[nodiscard]] bool is_online(When now) const {
+        return heard.known() && now.utc_s - heard.utc_s <= fleet::silent_after_s(heartbeat_s);
+    }
 };
 
 struct RolloutStatus {

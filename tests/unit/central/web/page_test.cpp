@@ -3,6 +3,7 @@
 
 #include "central/web/exports.hpp"
 #include "central/web/views.hpp"
+#include "common/natural_order.hpp"
 
 namespace tapline::page {
 
@@ -105,8 +106,8 @@ TEST_CASE("Needs.HaveTextsForEveryKindInEveryLanguage") {
 TEST_CASE("Needs.WarnBeforeAKegOrACertificateEnds") {
     DashboardData dashboard;
     dashboard.now = dashboard.backup = noon;
-    dashboard.kegs = {
-        {"1", "", "", 1'000, 4'000, {}}, {"2", "", "", 999, 4'000, {}}, {"3", "", "", 1, 0, {}}};
+    dashboard.kegs = {{"1", "", "", 1'000, 4'000, {}}, {"2", "", "", 999, 4'000, {}}};
+    dashboard.kegs[1].is_low = true;
     dashboard.server_certificate_ends = {noon.utc_s + 29 * day_s};
     dashboard.changes = {{"c0002", "", "failed", "", "", ""}, {"c0001", "", "closed", "", "", ""}};
     dashboard.devices.emplace_back().pending_since = noon;
@@ -120,6 +121,50 @@ TEST_CASE("Needs.WarnBeforeAKegOrACertificateEnds") {
         alert_list(View{translations_for("en")}, found.alerts).markup(),
         Catch::Contains("The keg on 2 is nearly empty")
     );
+}
+
+TEST_CASE("Needs.RankADeadDeviceFirstAndKeepOneKindFromHidingAnother") {
+    const When earlier{noon.utc_s - day_s};
+    std::vector<Problem> problems{
+        {"change_rehearsed", "notice", earlier},
+        {"backup", "warning", earlier},
+        {"pending", "critical", earlier},
+        {"silent", "ten", noon, "", "", "", "tap-10"},
+        {"silent", "two", noon, "", "", "", "tap-2"}};
+    rank_problems(problems);
+    std::string order;
+    for (const Problem& problem : problems) {
+        order += problem.key + " ";
+    }
+    CHECK(order == "two ten critical warning notice ");
+    CHECK(choose_featured(problems, 2) == std::vector{true, false, true, false, false});
+    CHECK(choose_featured(problems, 3) == std::vector{true, true, true, false, false});
+}
+
+TEST_CASE("Names.AreOrderedByTheValuesOfTheirNumbers") {
+    const std::vector<std::string_view> names{
+        "",
+        "0",
+        "00",
+        "9",
+        "a",
+        "a-1",
+        "A1",
+        "a01",
+        "a1",
+        "a1b2",
+        "a1b10",
+        "a2",
+        "a99999999999999999999",
+        "a100000000000000000000",
+        "ab",
+        "B",
+        "я"};
+    for (std::size_t i = 0; i < names.size(); ++i) {
+        for (std::size_t k = 0; k < names.size(); ++k) {
+            CHECK(natural_less(names[i], names[k]) == (i < k));
+        }
+    }
 }
 
 TEST_CASE("Exports.HaveNoFormulaAndABoundedNumberOfSeries") {
