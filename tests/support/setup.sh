@@ -121,13 +121,14 @@ find_postgres() {
     echo "$debian"
 }
 
-# Debian has no actionlint. It goes last on PATH, so that the tools that come with it don't replace Debian's.
-provide_actionlint() {
-    local conda=$root/build/actionlint
+# provide_program <name>: takes it from conda-forge, because Debian has no actionlint and Debian 12 no Compose 2. It goes
+# last on PATH, so that the tools that come with it don't replace Debian's.
+provide_program() {
+    local conda=$root/build/$1
     PATH=$PATH:$conda/bin
-    command -v actionlint >/dev/null && return
+    command -v "$1" >/dev/null && return
     command -v micromamba >/dev/null || return 1
-    quietly micromamba create -y -p "$conda" --override-channels -c conda-forge actionlint
+    quietly micromamba create -y -p "$conda" --override-channels -c conda-forge "$1"
 }
 
 # A compiler job of the largest unit takes about 1.5 GiB.
