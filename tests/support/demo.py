@@ -12,7 +12,7 @@ import time
 import psycopg2
 
 from demo_live import LiveDemo
-from demo_site import COMMIT, NEW_APP_REVISION, NEW_JOURNAL_REVISION, Site, interrupt_on_stop_signals
+from demo_site import APPLY, COMMIT, NEW_APP_REVISION, NEW_JOURNAL_REVISION, Site, interrupt_on_stop_signals
 from lab import (
     Bar,
     Finished,
@@ -41,7 +41,6 @@ QUIET_LIMIT_S = 45
 
 NEW_CONTRACT = "tapline-central revision --dir migrations --lineage app --rev-id app_contract -m 'rely on the glass'" \
     " \\\n    --phase contract --requires-journal add_glass --sql glass-contract.sql"
-APPLY = "tapline-central change apply --dir migrations --confirm tapline-PROD-OK"
 ROLL_OUT = "tapline-central rollout start --dir migrations --all --confirm tapline-PROD-OK"
 
 
@@ -61,7 +60,7 @@ class Demo:
         self.unmarked = None
         self.waited_for = []
 
-    def type(self, command, exit_code=0):
+    def show(self, command, exit_code=0):
         self.say(f"$ {command}")
         return self.site.shell(command, exit_code)
 
@@ -162,37 +161,37 @@ class Demo:
     def change_postgresql(self):
         self.begin_act(0, "PostgreSQL gets the column pours.glass while the taps pour")
         self.kill_central()
-        self.type(NEW_APP_REVISION)
+        self.show(NEW_APP_REVISION)
         self.site.shell(COMMIT)
         wait_until(lambda: len(self.site.query("SELECT 1 FROM tapline.journal")) == len(self.agents), 60,
                    "all agents report", 0.2)
-        self.type(APPLY)
+        self.show(APPLY)
         self.say("the change was backed up, rehearsed on a copy, applied and verified")
 
     def roll_out(self, offline):
         self.begin_act(1, "the journals get the column, but one tap goes offline")
         self.kill(offline.name, offline.pid)
         offline.wait(10)
-        self.type(NEW_JOURNAL_REVISION)
-        self.type(ROLL_OUT)
+        self.show(NEW_JOURNAL_REVISION)
+        self.show(ROLL_OUT)
         self.kill_postgresql()
-        wait_until(lambda: self.blockers() == [offline.name], 180, "the other journals are migrated", 0.5)
+        wait_until(lambda: self.blockers() == [offline.name], 180, "the other journals are migrated", 1)
         self.say(f"{len(self.agents) - 1} journals have the column; {offline.name} keeps pouring without it")
 
     def try_contract(self, offline):
         self.begin_act(2, "a contract, which ends support for the old journals, must wait for that tap")
-        self.type(NEW_CONTRACT)
+        self.show(NEW_CONTRACT)
         self.site.shell(COMMIT)
-        refusal = self.type(APPLY, exit_code=3)
+        refusal = self.show(APPLY, exit_code=3)
         self.waited_for = [device for device in self.blockers() if device in refusal]
-        self.say(f"refused with exit code 3, because of {', '.join(self.waited_for)}")
+        self.say("\n".join(" ".join(line.split()) for line in refusal.splitlines()[-2:]))
         offline.start()
-        wait_until(lambda: not self.blockers(), 180, f"{offline.name} catches up", 0.5)
+        wait_until(lambda: not self.blockers(), 180, f"{offline.name} catches up", 1)
         self.say(f"{offline.name} is back, has sent its pours and has migrated its journal")
 
     def apply_contract(self):
         self.begin_act(3, "now the contract may run")
-        self.type(APPLY)
+        self.show(APPLY)
         self.say("the contract is applied")
 
     def wait_quiet(self):

@@ -14,7 +14,7 @@ from typing import NoReturn
 import psycopg2
 
 from demo_history import BARS, DAYS, KEG_ML, OFFLINE_FOR, OFFLINE_TAP, TAPS, History, Pour, Tap
-from demo_site import COMMIT, NEW_APP_REVISION, NEW_JOURNAL_REVISION, Site
+from demo_site import APPLY, COMMIT, NEW_APP_REVISION, NEW_JOURNAL_REVISION, Site
 from lab.programs import Agent, Finished, adopt
 from lab.waiting import free_port, wait_until
 
@@ -46,6 +46,7 @@ SELECT gen_random_uuid(), guest_id, 50, 'top-up' FROM paid
 # Two weeks pass in a few seconds, so the times that PostgreSQL notes by its own clock are moved back.
 BACKDATE_STOCK = """
 UPDATE tapline.tap_keg_history SET changed_at = tapped_at, visible_at = tapped_at FROM kegs WHERE keg_id = new_keg_id;
+UPDATE tapline.flag_watermark SET seen_before = %(start)s;
 UPDATE tapline.balance_change SET began_at = %(start)s, changed_at = %(start)s
 """
 BACKDATE_ARRIVALS = """
@@ -108,7 +109,7 @@ class LiveDemo:
             site.call("bars", "set", bar, "--time-zone", str(self.history.zone), "--hours", hours,
                       "--device", *(tap.device for tap in TAPS if tap.bar == bar))
         wait_until(lambda: len(site.query("SELECT 1 FROM tapline.journal")) == len(TAPS), 60, "all agents report", 0.2)
-        site.say(f"enrolled {len(TAPS)} taps in {len(BARS)} bars; their zone is {self.history.zone}, where it is evening")
+        site.say(f"enrolled {len(TAPS)} taps in {len(BARS)} bars in {self.history.zone}, where it is evening")
 
     def replay_history(self) -> None:
         site, history = self.site, self.history
@@ -156,9 +157,9 @@ class LiveDemo:
                 NEW_APP_REVISION,
                 NEW_JOURNAL_REVISION,
                 COMMIT,
-                "tapline-central change apply --dir migrations",
+                APPLY,
                 "tapline-central rollout start --dir migrations --all --wait",
-                "psql \"$DATABASE_URL\" -c 'SELECT tap_id, volume_ml, glass FROM pours ORDER BY poured_at DESC LIMIT 5'"],
+                "psql \"$DATABASE_URL\" -c 'SELECT glass, count(*) FROM pours GROUP BY glass'"],
         }
 
     def welcome(self, as_json: bool) -> None:

@@ -28,6 +28,7 @@ NEW_APP_REVISION = "tapline-central revision --dir migrations --lineage app --re
 NEW_JOURNAL_REVISION = "tapline-central revision --dir migrations --lineage journal --rev-id add_glass" \
     " -m 'record the glass' \\\n    --requires-central app_glass --sql glass-journal.sql"
 COMMIT = "git -C migrations add . && git -C migrations commit -qm glass"
+APPLY = "tapline-central change apply --dir migrations --confirm tapline-PROD-OK"
 
 SETTINGS = """\
 [fleet]
