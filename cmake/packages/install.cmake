@@ -2,14 +2,34 @@
 set(TAPLINE_PAPERS ${CMAKE_BINARY_DIR}/papers CACHE PATH
     "Manual pages, completions, change logs: made by ./package, since they come from programs that run here")
 
-# Whoever builds and installs by hand goes without them.
+# An installation by hand has no change log, and generates the other two itself.
 set(papers_optional OPTIONAL)
 if(TAPLINE_PORTABLE OR TAPLINE_STATIC)
     set(papers_optional "")
 endif()
 
+# The scratch folder is removed, because `sudo cmake --install` would leave it to root.
+function(tapline_install_generated_help program component)
+    install(CODE "
+        set(help \"${CMAKE_BINARY_DIR}/installed-help\")
+        execute_process(
+            COMMAND \"${CMAKE_SOURCE_DIR}/cmake/packages/manual.py\" \"$<TARGET_FILE:${program}>\" \"\${help}\"
+            RESULT_VARIABLE result)
+        if(result EQUAL 0)
+            file(INSTALL \"\${help}/man1\" DESTINATION \"\${CMAKE_INSTALL_PREFIX}/share/man\")
+            file(INSTALL \"\${help}/bash-completion\" DESTINATION \"\${CMAKE_INSTALL_PREFIX}/share\")
+        else()
+            message(WARNING \"${program} has no man page or completion; generating them needs python3\")
+        endif()
+        file(REMOVE_RECURSE \"\${help}\")" COMPONENT ${component})
+endfunction()
+
 function(tapline_install_program program component)
     install(TARGETS ${program} RUNTIME DESTINATION bin COMPONENT ${component})
+    if(papers_optional AND NOT CMAKE_CROSSCOMPILING)
+        tapline_install_generated_help(${program} ${component})
+        return()
+    endif()
     install(FILES ${TAPLINE_PAPERS}/man1/${program}.1.gz DESTINATION share/man/man1 COMPONENT ${component} ${papers_optional})
     install(FILES ${TAPLINE_PAPERS}/bash-completion/completions/${program}
         DESTINATION share/bash-completion/completions COMPONENT ${component} ${papers_optional})
@@ -63,7 +83,9 @@ if(TAPLINE_CENTRAL)
     tapline_install_service(central)
     install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs DESTINATION share/doc/tapline-central COMPONENT central)
     install(DIRECTORY ${CMAKE_SOURCE_DIR}/monitoring DESTINATION share/tapline COMPONENT central)
-    install(DIRECTORY ${CMAKE_SOURCE_DIR}/examples DESTINATION share/tapline COMPONENT central PATTERN configure EXCLUDE)
+    # The compose example builds its image from a clone.
+    install(DIRECTORY ${CMAKE_SOURCE_DIR}/examples DESTINATION share/tapline COMPONENT central
+        PATTERN configure EXCLUDE PATTERN compose EXCLUDE)
     install(PROGRAMS ${CMAKE_SOURCE_DIR}/examples/cluster/configure
         DESTINATION share/tapline/examples/cluster COMPONENT central)
     foreach(task IN ITEMS backup remind)
