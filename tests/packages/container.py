@@ -62,6 +62,18 @@ def find_packages():
     return found
 
 
+def bootstrap(target, *options):
+    """Writes a minimal Debian from this machine's mirrors into a directory or a tar file."""
+    mirrors = output("apt-get", "indextargets", "--format", "$(REPO_URI) $(RELEASE) $(COMPONENT)", "Created-By: Packages")
+    signed = "[signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]"
+    sources = {f"deb {signed} {line.replace('bookworm', RELEASE)}\n"
+               for line in mirrors.splitlines() if re.search(r" bookworm\S* main$", line)}
+    done = subprocess.run(["mmdebstrap", "--mode=root", "--variant=minbase", *options, RELEASE, target, "-"],
+                          input="".join(sorted(sources)), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    if done.returncode != 0:
+        raise RuntimeError(f"mmdebstrap:\n{done.stdout[-3000:]}")
+
+
 def pristine_tree(packages):
     """A Debian with what the packages depend on; another Depends makes another tree, and the old one goes."""
     depends = [output("dpkg-deb", "-f", file, "Depends") for _, file in sorted(packages.items())]
@@ -73,16 +85,8 @@ def pristine_tree(packages):
     if os.path.isdir(tree):
         return tree
     include = BASE + re.findall(r"(?:^|, )([a-z0-9][a-z0-9.+-]+)", ", ".join(depends))
-    mirrors = output("apt-get", "indextargets", "--format", "$(REPO_URI) $(RELEASE) $(COMPONENT)", "Created-By: Packages")
-    signed = "[signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]"
-    sources = {f"deb {signed} {line.replace('bookworm', RELEASE)}\n"
-               for line in mirrors.splitlines() if re.search(r" bookworm\S* main$", line)}
     with tempfile.TemporaryDirectory(prefix="making-", dir=TREES) as making:
-        done = subprocess.run(
-            ["mmdebstrap", "--mode=root", "--variant=minbase", f"--include={','.join(include)}", RELEASE, f"{making}/tree", "-"],
-            input="".join(sorted(sources)), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-        if done.returncode != 0:
-            raise RuntimeError(f"mmdebstrap:\n{done.stdout[-3000:]}")
+        bootstrap(f"{making}/tree", f"--include={','.join(include)}")
         os.rename(f"{making}/tree", tree)
     return tree
 
@@ -189,11 +193,15 @@ class Case(unittest.TestCase):
     """A machine per class, with the packages on it."""
 
     @classmethod
+    def packages(cls):
+        return PACKAGES.values()
+
+    @classmethod
     def setUpClass(cls):
         begin = time.monotonic()
         cls.machine = cls.enterClassContext(Machine(TREE))
         booted = time.monotonic()
-        cls.machine.install(*PACKAGES.values())
+        cls.machine.install(*cls.packages())
         report(f"boot {booted - begin:.1f} s, installation {time.monotonic() - booted:.1f} s")
 
     def nothing_failed(self):
@@ -208,6 +216,11 @@ class Installed(Case):
             self.assertEqual(self.machine.run("systemctl", "is-active", unit, code=None), "inactive")
             self.machine.run("systemd-analyze", "verify", "--man=no", unit)
         self.nothing_failed()
+
+    def test_each_program_has_its_completion_and_man_page(self):
+        for name in ("tapline-agent", "tapline-central", "tapline-tap-sim", "tapline-bench"):
+            self.machine.run("bash", "-ec", f". /usr/share/bash-completion/completions/{name}; complete -p {name}")
+            self.machine.run("gzip", "--test", f"/usr/share/man/man1/{name}.1.gz")
 
     def test_no_packaged_program_contains_test_hooks(self):
         # The packages of the other architectures are checked too, if they were built from this version.
@@ -231,7 +244,7 @@ class Installed(Case):
             self.assertEqual(missing, [], name)
             documents = self.machine.path(f"/usr/share/doc/{name}/docs")
             for place, _, files in os.walk(documents):
-                for file in files:
+                for file in (one for one in files if one.endswith(".md")):
                     with open(os.path.join(place, file), encoding="utf-8") as document:
                         links = re.findall(r"\]\(([^):#]+)[)#]", document.read())
                     self.assertEqual([link for link in links if not os.path.exists(os.path.join(place, link))], [], file)
@@ -266,6 +279,11 @@ class ServedCase(Case):
         cls.machine.run("systemctl", "enable", "--now", CENTRAL)
 
     @classmethod
+    def invite(cls):
+        return json.loads(cls.machine.run("tapline-central", "controllers", "enroll", "bar-1", "--tap", "1", "--json", "--tls",
+                                          "/etc/tapline/tls", env={"DATABASE_URL": DATABASE_URL}))["token"]
+
+    @classmethod
     def serve_agent(cls):
         machine = cls.machine
         for user in ("tapster", "other"):
@@ -275,9 +293,7 @@ class ServedCase(Case):
         cls.oracle.add_lines(map(json.loads, made.splitlines()))
         machine.run("tapline-agent", "journal", "adopt", JOURNAL)
         machine.write("/etc/tapline/agent.toml", SETTINGS)
-        token = machine.run("tapline-central", "controllers", "enroll", "bar-1", "--tap", "1", "--json", "--tls",
-                            "/etc/tapline/tls", env={"DATABASE_URL": DATABASE_URL})
-        machine.run("tapline-agent", "enroll", "https://localhost:8443", stdin=json.loads(token)["token"] + "\n")
+        machine.run("tapline-agent", "enroll", "https://localhost:8443", stdin=cls.invite() + "\n")
         # No old server and no old loop are here that it could prove to be off: tests/e2e/handover.py.
         machine.run("tapline-agent", "journal", "handover", JOURNAL, "--wait", "1", "--unproven")
         cls.oracle.expect_quarantine("test_pour")
@@ -613,8 +629,7 @@ StartLimitIntervalSec=0
         machine.run("systemctl", "start", TAP_UNIT)
         cls.reader = CardReader(machine.path(os.path.dirname(JOURNAL)), machine.path("/run/beer-tap/display-runtime.json"))
         cls.reader.wait_for("idle")
-        cls.token = json.loads(machine.run("tapline-central", "controllers", "enroll", "bar-1", "--tap", "1", "--json", "--tls",
-                                           "/etc/tapline/tls", env={"DATABASE_URL": DATABASE_URL}))["token"]
+        cls.token = cls.invite()
 
     @classmethod
     def start_calls(cls, name, *arguments):
