@@ -2,14 +2,18 @@
 if(TAPLINE_LONG)
     set(environment "PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/support;PYTHONUNBUFFERED=1")
     foreach(release IN ITEMS bookworm trixie)
-        add_test(NAME packages.container.${release}
-            COMMAND ${TAPLINE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/container.py)
-        add_test(NAME packages.lost_server.${release}
-            COMMAND ${TAPLINE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/lost_server.py)
-        # Each removes the half-made trees that it finds, so they must not overlap.
-        set_tests_properties(packages.container.${release} packages.lost_server.${release} PROPERTIES
-            LABELS packages TIMEOUT 1800 RESOURCE_GROUPS halves:2 RESOURCE_LOCK booted_trees
-            ENVIRONMENT "${environment};TAPLINE_DEBIAN=${release}")
+        set(scripts container lost_server compose)
+        if(release STREQUAL bookworm)
+            list(APPEND scripts old_upgrade) # The old programs need this release's libraries.
+        endif()
+        foreach(script IN LISTS scripts)
+            add_test(NAME packages.${script}.${release}
+                COMMAND ${TAPLINE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/${script}.py)
+            # Each removes the half-made trees that it finds, so they must not overlap.
+            set_tests_properties(packages.${script}.${release} PROPERTIES
+                LABELS packages TIMEOUT 1800 RESOURCE_GROUPS halves:2 RESOURCE_LOCK booted_trees
+                ENVIRONMENT "${environment};TAPLINE_DEBIAN=${release}")
+        endforeach()
         # Adopts the journals of each release of the tap's program and sends their pours, and looks at the machine.
         foreach(kind IN ITEMS arm64 armhf armv6)
             add_test(NAME packages.${kind}.${release}
