@@ -3,6 +3,8 @@
 
 manual.py PROGRAM OUTPUT_DIR writes OUTPUT_DIR/man1/<program>.1 and
 OUTPUT_DIR/bash-completion/completions/<program>. The date is that of SOURCE_DATE_EPOCH, else there is none.
+
+manual.py --reference PROGRAM... prints docs/commands.md.
 """
 
 import os
@@ -11,6 +13,7 @@ import re
 import subprocess
 import sys
 import time
+from collections import Counter
 from dataclasses import dataclass
 
 COLUMN = 30  # where CLI11 begins the texts of its tables
@@ -220,9 +223,61 @@ def completion(program, verbs):
     return text.replace("GRAMMAR", "\n".join(grammar))
 
 
+REFERENCE = """<!-- cmake/packages/manual.py --reference build/bin/tapline-{central,agent,tap-sim} >docs/commands.md -->
+# Commands
+
+This list is generated from `--help`. For each option's meaning and default, and for examples, run the command with
+`--help`, or read `man tapline-central` and `man tapline-agent`. Brackets mark what is optional."""
+
+
+def synopsis(entry):
+    """Such as `--reason=TEXT`, `[--tap=N]...` or `[FILE]`."""
+    name = entry.names[-1]
+    if not name.startswith("-"):
+        name = name.upper()
+    elif choices := CHOICES.search(entry.value):
+        name += "=" + choices[1].replace(",", "|")
+    elif value_kind(entry):
+        # Help appends a validator with a colon, and a default with an equals sign.
+        name += "=" + re.sub(r":(U?INT|FLOAT|FILE|DIR|POSITIVE|NONNEGATIVE)\b.*|=(?![A-Z]+$).*", "", entry.value.split()[0])
+    return (name if "REQUIRED" in entry.value else f"[{name}]") + "..." * ("..." in entry.value)
+
+
+def reference_section(root, verbs):
+    def arguments(verb):
+        return [synopsis(entry) for entry in verb.places + verb.options if "--help" not in entry.names]
+
+    def name(verb):
+        return verb.path.removeprefix(root.path).strip() or root.path
+
+    commands = [verb for verb in verbs if not verb.usage.endswith(" SUBCOMMAND")] or [root]
+    yield f"\n## {root.path}\n"
+    if root.footer and verbs:
+        yield f"```\n{root.footer}\n```\n"
+    uses = Counter(word for verb in commands for word in arguments(verb))
+    common = [word for word, count in uses.items() if verbs and count > 0.8 * len(commands)]
+    for word in common:
+        others = ", ".join(f"`{name(verb)}`" for verb in commands if word not in arguments(verb))
+        yield f"Every command takes `{word.strip('[]')}`{others and ', except '}{others}.\n"
+    for verb in commands:
+        usage = " ".join([name(verb), *(word for word in arguments(verb) if word not in common)])
+        yield f"- `{usage}`: {verb.about}"
+
+
+def print_reference(programs):
+    lines = [REFERENCE]
+    for program in map(pathlib.Path, programs):
+        root, *verbs = read_help(str(program.absolute()), program.name)
+        lines += reference_section(root, verbs)
+    sys.stdout.buffer.write("\n".join([*lines, ""]).encode())
+
+
 def main():
+    if sys.argv[1:2] == ["--reference"] and sys.argv[2:]:
+        print_reference(sys.argv[2:])
+        return
     if len(sys.argv) != 3:
-        sys.exit("usage: manual.py PROGRAM OUTPUT_DIR")
+        sys.exit("usage: manual.py PROGRAM OUTPUT_DIR, or manual.py --reference PROGRAM...")
     program, output = pathlib.Path(sys.argv[1]).absolute(), pathlib.Path(sys.argv[2])
     root, *verbs = read_help(str(program), program.name)
     version = program.name

@@ -14,6 +14,11 @@ from lab import must, program
 from lab.programs import ROOT
 
 PROGRAMS = ("tapline-agent", "tapline-central", "tapline-tap-sim")
+DOCS = Path(ROOT, "docs").resolve()
+# The programs of commits 6ccdcec and 067108c3 name these. They are listed because a shallow clone lacks those commits.
+RELEASED_PAGES = """backups changes diagnostics doctor forks handover install journal-format lint page reconcile rekey
+    revision-file revisions room runbooks/failed-step runbooks/hotfix runbooks/onboarding runbooks/partial-state salvage
+    service settling trust wire""".split()
 
 # Outside of a real completion bash refuses compopt; here it tells what it was asked for.
 COMPLETE = """
@@ -132,14 +137,72 @@ class Manual(unittest.TestCase):
             self.assertFalse(os.path.exists(self.page("odd")))
 
 
+class Reference(unittest.TestCase):
+    def test_the_list_of_commands_is_current(self):
+        programs = [program(f"tapline-{name}") for name in ("central", "agent", "tap-sim")]
+        made = subprocess.check_output([f"{ROOT}/cmake/packages/manual.py", "--reference", *programs], encoding="utf-8")
+        self.assertRegex(made, r"- `controllers revoke NAME --reason=TEXT`: \w")
+        self.assertRegex(made, r"- `setup .*\[--listen=HOST:PORT\] .*\[--team\] .*\[--tap=N\]\.\.\. ")
+        self.assertEqual((DOCS / "commands.md").read_text(encoding="utf-8").splitlines(), made.splitlines(),
+                         "run the command in the first line of docs/commands.md")
+
+
+def prose(page):
+    return re.sub(r"(?ms)^ *```.*?^ *```", "", page.read_text(encoding="utf-8"))
+
+
+def links(page):
+    """The file and the anchor of each link that isn't a URL."""
+    return [((page.parent / path).resolve() if path else page, anchor)
+            for path, anchor in re.findall(r"\]\(([^):#]*)(?:#([^)]*))?\)", prose(page))]
+
+
+def anchors(page):
+    """As GitHub derives them from the headings."""
+    names = [re.sub(r"\]\(.*?\)|[^\w -]", "", heading.lower()).replace(" ", "-")
+             for heading in re.findall(r"^#+ +(.*?) *$", prose(page), re.M)]
+    return {f"{name}-{earlier}" if (earlier := names[:at].count(name)) else name for at, name in enumerate(names)}
+
+
+def exists(file, anchor):
+    return file.exists() and (not anchor or anchor in anchors(file))
+
+
 class Links(unittest.TestCase):
+    maxDiff = None
+
     def test_docs_link_only_to_files_that_are_packaged_with_them(self):
-        docs = Path(ROOT, "docs").resolve()
-        packaged = set(docs.rglob("*"))
-        broken = [f"{page.name}: {link}" for page in docs.rglob("*.md")
-                  for link in re.findall(r"\]\(([^):#]+)[)#]", page.read_text(encoding="utf-8"))
-                  if (page.parent / link).resolve() not in packaged]
-        self.assertEqual(broken, [])
+        packaged = set(DOCS.rglob("*"))
+        self.assertEqual([f"{page.name}: {file}" for page in DOCS.rglob("*.md")
+                          for file, _ in links(page) if file not in packaged], [])
+
+    def test_every_link_leads_to_a_file_and_its_heading(self):
+        pages = [*DOCS.rglob("*.md"), *DOCS.parent.glob("*.md"), DOCS.parent / "bench/README.md"]
+        self.assertEqual([f"{page.name}: {file.name}#{anchor}" for page in pages
+                          for file, anchor in links(page) if not exists(file, anchor)], [])
+
+    def test_the_index_lists_every_page_or_the_index_of_its_folder(self):
+        listed = {DOCS / "README.md", *(file for file, _ in links(DOCS / "README.md"))}
+        listed |= {file for index in listed if index.name == "README.md" for file, _ in links(index)}
+        self.assertEqual(set(DOCS.rglob("*.md")) - listed, set())
+
+    def test_the_pages_that_the_sources_name_exist(self):
+        folders = ("agent", "central", "common", "systemd", "monitoring", "migrations", "cmake", "examples")
+        files = [file for folder in folders for file in Path(ROOT, folder).rglob("*") if file.is_file()]
+        named = {(file.name, *link) for file in [*files, Path(ROOT, "Containerfile")] for link in
+                 re.findall(r"docs/([\w/-]+\.(?:md|yaml))(?:#([\w-]+))?", file.read_text("utf-8", "replace"))}
+        self.assertTrue(named)
+        self.assertEqual([f"{file}: {page}#{anchor}" for file, page, anchor in sorted(named)
+                          if not exists(DOCS / page, anchor)], [])
+
+    def test_the_pages_that_released_programs_name_exist(self):
+        self.assertEqual([name for name in RELEASED_PAGES if not (DOCS / f"{name}.md").exists()], [])
+
+
+class Workflow(unittest.TestCase):
+    @unittest.skipUnless(shutil.which("actionlint"), "actionlint isn't installed; conda-forge has it")
+    def test_actionlint_accepts_it(self):
+        subprocess.run(["actionlint", f"{ROOT}/.github/workflows/ci.yml"], check=True, timeout=60)
 
 
 class RemovalWarning(unittest.TestCase):
