@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "central/web/base_path.hpp"
 #include "central/web/views.hpp"
 #include "common/system/clock.hpp"
 
@@ -24,8 +25,12 @@ bool is_https(const Options& options) {
     return url.empty() ? !options.tls_key.empty() : url.starts_with("https:");
 }
 
-/// With the prefix, browsers let no other host of the domain set it.
+/// With __Host-, browsers let no other host of the domain set it. That prefix requires Path=/,
+/// which under a base path would send the session to every other program on the host.
 const char* session_cookie_name(const Options& options) {
+    if (!base_path(options.settings.url).empty()) {
+        return "__Secure-tapline_session";
+    }
     return is_https(options) ? "__Host-tapline_session" : "tapline_session";
 }
 
@@ -124,7 +129,7 @@ void check_origin(const RequestContext& context) {
                                               is_https(context.options) ? "https" : "http",
                                               http::find(headers, "Host")
                                           )
-                                        : url;
+                                        : std::string(url_origin(url));
     if (http::find(headers, "Origin") != own) {
         refuse("other_origin");
     }

@@ -57,6 +57,7 @@ class Html {
 };
 
 /// html("<a href='{}'>{}</a>", {address, name})
+/// Put attributes in single quotes, by which add_base_path() finds the addresses.
 [[nodiscard]] Html html(Literal pattern, std::initializer_list<Html> parts = {});
 
 }  // namespace tapline::page

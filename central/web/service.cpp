@@ -12,6 +12,7 @@
 #include "central/ingest/gateway/server.hpp"
 #include "central/ops/plan/record_sync.hpp"
 #include "central/web/actions.hpp"
+#include "central/web/base_path.hpp"
 #include "central/web/changes.hpp"
 #include "central/web/exports.hpp"
 #include "central/web/pages.hpp"
@@ -239,6 +240,14 @@ class Service::Impl {
     }
 
     asio::awaitable<http::Response> handle(http::Request request) {
+        const std::string_view base = base_path(options_.settings.url);
+        request.target = strip_base_path(base, request.target);
+        http::Response response = co_await dispatch(std::move(request));
+        add_base_path(base, response);
+        co_return response;
+    }
+
+    asio::awaitable<http::Response> dispatch(http::Request request) {
         const bool acts = request.method == "POST";
         if (!acts && request.method != "GET" && request.method != "HEAD") {
             http::Response refused = answer_with("text/plain", "Use GET or POST.\n", 405);

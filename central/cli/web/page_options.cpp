@@ -2,6 +2,7 @@
 
 #include "central/cli/support/credentials.hpp"
 #include "central/service/service.hpp"
+#include "central/web/base_path.hpp"
 #include "central/web/people.hpp"
 #include "common/system/files.hpp"
 
@@ -47,14 +48,10 @@ void check_page_settings(const page::Settings& settings) {
         "proxy_ca and proxy_name must be set together"
     );
     require(settings.proxy_ca.empty() || !settings.key.empty(), "proxy_ca needs cert and key");
-    constexpr std::string_view scheme = "https://";
-    const std::string& url = settings.url;
     require(
-        url.empty() ||
-            (url.starts_with(scheme) && url.size() > scheme.size() && !url.ends_with(":443") &&
-             url.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-:[]", scheme.size()) ==
-                 std::string::npos),
-        "url must be like https://taps.example: in lower case, without a path or :443"
+        settings.url.empty() || page::is_public_url(settings.url),
+        "url must be like https://taps.example or https://bar.example/taps: the host in lower case "
+        "and without :443, and only letters, digits and - _ . ~ in the path"
     );
 }
 

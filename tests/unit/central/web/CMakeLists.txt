@@ -1,1 +1,3 @@
-tapline_tests(page_tests unit SOURCES page_test.cpp search_input_test.cpp LINK tapline_page)
+tapline_tests(page_tests unit
+    SOURCES base_path_test.cpp page_test.cpp search_input_test.cpp
+    LINK tapline_page)
