@@ -105,6 +105,7 @@ struct Route {
 
 constexpr Route routes[] = {
     {"/logout", Role::see, log_out},
+    {"/password", Role::see, change_own_password},
     {"/quarantine/retry", Role::settle, decide_on_pours},
     {"/quarantine/resolve", Role::settle, decide_on_pours},
     {"/quarantine/dismiss", Role::settle, decide_on_pours},
@@ -165,16 +166,8 @@ http::Response Actions::log_in(
     const auto account = find_account(session, name);
     // An unknown name may be a password that was typed into the wrong field.
     entry.who = account ? name : "";
-    const MonoTime now = system_clock().now_mono();
-    // Behind a proxy everybody has the same address.
-    const std::string& guesser = context.options.settings.url.empty() ? entry.address : name;
-    forget_past_minute();
-    if (!attempts_.may_try(guesser, now) || wrong_passwords_ >= max_wrong_passwords) {
-        refuse("too_many_attempts");
-    }
-    if (!is_password(account ? account->password_hash : "", fields.text("password")) || !account) {
-        attempts_.failed(guesser, now);
-        ++wrong_passwords_;
+    const std::string hash = account ? account->password_hash : "";
+    if (!passwords_.matches(context, name, hash, fields.text("password")) || !account) {
         refuse("wrong_password");
     }
     const std::string cookie =
@@ -194,19 +187,14 @@ void Actions::record_refusal(pg::Session& session, const AuditEntry& entry) {
         entry.address,
         entry.outcome
     );
-    forget_past_minute();
-    // At the login, anybody can give an account's name.
-    if (++refusals_[entry.action == "/login" ? "" : entry.who] <= max_recorded_refusals) {
-        record_audit_entry(session, entry);
-    }
-}
-
-void Actions::forget_past_minute() {
     if (const MonoTime now = system_clock().now_mono();
         now - minute_began_ >= std::chrono::minutes(1)) {
         minute_began_ = now;
         refusals_.clear();
-        wrong_passwords_ = 0;
+    }
+    // At the login, anybody can give an account's name.
+    if (++refusals_[entry.action == "/login" ? "" : entry.who] <= max_recorded_refusals) {
+        record_audit_entry(session, entry);
     }
 }
 
@@ -230,7 +218,7 @@ Actions::Answer Actions::answer(RequestContext& context, pg::Session& session) {
         // First the record, so that a kill leaves no action without its line.
         entry.outcome = "begun";
         entry.id = record_audit_entry(session, entry);
-        Action action{context, session, fields};
+        Action action{context, session, fields, passwords_};
         http::Response response = route->run(action);
         record_outcome(session, entry.id, action.outcome);
         return {std::move(response), route->role != Role::see};

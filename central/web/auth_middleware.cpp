@@ -58,6 +58,8 @@ bool is_on_this_machine(const RequestContext& context) {
            http::find(headers, "Forwarded").empty();
 }
 
+}  // namespace
+
 int status_of(const Error& error) {
     const std::string& code = error.code();
     if (code == "not_found" || code == "not_in_quarantine" || code == "unknown_change" ||
@@ -76,8 +78,6 @@ int status_of(const Error& error) {
            : kind == ErrorKind::bug     ? 500
                                         : 503;
 }
-
-}  // namespace
 
 RequestContext::RequestContext(const Options& of_page, const http::Request& asked)
     : options(of_page),

@@ -31,6 +31,8 @@ void check_origin(const RequestContext& context);
 /// Refuses "only_shows", "session_ended", "forged_form" and "role_too_low".
 void check_form(const RequestContext& context, const Fields& fields, Role needed);
 
+[[nodiscard]] int status_of(const Error& error);
+
 /// With the headers that every answer has.
 [[nodiscard]] http::Response answer_with(const char* type, std::string body, int status = 200);
 [[nodiscard]] http::Response answer_with(

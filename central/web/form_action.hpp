@@ -10,11 +10,14 @@
 
 namespace tapline::page {
 
+class PasswordChecker;
+
 /// A form that has passed authentication.
 struct Action {
     const RequestContext& context;
     pg::Session& session;
     const Fields& fields;
+    PasswordChecker& passwords;
     std::string outcome = "done";
 
     /// Like "anna@host" of the commands, so that a change knows both as one person.

@@ -7,6 +7,7 @@
 #include "central/web/changes.hpp"
 #include "central/web/charge_pages.hpp"
 #include "central/web/exports.hpp"
+#include "central/web/passwords.hpp"
 #include "central/web/read.hpp"
 #include "central/web/read_labels.hpp"
 #include "central/web/views.hpp"
@@ -184,6 +185,9 @@ Page Pages::page_for(View& view, pg::Session& session) {
     if (path == "/" || path == "/bars" || path == "/kegs" || path == "/devices" ||
         path == "/rollout") {
         return overview(view, session);
+    }
+    if (path == "/password") {
+        return password_page(view);
     }
     view.now = read_now(session);
     if (path == "/device") {

@@ -33,6 +33,11 @@ constexpr std::string_view set_password_sql = R"sql(
 WITH ended AS (DELETE FROM tapline.page_session WHERE name = $1)
 UPDATE tapline.page_account SET password_hash = nullif($2, '') WHERE name = $1
 )sql";
+constexpr std::string_view replace_password_sql = R"sql(
+WITH changed AS (UPDATE tapline.page_account SET password_hash = $2 WHERE name = $1 AND password_hash = $3 RETURNING name),
+    ended AS (DELETE FROM tapline.page_session WHERE name IN (SELECT name FROM changed))
+SELECT name FROM changed
+)sql";
 constexpr std::string_view remove_account_sql = "DELETE FROM tapline.page_account WHERE name = $1";
 constexpr std::string_view any_account_sql = "SELECT FROM tapline.page_account LIMIT 1";
 constexpr std::string_view accounts_sql = R"sql(
@@ -252,6 +257,11 @@ void remove_account(pg::Session& session, const std::string& name, const std::st
     if (!change_recorded(session, entry, remove_account_sql, account_name(name))) {
         unknown_account(name);
     }
+}
+
+bool replace_password(pg::Session& session, const Account& account, const std::string& old_hash) {
+    return !session.query(replace_password_sql, account.name, account.password_hash, old_hash)
+                .empty();
 }
 
 bool has_accounts(pg::Session& session) {

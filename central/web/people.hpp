@@ -50,6 +50,12 @@ void set_password(
 );
 void remove_account(pg::Session& session, const std::string& name, const std::string& who);
 
+/// Stores the account's hash and ends its sessions. Returns false, and does neither, if somebody
+/// has replaced `old_hash` meanwhile.
+[[nodiscard]] bool replace_password(
+    pg::Session& session, const Account& account, const std::string& old_hash
+);
+
 [[nodiscard]] bool has_accounts(pg::Session& session);
 [[nodiscard]] std::vector<Account> list_accounts(pg::Session& session);
 [[nodiscard]] std::optional<Account> find_account(pg::Session& session, std::string_view name);

@@ -66,8 +66,10 @@ Html error_text(const View& view, const Error& error) {
                    : "error.failed"
     );
     // What PostgreSQL says names hosts and roles, which are nothing for strangers.
-    // The message of keg_uncertain names the kegs to choose from.
-    const Html details = view.admitted && (!translated || error.code() == "keg_uncertain")
+    // These two messages name the kegs to choose from, and the table that needs a grant.
+    const bool adds_facts =
+        error.code() == "keg_uncertain" || error.code() == "insufficient_privilege";
+    const Html details = view.admitted && (!translated || adds_facts)
                              ? verbatim(error.what() + ("\n" + error.hint()))
                              : Html();
     return html(

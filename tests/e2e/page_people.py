@@ -102,6 +102,32 @@ class People(PageCase):
         self.assertEqual(self.good("people", "list")["people"],
                          [{"name": "boris", "role": "see", "by_proxy": False, "server_user": ""}])
 
+    def test_changing_ones_password_needs_the_current_one_and_ends_the_other_sessions(self):
+        site = self.serve()
+        self.assertEqual(site.get("/password").refusal, (403, "only_shows"))
+        anna, boris = self.person(site, "anna", "see"), self.person(site, "boris", "see")
+        site.log_in("anna")
+        copied, new = {"Cookie": anna.cookies["tapline_session"]}, " <script>новый пароль "
+
+        def change(**typed):
+            fields = {"current": PASSWORD, "password": new, "repeated": new, **typed}
+            return anna.submit("/password", "/password", **fields)
+
+        for typed, refusal in (({"current": NASTY}, (403, "wrong_current_password")),
+                               ({"repeated": "other"}, (403, "passwords_differ")),
+                               ({"password": "short", "repeated": "short"}, (400, "bad_password"))):
+            again = change(**typed)
+            self.assertEqual((again.refusal, self.recorded()[0]), (refusal, ("anna", "/password", refusal[1])))
+            self.assertNotIn("script", again.body)
+        self.assertIn("is changed", anna.get(change(name="boris").headers["Location"]).text())
+        self.assertEqual([site.get("/").status, anna.get("/", copied).status, boris.get("/").status], [403, 403, 200])
+        self.assertEqual([site.log_in("anna").status, site.log_in("anna", new).status], [403, 303])
+        self.assertNotRegex(str(self.good("people", "log")), "script|horse")
+
+        self.sql(f"REVOKE UPDATE ON tapline.page_account FROM {PAGE_ROLE}")
+        self.assertIn("grants --page-role", change(current=new).text())
+        wait_until(lambda: change().status == 429, 120, "guessing is stopped", 0)
+
     def test_pours_are_charged_once_one_or_all_of_a_kind_that_the_person_saw(self):
         furnish(self.stage.cluster, 1)
         tap = Sender(self.stage.central, "a")
@@ -298,6 +324,7 @@ class People(PageCase):
         self.assertEqual(anna.submit("/enrol", "/enrol", name="bar-3").refusal, (403, "other_origin"))
         anna.origin = "https://taps.invalid"
         self.assertEqual(anna.log_in("anna@example.org", "").refusal, (403, "wrong_password"))
+        self.assertEqual(anna.get("/password").refusal, (403, "no_password"))
         shown = anna.submit("/enrol", "/enrol", name="bar-3", taps="3, 4")
         self.assertIn("A device that had the name before is refused", shown.text())
         token = shown.text("token")
