@@ -1,6 +1,6 @@
 tapline_library(tapline_page SMALL
-    SOURCES base_path.cpp html.cpp passwords.cpp read_kegs.cpp read_two_days.cpp view_headlines.cpp view_kegs.cpp
-        view_problems.cpp web.cpp i18n.cpp alerts.cpp exports.cpp qr_code.cpp view.cpp view_dashboard.cpp
+    SOURCES base_path.cpp change_actions.cpp html.cpp passwords.cpp read_kegs.cpp read_two_days.cpp view_headlines.cpp
+        view_kegs.cpp view_problems.cpp web.cpp i18n.cpp alerts.cpp exports.cpp qr_code.cpp view.cpp view_dashboard.cpp
         view_devices.cpp view_quarantine.cpp view_changes.cpp view_people.cpp read_dashboard.cpp read_devices.cpp
         read_quarantine.cpp people.cpp changes.cpp auth_middleware.cpp pages.cpp quarantine_actions.cpp actions.cpp
         service.cpp labels.cpp read_labels.cpp search_input.cpp charge_pages.cpp view_search.cpp view_charge.cpp

@@ -4,9 +4,7 @@
 
 #include "central/ingest/fleet/code.hpp"
 #include "central/ingest/fleet/controllers.hpp"
-#include "central/ops/change/approve.hpp"
-#include "central/ops/plan/shared_lock.hpp"
-#include "central/web/changes.hpp"
+#include "central/web/change_actions.hpp"
 #include "central/web/charge_actions.hpp"
 #include "central/web/quarantine_actions.hpp"
 #include "central/web/read.hpp"
@@ -18,52 +16,6 @@
 namespace tapline::page {
 
 namespace {
-
-/// Stricter than the command: accounts have no capitals, and the author may have used `sudo -u`.
-bool is_author(const change::Change& found, const std::string& who) {
-    std::string_view author = found.people.at("author").who;
-    const std::string me = account_name(change::person_of(who));
-    const std::string user = change::person_of(std::string(take_until(author, '(')));
-    return me == account_name(user) || me == account_name(take_until(author, ')'));
-}
-
-http::Response approve_change(Action& action) {
-    const change::Settings& settings = action.context.options.change;
-    const std::string role = action.fields.text("as");
-    const std::string id = action.fields.text("id");
-    const auto connect = [&action] {
-        return pg::ConnectOptions{action.context.options.settings.database_url, "tapline page"};
-    };
-    change::sync_records(connect, settings.directory);
-    // Before the lock, which would create the directory on a central that has only copies.
-    const auto [summary, details] = read_change(action.session, settings.directory, id);
-    if (role == "author" || !has_item(change::roles, role) || !summary.here) {
-        refuse("not_found");
-    }
-    if (details.clipped) {
-        refuse("clipped");
-    }
-    const change::SharedLock lock(
-        {.connect = connect,
-         .directory = settings.directory,
-         .verb = "approve",
-         .who = action.who(),
-         .allow_unshared = true}
-    );
-    change::Record record(
-        settings.directory, id, {action.who(), action.context.request.peer.address}
-    );
-    const change::Change found = change::fold(record);
-    if (found.planned().digest != action.fields.text("plan")) {
-        refuse("other_plan");
-    }
-    if (role == "reviewer" && !settings.one_person && is_author(found, action.who())) {
-        refuse("own_review");
-    }
-    change::check_approval(found, role, action.who(), settings);
-    change::approve(record, found, role);
-    return redirect_to("/change?id=" + url_encoded(id) + "#approvals");
-}
 
 http::Response make_token(Action& action) {
     const auto& root = action.context.options.fleet_root;
@@ -117,6 +69,7 @@ constexpr Route routes[] = {
     {"/gap/seen", Role::settle, mark_gap_seen},
     {"/device/clock-seen", Role::settle, mark_clock_seen},
     {"/change/approve", Role::approve, approve_change},
+    {"/change/reject", Role::approve, reject_change},
     {"/enrol", Role::approve, make_token},
 };
 
@@ -138,6 +91,7 @@ std::string recorded_fields(const Fields& fields) {
           "price",
           "amount",
           "flag",
+          "comment",
           "reason"}) {
         if (const std::string value = fields.text(name); !value.empty()) {
             parts.push_back(joined({name, value}, ": "));

@@ -30,7 +30,8 @@ TAPLINE_JSON_WITH_DEFAULTS(
     report,
     clipped,
     people,
-    events
+    events,
+    rejection
 )
 
 namespace {
@@ -78,6 +79,8 @@ std::optional<ChangeSummary> summary_of(
             state = "cut";
         } else if (turned) {
             state = "recovering";
+        } else if (found.rejection) {
+            state = "rejected";
         }
         return ChangeSummary{
             id,
@@ -121,6 +124,14 @@ bool clip(std::string& text) {
     return too_long;
 }
 
+std::string event_name(const change::Change& found, const change::Event& event) {
+    if (event.kind() == change::EventKind::rehearsed && !event.data.value("passed", false)) {
+        return "rehearsal_failed";
+    }
+    return event.kind() == change::EventKind::abandoned && found.rejection ? "rejected"
+                                                                           : event.event;
+}
+
 ChangeDetails details_of(const std::string& directory, const ChangeSummary& summary) {
     ChangeDetails details;
     if (summary.state == "broken") {
@@ -136,6 +147,9 @@ ChangeDetails details_of(const std::string& directory, const ChangeSummary& summ
                                                            : "restore";
     const bool recovering = summary.state == "recovering";
     details.failure = recovering ? "" : found.failure.message;
+    if (found.rejection) {
+        details.rejection = found.rejection->by.who + ": " + found.rejection->comment;
+    }
     details.next =
         recovering ? "wait: it is being rolled back" : change::next_among(directory, found, cut);
     details.review = change::review_text(record, found, change::ReviewDetail::full);
@@ -151,11 +165,7 @@ ChangeDetails details_of(const std::string& directory, const ChangeSummary& summ
         details.people[std::string(role)] = person == found.people.end() ? "" : person->second.who;
     }
     for (auto i = events.size() - std::min(events.size(), rows_per_page); i < events.size(); ++i) {
-        const bool in_vain = events[i].kind() == change::EventKind::rehearsed &&
-                             !events[i].data.value("passed", false);
-        details.events.push_back(
-            {events[i].at, in_vain ? "rehearsal_failed" : events[i].event, events[i].who}
-        );
+        details.events.push_back({events[i].at, event_name(found, events[i]), events[i].who});
     }
     return details;
 }

@@ -12,6 +12,24 @@ Html state_text(const View& view, const std::string& state) {
     return state == "failed" || state == "cut" || state == "broken" ? warning(text) : text;
 }
 
+Html rejection_form(const View& view, const ChangeSummary& summary, const ChangeDetails& details) {
+    if (!view.may(Role::approve) || !summary.here) {
+        return {};
+    }
+    const auto& translate = view.translate;
+    const Html fields =
+        hidden("id", summary.id) + hidden("plan", details.digest) +
+        input(
+            translate("change.comment"), "comment", "required maxlength='600' autocomplete='off'"
+        );
+    return html(
+        "<details id='reject'><summary>{}</summary>{}{}</details>",
+        {translate("change.reject"),
+         paragraph(translate("change.reject_about")),
+         form(view, "/change/reject", fields, translate("change.reject_button"))}
+    );
+}
+
 Html approvals(const View& view, const ChangeSummary& summary, const ChangeDetails& details) {
     const auto& translate = view.translate;
     const bool waits =
@@ -38,7 +56,7 @@ Html approvals(const View& view, const ChangeSummary& summary, const ChangeDetai
     }
     const Html list = html("<dl>{}</dl>", {facts});
     return waits ? paragraph(translate("change.terminal")) + list + obstacle +
-                       note(translate("change.roles"))
+                       note(translate("change.roles")) + rejection_form(view, summary, details)
                  : list;
 }
 
@@ -87,6 +105,9 @@ Page change_page(const View& view, const ChangeSummary& summary, const ChangeDet
     Html facts = fact(
         translate("column.state"), state_text(view, summary.state) + verbatim(details.failure)
     );
+    if (!details.rejection.empty()) {
+        facts += fact(translate("change.rejected_by"), details.rejection);
+    }
     facts += fact(translate("change.way_back"), translate.term("way_back.", details.way_back));
     if (!summary.window_from.empty() || !summary.window_until.empty()) {
         facts += fact(
@@ -101,10 +122,7 @@ Page change_page(const View& view, const ChangeSummary& summary, const ChangeDet
             {time_of(when_of(event.at(0))), translate.term("event.", event.at(1)), event.at(2)}
         );
     }
-    const Html sql = html(
-        "<details><summary>{}</summary>{}</details>",
-        {translate("change.sql"), verbatim(details.sql)}
-    );
+    const Html sql = disclosure(view, "sql", translate("change.sql"), verbatim(details.sql));
     const Html evidence =
         paragraph(link_to("/change.md?id=" + url_encoded(summary.key()), translate("change.report"))
         ) +

@@ -8,6 +8,7 @@ import ssl
 import subprocess
 import time
 import unittest
+from unittest import mock
 
 import psycopg2
 
@@ -15,10 +16,12 @@ from lab import must, wait_until
 from lab.chain import CARD, Sender, furnish
 from lab.change_case import MORE, WORD, revision
 from lab.long_run import only_long
+from lab.old_release import OLD_BIN, needs_old_release
 from lab.page_case import NASTY, PAGE_ROLE, PASSWORD, PageCase, Visitor
 
 RESOLVE = "/quarantine/resolve"
 APPROVE = "/change/approve"
+REJECT = "/change/reject"
 KIND = "/quarantine?code=unknown_card"
 
 
@@ -56,7 +59,7 @@ class People(PageCase):
         for origin in ("http://other.invalid", "http://127.0.0.1", "null", None):
             refused(anna.post(RESOLVE, form, {"Origin": origin}), "anna", "other_origin")
         refused(boris.post(RESOLVE, of_boris), "boris", "role_too_low")
-        for action in (APPROVE, "/enrol"):
+        for action in (APPROVE, REJECT, "/enrol"):
             refused(anna.post(action, form), "anna", "role_too_low", action)
         for reason in (" ", "x" * 1001):
             refused(anna.post(RESOLVE, {**form, "reason": reason}), "anna", "bad_reason")
@@ -383,6 +386,38 @@ class People(PageCase):
         pathlib.Path(self.stage.path("changes/c0001/plan.sql")).write_text("SELECT 'harmless'")
         self.assertIn("change_broken", dict(boris.get("/").needs()))
         self.assertNotIn("harmless", boris.get(change).text())
+
+    def test_a_rejection_ends_the_change_and_its_window_and_tells_the_author_why(self):
+        self.commit_with_snapshot(aaaa=MORE)
+        plan = ("change", "plan", "--title", "x", "--dir", self.files)
+        self.good(*plan, "--from", "yesterday")
+        anna, change = self.person(self.serve(), "anna", "approve"), "/change?id=c0001"
+        window = "SELECT 1 FROM tapline.setting WHERE key = 'planned_window'"
+        form = {**anna.get(change).form(REJECT), "comment": NASTY}
+        for comment in (" ", "x" * 2001):
+            self.assertEqual(anna.post(REJECT, {**form, "comment": comment}).refusal, (400, "bad_comment"))
+        self.assertEqual(anna.post(REJECT, {**form, "plan": "0"}).refusal, (403, "other_plan"))
+        self.assertTrue(self.sql(window))
+
+        page = anna.get(anna.post(REJECT, form).headers["Location"])
+        self.assertEqual((page.facts()["State"], page.form(REJECT), self.sql(window)), ("rejected", None, []))
+        self.assertRegex(page.facts()["Rejected by"], "^anna@page: .*<script>alert")
+        self.assertEqual(anna.post(REJECT, form).refusal, (403, "wrong_state"))
+        error = self.refused("wrong_state", "change", "run", "--confirm", WORD)
+        self.assertIn("rejected by anna@page", error["message"])
+
+        self.good(*plan)
+        self.assertIn("c0001 had the same plan, and was rejected", anna.get("/change?id=c0002").text("review"))
+        self.good("change", "reject", "--comment", "still no index")
+        self.assertEqual(self.state()["rejection"]["comment"], "still no index")
+
+    @needs_old_release
+    def test_the_old_release_cannot_run_a_change_that_was_approved_and_then_rejected(self):
+        self.more_is_approved()
+        self.good("change", "reject", "--comment", "not before the weekend")
+        with mock.patch.dict(os.environ, TAPLINE_BIN=OLD_BIN):
+            self.assertIn("abandoned", self.refused("wrong_state", "change", "run", "--confirm", WORD)["message"])
+            self.good("audit", "verify")
 
     def test_no_way_back_from_the_revision_of_the_page_drops_people_unasked(self):
         self.good("downgrade", "t0008_rules")

@@ -55,7 +55,7 @@ void add_change_rehearse(Command& family, Context& context);
 void add_change_run(Command& family, Context& context);
 void add_change_recover(Command& family, Context& context);
 void add_change_sync(Command& family, Context& context);
-/// approve, abandon, status, list, report.
+/// approve, reject, abandon, status, list, report.
 void add_change_looks(Command& family, Context& context);
 
 }  // namespace tapline::cli

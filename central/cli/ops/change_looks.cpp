@@ -1,4 +1,4 @@
-// change approve, abandon, status, list, report.
+// change approve, reject, abandon, status, list, report.
 #include <iostream>
 #include <memory>
 
@@ -72,6 +72,20 @@ void approve_change(const Context& context, const LookOptions& options) {
             options.role,
             missing.empty() ? "all roles are filled" : "missing: " + joined(missing)
         ) + too_few_people(context, found)
+    );
+}
+
+void reject_change(const Context& context, const LookOptions& options) {
+    const auto lock = options.common.lock(context, "reject");
+    change::Record record = options.common.record(context);
+    pg::Session session(context.connect_options());
+    change::reject(session, record, options.reason);
+    print(
+        context,
+        {{"change", record.id()}, {"state", "abandoned"}, {"rejected", true}},
+        fmt::format(
+            "{} is rejected and can't run; `change status` shows your comment\n", record.id()
+        )
     );
 }
 
@@ -149,6 +163,8 @@ void print_changes(const Context& context, const LookOptions& options) {
             remark = " (the run was interrupted: see `change status`)";
         } else if (found.is_stopped_by_rehearsal()) {
             remark = " (the rehearsal failed: see `change status`)";
+        } else if (found.rejection) {
+            remark = " (rejected: see `change status`)";
         } else if (found.interrupted) {
             remark = " (its rollback is unfinished: see `change status`)";
         }
@@ -249,6 +265,9 @@ void add_change_looks(Command& family, Context& context) {
         ->add_option("--as", options->role, "reviewer, operator, incident-owner")
         ->required()
         ->one_of({"reviewer", "operator", "incident-owner"});
+    add("reject", "reject a change that hasn't started, so that it can't run", reject_change)
+        ->add_option("--comment", options->reason, "what the author should change")
+        ->required();
     add("abandon", "cancel a change that hasn't started", abandon)
         ->add_option("--reason", options->reason, "the reason to record")
         ->required();

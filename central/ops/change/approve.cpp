@@ -2,17 +2,38 @@
 
 #include <fmt/format.h>
 
+#include "central/ops/change/notice.hpp"
 #include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
+namespace {
+
+constexpr std::size_t max_rejection_bytes = 2'000;
+
+void refuse_rejected(const Change& change) {
+    if (change.rejection) {
+        throw Error(
+            ErrorKind::refused,
+            "wrong_state",
+            fmt::format("{} was {}", change.id, rejection_text(*change.rejection)),
+            "address the comment, then start a new change with `tapline-central change apply`"
+        );
+    }
+}
+
+}  // namespace
+
 void require_waiting(const Change& change) {
+    refuse_rejected(change);
     if (change.state > State::approved) {
         throw Error(
             ErrorKind::refused,
             "wrong_state",
             fmt::format(
-                "{} is {}, so it can't be approved or abandoned any more",
+                "{} is {}, so it can't be approved, rejected or abandoned any more",
                 change.id,
                 to_string(change.state)
             ),
@@ -50,7 +71,35 @@ void approve(Record& record, const Change& change, const std::string& role) {
     record.add(EventKind::approved, {{"as", role}, {"plan", change.planned().digest}});
 }
 
+void reject(pg::Session& session, Record& record, const std::string& comment) {
+    const std::string text(trimmed(comment));
+    if (text.empty() || text.size() > max_rejection_bytes) {
+        throw Error(
+            ErrorKind::usage,
+            "bad_comment",
+            "the comment is blank or too long",
+            fmt::format("tell the author in at most {} bytes what to change", max_rejection_bytes)
+        );
+    }
+    const Change change = fold(record);
+    require_waiting(change);
+    // The window goes first, so that a missing privilege leaves everything as it was.
+    pg::Transaction transaction(session, "SET LOCAL synchronous_commit = on");
+    if (!change.planned().window.from.empty()) {
+        withdraw_window(session);
+    }
+    record.add(
+        EventKind::abandoned, {{"reason", printable(text, max_rejection_bytes)}, {"rejected", true}}
+    );
+    transaction.commit();
+}
+
+std::string rejection_text(const Rejection& rejection) {
+    return fmt::format("rejected by {}: {}", rejection.by.who, rejection.comment);
+}
+
 void refuse_finished_change(const Change& change, std::string_view wanted) {
+    refuse_rejected(change);
     if (is_over(change.state)) {
         throw Error(
             ErrorKind::refused,

@@ -1,8 +1,9 @@
-// Approving a change, for the command and for the page.
+// Approving or rejecting a change, for the command and for the page.
 #pragma once
 
 #include <string>
 
+#include "central/db/pg/session.hpp"
 #include "central/ops/plan/change.hpp"
 #include "central/ops/plan/settings.hpp"
 
@@ -18,6 +19,13 @@ void check_approval(
 
 /// Records that the author of `record` takes the role. Call it with the Lock, after check_approval.
 void approve(Record& record, const Change& change, const std::string& role);
+
+/// Ends a change that hasn't started, and withdraws its announced window. Call it with the Lock.
+/// Throws Error{usage, "bad_comment"} or Error{refused, "wrong_state"}.
+void reject(pg::Session& session, Record& record, const std::string& comment);
+
+/// Returns "rejected by WHO: COMMENT".
+[[nodiscard]] std::string rejection_text(const Rejection& rejection);
 
 /// Throws Error{refused, "wrong_state"} for a change that is over. `wanted` is "run" or
 /// "rehearsed".

@@ -105,7 +105,7 @@ void announce(const pg::ConnectOptions& connect, const Record& record) {
     const Change change = fold(record);
     const Window& window = change.planned().window;
     if (is_over(change.state) || window.from.empty()) {
-        session.run("DELETE FROM tapline.setting WHERE key = 'planned_window'");
+        withdraw_window(session);
         return;
     }
     const std::string text = ascii_json_text(Json{
@@ -115,6 +115,16 @@ void announce(const pg::ConnectOptions& connect, const Record& record) {
         "ON CONFLICT (key) DO UPDATE SET value = excluded.value, updated_at = now()",
         text
     );
+}
+
+void withdraw_window(pg::Session& session) {
+    constexpr std::string_view may_use_view_sql =
+        "SELECT WHERE has_table_privilege(to_regclass('tapline.planned_window'), 'DELETE')";
+    if (!session.run(may_use_view_sql).empty()) {
+        session.run("DELETE FROM tapline.planned_window");
+    } else if (has_table(session, "tapline.setting")) {
+        session.run("DELETE FROM tapline.setting WHERE key = 'planned_window'");
+    }
 }
 
 void send_due_reminder(const Settings& settings, Record& record) {

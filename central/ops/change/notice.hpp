@@ -22,6 +22,9 @@ void notify(
 /// out where tapline isn't yet.
 void announce(const pg::ConnectOptions& connect, const Record& record);
 
+/// Ends that announcement. From t0021_bar_days on, the page's restricted role can do this too.
+void withdraw_window(pg::Session& session);
+
 /// Sends one reminder when the window opens within a day, and for a key conversion another one a
 /// week ahead.
 void send_due_reminder(const Settings& settings, Record& record);

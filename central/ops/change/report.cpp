@@ -168,9 +168,10 @@ std::string way_text(const Change& change, const std::vector<Event>& events, boo
     if (change.state == State::closed && change.interrupted) {
         return text + "[x] close - [!] roll back";
     }
-    return text + (change.state == State::abandoned ? "[x] abandon"
-                   : is_over(change.state)          ? "[x] close"
-                                                    : "[ ] close");
+    return text + (change.rejection                   ? "[x] reject"
+                   : change.state == State::abandoned ? "[x] abandon"
+                   : is_over(change.state)            ? "[x] close"
+                                                      : "[ ] close");
 }
 
 std::string report_markdown(
@@ -195,6 +196,11 @@ std::string report_markdown(
     }
     if (change.is_stopped_by_rehearsal()) {
         text += fmt::format("| rehearsal | FAILED: {} |\n", plain(change.rehearsal_failure));
+    }
+    if (const auto& rejection = change.rejection) {
+        text += fmt::format(
+            "| rejected | {}: {} |\n", plain(rejection->by.who), plain(rejection->comment)
+        );
     }
     for (const auto& [role, person] : change.people) {
         text += fmt::format("| {} | {}, {} |\n", role, plain(person.who), plain(person.at));

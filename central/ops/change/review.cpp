@@ -10,7 +10,9 @@
 #include <fmt/format.h>
 
 #include "central/db/sql/parse_tree.hpp"
+#include "central/ops/change/approve.hpp"
 #include "central/ops/plan/legacy_record.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "common/counted.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
@@ -296,6 +298,23 @@ std::string fenced_section(const char* title, const char* language, const std::s
     return fmt::format("\n## {}\n\n{}{}\n{}\n{}\n", title, fence, language, text, fence);
 }
 
+/// Planning the same change again must not hide an objection from the next reviewer.
+std::string earlier_rejections_text(const Record& record, const Change& change) {
+    if (change.state >= State::running) {
+        return {};
+    }
+    const Plan& plan = change.planned();
+    std::string text;
+    for (const Change& other : changes_of_database(record.directory().parent_path(), plan)) {
+        if (other.rejection && other.plan && other.plan->digest == plan.digest) {
+            text += fmt::format(
+                "{} had the same plan, and was {}\n", other.id, rejection_text(*other.rejection)
+            );
+        }
+    }
+    return text;
+}
+
 }  // namespace
 
 std::string review_text(const Record& record, const Change& change, ReviewDetail detail) {
@@ -305,7 +324,7 @@ std::string review_text(const Record& record, const Change& change, ReviewDetail
     }
     const auto times = rehearsed_ms(change);
     const Plan& plan = change.planned();
-    std::string text = stamp_text(plan);
+    std::string text = earlier_rejections_text(record, change) + stamp_text(plan);
     if (plan.keeps_alembic) {
         text += "the bar's tables and alembic_version are left to the bar's own Alembic\n";
     }

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "central/ingest/hold/hold.hpp"
+#include "central/ops/change/approve.hpp"
 #include "central/ops/change/pause.hpp"
 #include "central/ops/change/rehearse.hpp"
 #include "central/ops/change/report.hpp"
@@ -364,6 +365,11 @@ void add_recorded_details(
         status.json["rehearsal_failure"] = change.rehearsal_failure;
         status.text += fmt::format("the rehearsal FAILED: {}\n", change.rehearsal_failure);
     }
+    if (const auto& rejection = change.rejection) {
+        status.json["rejection"] = {
+            {"who", rejection->by.who}, {"at", rejection->by.at}, {"comment", rejection->comment}};
+        status.text += rejection_text(*rejection) + "\n";
+    }
     if (change.is_running() && is_alive) {
         status.text += activity_text(record);
     }
@@ -466,7 +472,8 @@ std::string next_of(const Change& change, bool interrupted, Audience audience) {
             );
         case State::recovered:
         case State::abandoned:
-            return "nothing: the change is over";
+            return change.rejection ? "address the comment; `change apply` then plans a new change"
+                                    : "nothing: the change is over";
     }
     return "";
 }

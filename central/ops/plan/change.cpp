@@ -191,6 +191,10 @@ bool take_run(Change& change, const Event& event) {
         change.failure = {};
     } else if (kind == EventKind::abandoned) {
         change.state = State::abandoned;
+        if (event.data.contains("rejected") && event.data.contains("reason")) {
+            const auto comment = read<std::string>(event.data.at("reason"));
+            change.rejection = Rejection{{event.who, event.at}, comment.value_or("")};
+        }
     } else {
         return false;
     }

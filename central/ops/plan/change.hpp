@@ -42,6 +42,12 @@ struct Person {
     std::string at;
 };
 
+/// It is stored as the event `abandoned`, so that older programs refuse to run the change too.
+struct Rejection {
+    Person by;
+    std::string comment;
+};
+
 struct Change {
     std::string id;
     State state = State::planned;
@@ -66,6 +72,7 @@ struct Change {
     /// An earlier rollback that was interrupted and is still unfinished.
     std::optional<RollbackStarted> interrupted;
     std::string refusal;  ///< why the last rollback changed nothing; empty: it wasn't refused
+    std::optional<Rejection> rejection;
 
     /// Throws Error{data, "record_broken"} where it can't be read any more.
     [[nodiscard]] const Plan& planned() const;
