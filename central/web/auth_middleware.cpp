@@ -192,6 +192,14 @@ http::Response answer_with(
     );
 }
 
+http::Response csv_download(const std::string& name, std::string body) {
+    http::Response response = answer_with("text/csv", std::move(body));
+    response.headers.push_back(
+        {"Content-Disposition", "attachment; filename=tapline-" + name + ".csv"}
+    );
+    return response;
+}
+
 http::Response redirect_to(const std::string& target) {
     http::Response response = answer_with("text/plain", "", 303);
     response.headers.push_back({"Location", is_local_target(target) ? target : "/"});

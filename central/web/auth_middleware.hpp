@@ -41,6 +41,8 @@ void check_form(const RequestContext& context, const Fields& fields, Role needed
 [[nodiscard]] http::Response answer_with(
     const RequestContext& context, const Error& error, const std::string& next = "/"
 );
+/// The file is called tapline-NAME.csv, so `name` must not be a user's text.
+[[nodiscard]] http::Response csv_download(const std::string& name, std::string body);
 [[nodiscard]] http::Response redirect_to(const std::string& target);
 /// Keeps the field `lang` in a cookie, and sends the browser to the address without it.
 [[nodiscard]] http::Response choose_language(const View& view);

@@ -2,25 +2,11 @@
 
 #include <fmt/format.h>
 
+#include "central/ingest/pours/takings_csv.hpp"
+
 namespace tapline::page {
 
 namespace {
-
-/// A spreadsheet that expects semicolons or tabs starts a cell after each of them, in spite of the
-/// quotes, so those places are guarded like the beginning.
-std::string csv_cell(const std::string& text) {
-    std::string cell = "\"";
-    bool at_start = true;
-    for (const char c : text) {
-        if (at_start && (c == '=' || c == '+' || c == '-' || c == '@')) {
-            cell += '\'';
-        }
-        cell.append(c == '"' ? 2 : 1, c);
-        at_start =
-            c == ';' || c == '\t' || c == '\n' || c == '\r' || (at_start && (c == ' ' || c == '"'));
-    }
-    return cell + '"';
-}
 
 void add_value(metrics::Gauge& gauge, const std::string& key, std::int64_t value, double per = 1) {
     if (gauge.values.size() < max_labelled_bars) {
@@ -42,7 +28,7 @@ std::string takings_csv(const DashboardData& dashboard) {
         text += fmt::format(
             "{},{},{},{},{},{},{}\r\n",
             dashboard.yesterday.day(),
-            csv_cell(name),
+            pours::csv_cell(name),
             one.poured_ml(),
             one.charged_ml,
             one.charged_cents,

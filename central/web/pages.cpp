@@ -97,12 +97,7 @@ http::Response download_takings(const DashboardData& dashboard) {
             "use `tapline-central reconcile --day`"
         );
     }
-    http::Response response = answer_with("text/csv", takings_csv(dashboard));
-    response.headers.push_back(
-        {"Content-Disposition",
-         "attachment; filename=tapline-" + dashboard.yesterday.day() + ".csv"}
-    );
-    return response;
+    return csv_download(dashboard.yesterday.day(), takings_csv(dashboard));
 }
 
 }  // namespace
@@ -253,10 +248,6 @@ std::optional<http::Response> Pages::answer_at_once(RequestContext& context) {
 
 http::Response Pages::answer(RequestContext& context, pg::Session& session) {
     View& view = context.view;
-    identify(context, session);
-    if (!view.admitted) {
-        return answer_with(context, login_page(view, context.request.target, {}), 403);
-    }
     if (view.path == "/login") {
         return redirect_to("/");
     }

@@ -26,7 +26,7 @@ class Pages {
     /// What needs no database: the style sheet and the choice of a language. Takes the address
     /// apart, so it comes before answer().
     [[nodiscard]] static std::optional<http::Response> answer_at_once(RequestContext& context);
-    /// Throws what the person is to be told.
+    /// The person must have been admitted. Throws what the person is to be told.
     [[nodiscard]] http::Response answer(RequestContext& context, pg::Session& session);
 
     /// One reading serves everybody for a while, so its cost doesn't grow with those who look.

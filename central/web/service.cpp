@@ -16,6 +16,8 @@
 #include "central/web/changes.hpp"
 #include "central/web/exports.hpp"
 #include "central/web/pages.hpp"
+#include "central/web/takings_page.hpp"
+#include "central/web/views.hpp"
 #include "common/log.hpp"
 #include "common/net/run_on.hpp"
 #include "common/one_line.hpp"
@@ -40,6 +42,11 @@ constexpr const char* reading_sql =
     "'200ms';"
     " SET max_parallel_workers_per_gather = 0; SET jit = off; SET work_mem = '16MB';"
     " SET random_page_cost = 1.1";
+// A report may scan a year of pours, but it leaves the other cores to settling.
+constexpr const char* reporting_sql =
+    "SET default_transaction_read_only = on; SET statement_timeout = '60s';"
+    " SET lock_timeout = '200ms'; SET max_parallel_workers_per_gather = 0; SET jit = off;"
+    " SET work_mem = '16MB'";
 constexpr const char* acting_sql =
     "SET statement_timeout = '10s'; SET lock_timeout = '2s'; SET synchronous_commit = on";
 constexpr std::string_view set_zone_sql = "SELECT set_config('TimeZone', $1, false)";
@@ -66,18 +73,31 @@ class KeptSession {
 
     pg::Session& get() {
         if (!session_ || !session_->is_alive()) {
-            session_.reset();
+            drop();
             pg::Session fresh(connect_);
             fresh.run(setup_sql_);
             fresh.query(set_zone_sql, zone_);
+            const std::lock_guard lock(mutex_);
             session_ = std::move(fresh);
         }
         return *session_;
     }
 
-    void drop() { session_.reset(); }
+    void drop() {
+        const std::lock_guard lock(mutex_);
+        session_.reset();
+    }
+
+    /// Stops the running statement. It is the only member that another thread may call.
+    void cancel() {
+        const std::lock_guard lock(mutex_);
+        if (session_) {
+            session_->cancel();
+        }
+    }
 
   private:
+    std::mutex mutex_;  ///< keeps the session from being replaced during cancel()
     pg::ConnectOptions connect_;
     const char* setup_sql_;
     std::string zone_;
@@ -91,6 +111,8 @@ class Worker {
         : options(std::move(of_page)), session_(options.settings, setup_sql, std::move(zone)) {}
 
     pg::Session& session() { return session_.get(); }
+
+    void cancel() { session_.cancel(); }
 
     /// An error ends one request or one round of upkeep, never the process that settles.
     std::optional<Error> attempt(const std::function<void()>& work) {
@@ -206,13 +228,14 @@ class Service::Impl {
     // NOLINTNEXTLINE(bugprone-exception-escape): if the threads can't stop, terminating is right.
     ~Impl() {
         stopping_ = true;
+        reporter_.cancel();  // A long report must not delay a restart.
         asio::post(io_, [this] {
             timer_.cancel();
             server_.stop();
         });
         thread_.join();
         // Requests are answered by now, and upkeep can wait for the next start.
-        for (Worker* worker : {&reader_, &actor_}) {
+        for (Worker* worker : {&reader_, &reporter_, &actor_}) {
             worker->thread.stop();
             worker->thread.join();
         }
@@ -254,7 +277,7 @@ class Service::Impl {
             refused.headers.push_back(http::Header{"Allow", "GET, HEAD, POST"});
             co_return refused;
         }
-        Worker& worker = acts ? actor_ : reader_;
+        Worker& worker = acts ? actor_ : asks_for_takings(request.target) ? reporter_ : reader_;
         if (worker.waiting >= max_waiting) {
             co_return answer_with(RequestContext(options_, request), busy());
         }
@@ -267,7 +290,9 @@ class Service::Impl {
         --worker.waiting;
         RequestContext context(worker.options, request);
         http::Response response;
-        const auto work = [&] { response = &worker == &actor_ ? act(context) : show(context); };
+        const auto work = [&] {
+            response = &worker == &actor_ ? act(context) : show(worker, context);
+        };
         const std::optional<Error> failure = stopping_ ? busy() : worker.attempt(work);
         if (!failure) {
             return response;
@@ -280,9 +305,17 @@ class Service::Impl {
         return answer_with(context, *failure);
     }
 
-    http::Response show(RequestContext& context) {
-        auto ready = Pages::answer_at_once(context);
-        return ready ? std::move(*ready) : pages_.answer(context, reader_.session());
+    http::Response show(Worker& worker, RequestContext& context) {
+        if (auto ready = Pages::answer_at_once(context)) {
+            return std::move(*ready);
+        }
+        pg::Session& session = worker.session();
+        identify(context, session);
+        if (!context.view.admitted) {
+            return answer_with(context, login_page(context.view, context.request.target, {}), 403);
+        }
+        return &worker == &reporter_ ? answer_takings(context, session)
+                                     : pages_.answer(context, session);
     }
 
     http::Response act(RequestContext& context) {
@@ -338,6 +371,7 @@ class Service::Impl {
     asio::steady_timer timer_{io_};
     gateway::Server server_;
     Worker reader_{options_, reading_sql, options_.settings.zone};
+    Worker reporter_{options_, reporting_sql, options_.settings.zone};
     Worker actor_{options_, acting_sql, "UTC"};  // as the commands have it
     KeptSession second_reader_{options_.settings, reading_sql, options_.settings.zone};
     Pages pages_{reader_.options, [this] { return second_session(); }};

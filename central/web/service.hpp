@@ -2,6 +2,7 @@
 // person ever stands in a queue with a pour.
 //
 //   browser ─> io thread ─> door ─┬─ GET  ─> pages    reading thread, read-only session
+//                                 ├─ GET  ─> takings  reporting thread, read-only session
 //                                 └─ POST ─> actions  acting thread, the commands' code
 #pragma once
 

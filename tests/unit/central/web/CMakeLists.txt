@@ -1,3 +1,3 @@
 tapline_tests(page_tests unit
-    SOURCES base_path_test.cpp page_test.cpp search_input_test.cpp
+    SOURCES base_path_test.cpp page_test.cpp search_input_test.cpp takings_view_test.cpp
     LINK tapline_page)

@@ -1,0 +1,71 @@
+#include "central/web/takings_page.hpp"
+
+#include <algorithm>
+
+#include "central/ingest/fleet/bars.hpp"
+#include "central/ingest/pours/takings_csv.hpp"
+#include "central/web/read.hpp"
+#include "central/web/search_input.hpp"
+#include "central/web/view_takings.hpp"
+#include "central/web/views.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::page {
+
+namespace {
+
+pours::TakingsReport read_requested_takings(const Fields& query, pg::Session& session) {
+    pours::TakingsRequest request;
+    request.from = day_in_english(query.trimmed("from"));
+    request.until = day_in_english(query.trimmed("until"));
+    request.bar = selected_bar(query);
+    request.by = selected_interval(query);
+    try {
+        return pours::read_takings(session, request);
+    } catch (const Error& error) {
+        if (error.code() == "canceled") {
+            throw Error(
+                ErrorKind::usage, "takings_timeout", error.what(), "choose a shorter period"
+            );
+        }
+        throw;
+    }
+}
+
+}  // namespace
+
+bool asks_for_takings(std::string_view target) {
+    const std::string_view path = take_until(target, '?');
+    // Somebody who adds a period to this address must not get yesterday's figures instead.
+    if (path == "/yesterday.csv") {
+        return std::ranges::any_of(split_at(target, '&'), [](const std::string& field) {
+            return field.starts_with("from=") || field.starts_with("until=");
+        });
+    }
+    return path == "/takings" || path == "/takings.csv";
+}
+
+http::Response answer_takings(RequestContext& context, pg::Session& session) {
+    View& view = context.view;
+    if (view.path.ends_with(".csv")) {
+        const pours::TakingsReport report = read_requested_takings(view.query, session);
+        return csv_download(
+            joined({"takings", report.from, report.until}, "-"), pours::takings_csv(report)
+        );
+    }
+    view.now = read_now(session);
+    try {
+        return answer_with(
+            context, takings_page(view, read_requested_takings(view.query, session))
+        );
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::usage) {
+            throw;
+        }
+        const Page again =
+            takings_error_page(view, fleet::bar_names(session), error_text(view, error));
+        return answer_with(context, again, status_of(error));
+    }
+}
+
+}  // namespace tapline::page
