@@ -33,9 +33,9 @@ http::Response make_token(Action& action) {
         return device.status != "pending" && device.status != "revoked";
     });
     const auto shared_taps = fleet::find_shared_taps(action.session, name, taps);
-    const auto made = fleet::invite(
-        action.session, name, taps, std::chrono::minutes(token_minutes), action.who()
-    );
+    const fleet::Invitee invitee{name, taps, action.fields.trimmed("bar")};
+    const auto made =
+        fleet::invite(action.session, invitee, std::chrono::minutes(token_minutes), action.who());
     return answer_with(
         action.context,
         token_page(action.context.view, name, fleet::token_of(*root, made.code), taken, shared_taps)
@@ -84,6 +84,7 @@ std::string recorded_fields(const Fields& fields) {
           "as",
           "name",
           "taps",
+          "bar",
           "card",
           "tap",
           "keg",

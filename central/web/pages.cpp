@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "central/db/access/environment.hpp"
+#include "central/ingest/fleet/bars.hpp"
 #include "central/web/changes.hpp"
 #include "central/web/charge_pages.hpp"
 #include "central/web/exports.hpp"
@@ -86,6 +87,15 @@ std::vector<std::string> named_in_bars(
         }
     }
     return names;
+}
+
+Html bar_input(const View& view, const std::vector<std::string>& bars) {
+    Html options;
+    for (const std::string& name : bars) {
+        options += html("<option value='{}'></option>", {name});
+    }
+    return input(view.translate("enrol.bar"), "bar", "list='bars' autocomplete='off'") +
+           html("<datalist id='bars'>{}</datalist>", {options});
 }
 
 http::Response download_takings(const DashboardData& dashboard) {
@@ -222,7 +232,7 @@ Page Pages::page_for(View& view, pg::Session& session) {
         refuse("role_too_low");
     }
     if (path == "/enrol") {
-        return enrol_page(view);
+        return enrol_page(view, bar_input(view, fleet::bar_names(session)));
     }
     return record_page(
         view,

@@ -328,12 +328,14 @@ class People(PageCase):
         anna.origin = "https://taps.invalid"
         self.assertEqual(anna.log_in("anna@example.org", "").refusal, (403, "wrong_password"))
         self.assertEqual(anna.get("/password").refusal, (403, "no_password"))
-        shown = anna.submit("/enrol", "/enrol", name="bar-3", taps="3, 4")
+        shown = anna.submit("/enrol", "/enrol", name="bar-3", taps="3, 4", bar="'><script>")
         self.assertIn("A device that had the name before is refused", shown.text())
         token = shown.text("token")
         must("tapline-agent", ["enroll", self.central.url, "--state-dir", self.stage.path("state")], stdin=token + "\n")
         facts = anna.get("/device?name=bar-3").facts()
         self.assertEqual((facts["Access"], facts["May report for taps"]), ("enrolled", "3, 4"))
+        self.assertEqual(anna.get("/devices").rows()[0]["Bar"], "'><script>")
+        self.assertEqual(anna.get("/enrol").tree.find(".//option").get("value"), "'><script>")
         self.assertEqual(self.recorded()[0], ("anna@example.org", "/enrol", "done"))
         self.assertEqual([kind for kind, _ in anna.get("/device?name=bar-3").needs()], ["unheard"])
 
