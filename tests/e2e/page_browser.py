@@ -1,6 +1,6 @@
 """The page in Chromium, which only ./test --long installs. Run by hand without TAPLINE_LONG, it leaves out axe-core,
 two of the three languages, and the fleets of none and of 10,000.
-TAPLINE_SCREENSHOTS=DIR keeps a picture of each page."""
+TAPLINE_SCREENSHOTS=DIR keeps a picture of every page at 375 and 1,440 px."""
 
 import base64
 import os
@@ -19,10 +19,10 @@ from lab.long_run import LONG, only_long
 from lab.page_case import NASTY, PAGE_ROLE, PASSWORD, PageCase, local_time
 from lab.stopped_rollout import plant_stopped_rollout
 
-LISTS = ("/", "/pours", "/bars", "/kegs", "/devices", "/quarantine", "/changes")
+LISTS = ("/", "/takings", "/pours", "/bars", "/kegs", "/devices", "/quarantine", "/changes")
 DETAILS = ("/device?name=pi-3", "/quarantine?code=unknown_card", "/pour?id=1")
 NOTE = revision("aaaa", "0001_m1_baseline", "ALTER TABLE kegs ADD note text;", "ALTER TABLE kegs DROP note;")
-FLAGS = ("--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--disable-background-networking",
+FLAGS = ("--headless", "--disable-gpu", "--disable-quic", "--disable-background-networking",
          "--disable-component-update", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
 RUN_AXE = """;axe.run({preload: false}).then(found => arguments[0](
     found.violations.map(one => one.id + ': ' + one.nodes[0].html)))"""
@@ -33,7 +33,7 @@ class Browser(PageCase):
     def setUpClass(cls):
         options = webdriver.ChromeOptions()
         options.binary_location = "/usr/bin/chromium"
-        for flag in FLAGS:
+        for flag in FLAGS + (("--no-sandbox",) if os.geteuid() == 0 else ()):
             options.add_argument(flag)
         options.add_experimental_option("prefs", {"intl.accept_languages": "en"})
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
@@ -50,18 +50,22 @@ class Browser(PageCase):
     def keep(self, name, command, arguments):
         if directory := os.environ.get("TAPLINE_SCREENSHOTS"):
             data = self.browser.execute_cdp_cmd(command, arguments)["data"]
+            os.makedirs(directory, exist_ok=True)
             pathlib.Path(directory, name).write_bytes(base64.b64decode(data))
+
+    def resize(self, width):
+        self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride",
+                                     {"width": width, "height": 700, "deviceScaleFactor": 1, "mobile": width < 500})
 
     def judge(self, name, scheme="light"):
         """The page that is open, on a phone and on a desk."""
         browser = self.browser
         browser.execute_cdp_cmd("Emulation.setEmulatedMedia",
                                 {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
-        unfold = "arguments[0].forEach(one => one.open = !one.open)"
-        folded = browser.find_elements("css selector", "details:not([open])")
+        unfold = "arguments[0].forEach(one => one.toggleAttribute(one.matches('div') ? 'hidden' : 'open'))"
+        folded = browser.find_elements("css selector", "details:not([open]), :not(form) > div[hidden]")
         for width in (375, 1440):
-            browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride",
-                                    {"width": width, "height": 700, "deviceScaleFactor": 1, "mobile": width < 500})
+            self.resize(width)
             self.keep(f"{name}-{width}.png", "Page.captureScreenshot", {"captureBeyondViewport": True})
             browser.execute_script(unfold, folded)
             self.assertLessEqual(browser.execute_script("return document.documentElement.scrollWidth"), width, name)
@@ -72,9 +76,11 @@ class Browser(PageCase):
 
     def tour(self, site, fleet, targets, language="en", scheme="light"):
         for target in targets:
-            self.assertEqual(site.get(target).status, 200, target)
+            page = site.get(target)
+            self.assertEqual(page.status, 200, target)
+            self.assertFalse(page.headers["Refresh"] and "<details" in page.body, f"a refresh would fold {target}")
             self.open(site, target, language)
-            self.judge(f"{fleet}-{language}-{target[1:].partition('=')[0].replace('?', '-') or 'morning'}", scheme)
+            self.judge(f"{fleet}-{language}-{target[1:].partition('=')[0].replace('?', '-') or 'overview'}", scheme)
 
     def keys(self, label, *typed):
         """Tabs to the control whose text begins so, and types there."""
@@ -94,7 +100,7 @@ class Browser(PageCase):
         wait_until(lambda: self.browser.execute_script(ready, title), 60, f"the page {title}")
 
     def test_with_60_taps_every_page_fits_and_a_keyboard_suffices(self):
-        furnish(self.stage.cluster, 60, 3000)
+        furnish(self.stage.cluster, 60, 9000, days=24)
         self.commit_with_snapshot(aaaa=NOTE)
         self.is_backed_up()
         self.good("change", "plan", "--title", "A note for each keg", "--dir", self.files)
@@ -133,13 +139,56 @@ class Browser(PageCase):
         scanned = subprocess.check_output(["zbarimg", "-q", "--raw", "--nodbus", picture], text=True)
         self.assertEqual(scanned.strip(), self.browser.find_element("id", "token").text)
 
-        every = (*LISTS, *DETAILS, "/change?id=c0001", "/enrol", "/record")
+        every = (*LISTS, *DETAILS, "/change?id=c0001", "/enrol", "/record", "/password", "/takings?by=week&bar=Hafen")
         self.tour(anna, 60, every, "ru")
         if LONG:
             self.tour(anna, 60, every, "de", "dark")
             self.tour(anna, 60, every)
         self.open(anna, "/")
-        self.keep("morning.pdf", "Page.printToPDF", {})
+        self.keep("overview.pdf", "Page.printToPDF", {})
+        self.resize(375)
+        height = self.browser.execute_script("return document.documentElement.scrollHeight")
+        self.assertLessEqual(height, 2 * 812, "the start page fits two screens of a phone")
+
+    def test_a_keyboard_chooses_takings_rejects_a_change_and_changes_the_password(self):
+        furnish(self.stage.cluster, 160, 4000, days=40)
+        self.commit_with_snapshot(aaaa=NOTE)
+        self.good("change", "plan", "--title", "A note for each keg", "--dir", self.files)
+        anna = self.log_in("approve")
+        self.open(anna, "/takings")
+        self.judge("takings-many-bars", "dark")
+        self.keys("Bar", "Hafen", Keys.TAB, "Month", Keys.TAB, Keys.ENTER)
+        self.arrive("Takings: Hafen")
+        self.assertTrue(self.browser.find_elements("id", "by_month"))
+        for name, target in (("takings-error", "/takings?from=today&until=2020-01-01"), ("error", "/nothing")):
+            self.open(anna, target)
+            self.judge(name)
+
+        self.open(anna, "/change?id=c0001")
+        self.keys("Reject this change", Keys.ENTER)
+        self.judge("reject")
+        self.keys("Comment", "Limit the length of the note.", Keys.ENTER)
+        wait_until(lambda: "Rejected by" in self.browser.page_source, 60, "the rejection")
+        self.judge("rejected")
+        self.keys("Change password", Keys.ENTER)
+        self.arrive("Change password")
+        self.keys("Current", PASSWORD, Keys.TAB, "another password", Keys.TAB, "another password", Keys.ENTER)
+        wait_until(lambda: "is changed" in self.browser.page_source, 60, "the new password")
+        self.judge("password-changed")
+
+    def test_a_refresh_keeps_what_is_open_and_the_scroll_position(self):
+        furnish(self.stage.cluster, 4, 600)
+        browser = self.browser
+        self.resize(375)
+        browser.get(self.serve().origin + "/?lang=en")
+        for _ in range(2):
+            browser.find_element("css selector", "a[aria-expanded=false]").click()
+            self.arrive("Overview")
+        state = "return [scrollY, document.querySelectorAll('a[aria-expanded=true]').length]"
+        browser.execute_script("scrollTo(0, 123); window.stale = true")
+        self.assertEqual(browser.execute_script(state), [123, 2])
+        wait_until(lambda: not browser.execute_script("return window.stale"), 90, "the page refreshes itself", 1)
+        wait_until(lambda: browser.execute_script(state) == [123, 2], 20, "the reader's place is back")
 
     def test_a_stopped_rollout_fits_in_every_language(self):
         furnish(self.stage.cluster, 4, 100)
@@ -148,13 +197,13 @@ class Browser(PageCase):
         for target, language in (("/", "en"), ("/rollout", "de"), ("/device?name=tap-failed", "ru")):
             self.tour(site, "rollout", [target], language)
 
-    def log_in(self):
+    def log_in(self, role="settle"):
         """Returns a visitor with the same account as the browser, which may see guests' names."""
         self.good("grants", "--page-role", PAGE_ROLE, "--guest-names")
-        anna = self.person(self.serve(), "anna", "settle")
+        anna = self.person(self.serve(), "anna", role)
         self.open(anna, "/")
         self.keys("Name", "anna", Keys.TAB, PASSWORD, Keys.ENTER)
-        self.arrive("Morning")
+        self.arrive("Overview")
         return anna
 
     def test_five_steps_lead_from_a_card_and_last_friday_to_the_refund(self):
