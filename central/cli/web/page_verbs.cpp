@@ -1,4 +1,4 @@
-// people add, role, password, remove, list, log; controllers bar.
+// people add, role, password, remove, list, log.
 #include <iostream>
 #include <memory>
 
@@ -8,12 +8,10 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/support/revision_options.hpp"
-#include "central/ingest/fleet/bars.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/web/people.hpp"
 #include "common/command_line.hpp"
 #include "common/json_mapping.hpp"
-#include "common/strings.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::page {
@@ -190,31 +188,6 @@ void add_people_verbs(Command& app, Context& context) {
         ->add_option("--limit", flags->limit, "show at most N lines")
         ->in_range(1, 100'000)
         ->type_name("N");
-}
-
-void add_bar_verb(Command& family, Context& context) {
-    const auto name = std::make_shared<std::string>();
-    const auto controllers = std::make_shared<std::vector<std::string>>();
-    Command* verb = add_verb(
-        family, context, "bar", "assign devices to a bar, for the web page and for rollouts"
-    );
-    verb->add_option("bar", *name, "the bar's name; '' for none")->required();
-    verb->add_option("names", *controllers, "the controllers")->required();
-    verb->footer("Example:\n  tapline-central controllers bar 'Old Town' tap-1 tap-2");
-    verb->callback([&context, name, controllers] {
-        pg::Session session(context.connect_options());
-        page::require_page_tables(session);
-        fleet::assign_to_bar(session, *controllers, *name, revision::who());
-        print(
-            context,
-            {{"bar", *name}, {"controllers", *controllers}},
-            fmt::format(
-                "the page shows {} under {}\n",
-                joined(*controllers),
-                name->empty() ? "no bar" : *name
-            )
-        );
-    });
 }
 
 }  // namespace tapline::cli
