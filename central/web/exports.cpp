@@ -27,7 +27,7 @@ std::string takings_csv(const DashboardData& dashboard) {
     for (const auto& [name, one] : dashboard.takings) {
         text += fmt::format(
             "{},{},{},{},{},{},{}\r\n",
-            dashboard.yesterday.day(),
+            one.day,
             pours::csv_cell(name),
             one.poured_ml(),
             one.charged_ml,

@@ -12,8 +12,6 @@
 #include "central/web/read.hpp"
 #include "central/web/read_labels.hpp"
 #include "central/web/views.hpp"
-#include "common/log.hpp"
-#include "common/one_line.hpp"
 #include "common/revision/embedded.hpp"
 
 namespace tapline::page {
@@ -122,15 +120,6 @@ const Snapshot& Pages::snapshot(pg::Session& session) {
     dashboard = read_dashboard(session, second, options_.change.directory, idle_taps_);
     dashboard.server_certificate_ends = options_.fleet_certificate_ends;
     snapshot_.findings = evaluate(dashboard, options_.change.backup_age_h);
-    try {
-        dashboard.keeps = read_keep_times(session, named_in_bars(snapshot_, 0, dashboard_bars));
-    } catch (const Error& error) {
-        if (!session.is_open()) {
-            throw;
-        }
-        dashboard.unread["bars"] = printable_message(error.what());
-        snapshot_.findings = evaluate(dashboard, options_.change.backup_age_h);
-    }
     if (const std::chrono::milliseconds least(options_.settings.cache_s * 1'000);
         least.count() > 0) {
         const MonoTime now = system_clock().now_mono();
@@ -161,7 +150,7 @@ Page Pages::overview(View& view, pg::Session& session) {
         std::erase_if(names, [this](const std::string& name) {
             return snapshot_.dashboard.keeps.contains(name);
         });
-        if (!names.empty() && !dashboard.unread.contains("bars")) {
+        if (!names.empty()) {
             snapshot_.dashboard.keeps.merge(read_keep_times(session, names));
         }
         return bars_page(view, dashboard, findings);
@@ -179,6 +168,7 @@ Page Pages::overview(View& view, pg::Session& session) {
         for (std::size_t i = slice.begin; i < slice.end; ++i) {
             names.push_back(devices[i]->name);
         }
+        snapshot_.dashboard.versions = read_versions(session, names);
         return devices_page(view, dashboard, findings, devices, read_keep_times(session, names));
     }
     return dashboard_page(view, dashboard, findings);
