@@ -71,7 +71,11 @@ LATERAL (SELECT
     (s.root_ids[cardinality(s.root_ids)] <> ALL (string_to_array(coalesce(d.roots, s.root_ids[1]), ','))) IS TRUE,
     (s.issuer_id <> coalesce(d.issuer_id, s.root_ids[1])) IS TRUE,
     $1::text <> '' AND d.address IS DISTINCT FROM $1) l (lacks_root, old_issuer, lacks_address)
-WHERE lacks_root OR old_issuer OR lacks_address ORDER BY d.name
+WHERE (lacks_root OR old_issuer OR lacks_address)
+-- This only saves time: with one CA that all devices use and no new address, nobody lags.
+AND ($1::text <> '' OR EXISTS (SELECT FROM tapline.served_trust n WHERE n.root_ids <> ARRAY[n.issuer_id]
+    OR EXISTS (SELECT FROM tapline.device_trust t WHERE n.issuer_id <> ALL (t.root_ids) OR t.issuer_id <> n.issuer_id)))
+ORDER BY d.name
 )sql";
 
 /// Calls work(can_record) in a short transaction.
