@@ -60,6 +60,9 @@ CREATE TABLE tapline.former_controller (
 );
 COMMENT ON TABLE tapline.former_controller IS 'which device had a journal until left_at; after its last row, journal.controller applies';
 
+-- Autovacuum leaves nearly empty tables alone, and without statistics the planner expects many moves.
+ANALYZE tapline.former_bar, tapline.former_controller;
+
 CREATE TABLE tapline.archived_takings (
     takings_id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     day date NOT NULL,
