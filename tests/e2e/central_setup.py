@@ -26,7 +26,8 @@ FEW_PHASES = ("change.planned", "change.approved", "change.step:4", "change.chec
 
 class Setup(ExistingBar):
     def command(self, roles="--one-person"):
-        return ("setup", "--name", "127.0.0.1", "--listen", f"127.0.0.1:{self.port}", "--contact", CONTACT, roles)
+        return ("setup", "--name", "127.0.0.1", "--listen", f"127.0.0.1:{self.port}", "--contact", CONTACT, roles,
+                "--bar", "Harbour")
 
     def events(self, change="c0001"):
         lines = (self.home / "changes" / change / "events").read_text().splitlines()
@@ -69,6 +70,7 @@ class Setup(ExistingBar):
         must("tapline-agent", ["enroll", result["url"]], stdin=result["token"] + "\n",
              env={"TAPLINE_CONFIG": f"{self.home}/agent.toml"})
 
+        self.assertEqual(self.cluster.rows("SELECT bar FROM tapline.controller"), [("Harbour",)])
         again = self.central("setup", "--recovery-key", f"{self.home}/recovery.key", DATABASE_URL="")
         self.assertEqual((self.home / "recovery.key").stat().st_mode & 0o777, 0o600)
         self.assertTrue((self.config.parent / "recovery.pub").exists())

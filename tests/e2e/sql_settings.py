@@ -121,7 +121,11 @@ class Settling(unittest.TestCase):
         tap.central.stop()
         self.central("pours", "seen", "--all")
         self.central("period", "close", "--before", self.cluster.one("SELECT to_json(now())"), "--reason", "year end")
+        takings = ("takings", "--from", "2020-01-01", "--to", "2099-12-31", "--by", "month")
+        before = self.central(*takings)
+        self.assertEqual(before["total"]["pours"], 2)  # the third is void
         self.central("archive", "--output", "archive.jsonl")
+        self.assertEqual(self.central(*takings), before)
         lines = map(json.loads, (self.directory / "archive.jsonl").read_text().splitlines())
         receipt = next(line["row"] for line in lines if line.get("table") == "receipt")
         self.assertEqual((receipt["corrected_at"], receipt["row_hash"][:2]), (SUMMER.isoformat(), "\\x"))
