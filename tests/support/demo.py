@@ -184,7 +184,8 @@ class Demo:
         self.site.shell(COMMIT)
         refusal = self.show(APPLY, exit_code=3)
         self.waited_for = [device for device in self.blockers() if device in refusal]
-        self.say("\n".join(" ".join(line.split()) for line in refusal.splitlines()[-2:]))
+        reasons = [" ".join(line.split()) for line in refusal.splitlines() if offline.name in line]
+        self.say("\n".join(["refused, and nothing was changed:", *reasons]))
         offline.start()
         wait_until(lambda: not self.blockers(), 180, f"{offline.name} catches up", 1)
         self.say(f"{offline.name} is back, has sent its pours and has migrated its journal")
