@@ -23,28 +23,29 @@ LEFT JOIN unnest($1::text[], $2::timestamptz[], $3::timestamptz[], $4::timestamp
     ON d.bar = place.bar
 )sql";
 
-constexpr std::string_view receipt_time_sql =
-    "coalesce(r.corrected_at, p.poured::timestamptz, r.settled_at)";
-
 // {0} the rules' `pours`, {1} the type of keys, {2} the receipts, {3} whether an edit is accepted,
-// {4} the joins, {5} receipt_time_sql; $5 and $6 the span of all yesterdays, in seconds
+// {4} the joins; $5 and $6 the span of all yesterdays, in seconds
 //
 // Every revision indexes settled_at, and settling believes an unchecked clock that is up to a day
-// ahead. Only yesterday is compared with the bar's table, which costs a lookup for each pour. Other
-// days form a group instead of being filtered, so that the planner expects many rows and joins the
-// fleet by hash.
+// ahead. Pours that are today's in every bar skip the costly lookup in the bar's table. Other days
+// form a group instead of being filtered, so that the planner expects many rows and joins the fleet
+// by hash.
 constexpr std::string_view two_days_sql = R"sql(
-SELECT d.bar, CASE WHEN {5} >= d.yesterday AND {5} < d.tomorrow THEN {5} >= d.today END,
-    sum(r.volume_ml), (sum(r.amount) * 100)::bigint,
-    coalesce(sum(p.ml::int), 0), coalesce(sum(p.amount::numeric) * 100, 0)::bigint,
-    count(*) FILTER (WHERE {5} < d.today AND (p.ml::int, p.amount::numeric) IS DISTINCT FROM (r.volume_ml, r.amount) AND NOT {3}),
-    count(*) FILTER (WHERE r.is_corrected)
-FROM {2} r
-LEFT JOIN ({0}
-) AS p (id, tap, payer, keg, ml, amount, poured, made)
-    ON p.id::{1} = CASE WHEN coalesce(r.corrected_at < to_timestamp($6::bigint), true) THEN r.pour_id END
-{4}
-WHERE r.settled_at >= to_timestamp($5::bigint - 86400) AND coalesce(r.corrected_at >= to_timestamp($5::bigint), true)
+SELECT d.bar, CASE WHEN x.at >= d.yesterday AND x.at < d.tomorrow THEN x.at >= d.today END,
+    sum(x.volume_ml), (sum(x.amount) * 100)::bigint, coalesce(sum(x.charged_ml), 0), coalesce(sum(x.charged) * 100, 0)::bigint,
+    count(*) FILTER (WHERE x.is_altered), count(*) FILTER (WHERE x.is_corrected)
+FROM (
+    SELECT r.journal_id, coalesce(r.corrected_at, p.poured::timestamptz, r.settled_at) AS at, r.volume_ml, r.amount,
+        r.is_corrected, p.ml::int AS charged_ml, p.amount::numeric AS charged,
+        (p.ml::int, p.amount::numeric) IS DISTINCT FROM (r.volume_ml, r.amount) AND NOT {3} AS is_altered
+    FROM {2} r LEFT JOIN ({0}
+    ) AS p (id, tap, payer, keg, ml, amount, poured, made) ON p.id::{1} = r.pour_id
+    WHERE r.settled_at >= to_timestamp($5::bigint - 86400)
+    AND coalesce(r.corrected_at >= to_timestamp($5::bigint) AND r.corrected_at < to_timestamp($6::bigint), true)
+    UNION ALL
+    SELECT r.journal_id, r.corrected_at, r.volume_ml, r.amount, r.is_corrected, NULL, NULL, false FROM {2} r
+    WHERE r.settled_at >= to_timestamp($6::bigint - 86400) AND r.corrected_at >= to_timestamp($6::bigint)
+) x {4}
 GROUP BY 1, 2
 )sql";
 
@@ -134,8 +135,7 @@ class TwoDaysReader {
             source_.key_type,
             receipts,
             source_.has_charge_records ? edit_accepted_sql : "false",
-            joins("r.journal_id", receipt_time_sql),
-            receipt_time_sql
+            joins("x.journal_id", "x.at")
         );
         pg::Result rows;
         const auto run = [&] { rows = query(sql, from_s_, until_s_); };
