@@ -124,7 +124,6 @@ void add_controllers_verbs(Command& app, Context& context);
 void add_fleet_verbs(Command& app, Context& context);
 /// Into the family `controllers`.
 void add_forks_verbs(Command& family, Context& context);
-void add_bar_verb(Command& family, Context& context);
 /// people add, role, password, remove, list, log.
 void add_people_verbs(Command& app, Context& context);
 /// backup take, verify, restore, list; begin, mark-verified for other tools' backups.
