@@ -9,7 +9,7 @@ namespace tapline::page {
 
 /// A keg is low if it lasts less than this at the pace of the last day.
 inline constexpr std::int64_t keg_warning_s = 6 * health::hour_s;
-/// The same for the pace of the last hour. Six busy hours would empty even a full keg.
+/// The same for a more recent pace. Six busy hours would empty even a full keg.
 inline constexpr std::int64_t keg_rush_warning_s = 2 * health::hour_s;
 /// The last hour says nothing about the time beyond one evening.
 inline constexpr std::int64_t keg_rush_horizon_s = 8 * health::hour_s;

@@ -34,7 +34,8 @@ WITH drawn AS (
     ) AS t (tap, name, keg, beer, ml) LEFT JOIN drawn r ON r.keg_id = t.keg::{1}
     LEFT JOIN tapped h ON h.new_keg_id = t.keg::{1} AND $1::timestamptz - make_interval(secs => h.age_s + 1) <= r.first_pour
 ), judged AS (
-    SELECT *, coalesce(ml <= 0 OR by_day_s < $3::float8 OR by_hour_s < $4::float8, false) AS is_due,
+    SELECT *, coalesce(ml <= 0 OR ml::float8 * 86400 < $3::float8 * day_ml
+            OR least(by_day_s, by_hour_s) < $4::float8, false) AS is_due,
         CASE WHEN ml <= 0 THEN 0 ELSE least(by_day_s, CASE WHEN by_hour_s < $5::float8 THEN by_hour_s END) END AS lasts_s
     FROM paced
 )

@@ -148,9 +148,12 @@ class Overview(PageCase):
                  "UPDATE taps SET keg_id = (SELECT keg_id FROM kegs);"
                  "UPDATE tapline.tap_keg_history SET changed_at = changed_at - interval '2 hours', visible_at = NULL")
         Sender(self.stage.central, "a").pour(40, volume_ml=500)
-        page = self.serve().get("/")
+        site = self.serve()
+        page = site.get("/")
         self.assertRegex(page.rows("kegs")[0]["Estimate"], "^empty in ≈ 6. min$")
         self.assertIn("keg_low", dict(page.needs()))
+        self.sql("UPDATE kegs SET current_volume_ml = 30000")
+        self.assertNotIn("keg_low", dict(site.get("/").needs()), "three busy hours are no reason to warn")
 
     def test_a_rush_shortens_the_estimate_and_the_gauge_shows_the_share_that_is_left(self):
         furnish(self.stage.cluster, 4)
@@ -252,7 +255,8 @@ class Overview(PageCase):
         Sender(self.stage.central, "odd").pour(2, card_uid=NASTY)
         self.sql("UPDATE taps SET display_name = %(x)s WHERE tap_id = 1; UPDATE beverages SET name = %(x)s || name;"
                  "UPDATE guests SET last_name = %(x)s; UPDATE kegs SET current_volume_ml = 0;"
-                 "UPDATE tapline.controller SET bar = %(x)s, agent_version = %(x)s", {"x": NASTY})
+                 "UPDATE tapline.controller SET bar = %(x)s, agent_version = %(x)s;"
+                 "UPDATE tapline.former_bar SET bar = %(x)s", {"x": NASTY})
         anna = self.person(self.serve(), "anna", "approve")
         anna.submit("/pour?id=1", "/quarantine/retry", reason=NASTY)
         self.good("hold", "open", "--reason", NASTY, "--for", "20m")
