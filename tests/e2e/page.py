@@ -238,7 +238,8 @@ class Overview(PageCase):
         self.assertEqual(len(site.get("/devices?bar=Hafen").rows()), 20)
         self.assertEqual([row["Device"] for row in site.get("/devices?find=pi-1001+").rows()], ["pi-1001"])
         self.assertIn("1 to 50 of 200", site.get("/kegs").text())
-        self.assertEqual((page.headers["Refresh"], site.get(page.link("Stop")).headers["Refresh"]), ("30", None))
+        self.assertEqual((page.headers["Refresh"], site.get(page.link("Stop")).headers["Refresh"]),
+                         ("30; url=/", None))
         self.sql("UPDATE tapline.controller SET last_seen = now()")
         self.assertEqual(site.get("/").body, page.body, "one reading serves everybody")
 
@@ -288,7 +289,7 @@ class Overview(PageCase):
         migration.close()
         self.stage.cluster.halt()
         page = site.get("/")
-        self.assertEqual((page.refusal, page.headers["Refresh"]), ((503, "connect_failed"), "30"))
+        self.assertEqual((page.refusal, page.headers["Refresh"]), ((503, "connect_failed"), "30; url=/"))
         self.stage.cluster.start()
         self.assertEqual(len(site.get("/").rows("kegs")), 2)
         self.sql("ALTER TABLE pours ADD till int NOT NULL DEFAULT 0; ALTER TABLE pours ALTER till DROP DEFAULT")
