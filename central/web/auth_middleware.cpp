@@ -169,7 +169,12 @@ http::Response answer_with(const char* type, std::string body, int status) {
 http::Response answer_with(const RequestContext& context, const Page& page, int status) {
     http::Response response = answer_with("text/html", document(context.view, page), status);
     if (page.refreshes && !context.view.query.has("still")) {
-        response.headers.push_back({"Refresh", refresh_s});
+        // Without an address, a browser whose address has a #fragment only scrolls to it again.
+        const std::string& target = context.request.target;
+        response.headers.push_back(
+            {"Refresh",
+             fmt::format("{}; url={}", refresh_s, is_local_target(target) ? target : "/")}
+        );
     }
     return response;
 }

@@ -63,6 +63,8 @@ void add_base_path(std::string_view base, http::Response& response) {
     for (http::Header& header : response.headers) {
         if (header.name == "Location") {
             header.value = std::string(base) + header.value;
+        } else if (header.name == "Refresh") {
+            header.value = insert_after_each(header.value, "; url=", base);
         } else if (header.name == "Set-Cookie") {
             header.value = insert_after_each(header.value, "; Path=/", folder);
         }

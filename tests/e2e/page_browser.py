@@ -139,7 +139,8 @@ class Browser(PageCase):
         scanned = subprocess.check_output(["zbarimg", "-q", "--raw", "--nodbus", picture], text=True)
         self.assertEqual(scanned.strip(), self.browser.find_element("id", "token").text)
 
-        every = (*LISTS, *DETAILS, "/change?id=c0001", "/enrol", "/record", "/password", "/takings?by=week&bar=Hafen")
+        every = (*LISTS, *DETAILS, "/change?id=c0001", "/enrol", "/record", "/password", "/takings?by=week&bar=Hafen",
+                 "/?open=needs.arrival.hours.safety.yesterday")
         self.tour(anna, 60, every, "ru")
         if LONG:
             self.tour(anna, 60, every, "de", "dark")
@@ -160,7 +161,7 @@ class Browser(PageCase):
         self.keys("Bar", "Hafen", Keys.TAB, "Month", Keys.TAB, Keys.ENTER)
         self.arrive("Takings: Hafen")
         self.assertTrue(self.browser.find_elements("id", "by_month"))
-        for name, target in (("takings-error", "/takings?from=today&until=2020-01-01"), ("error", "/nothing")):
+        for name, target in (("takings-error", "/takings?from=2020-02-01&until=2020-01-01"), ("error", "/nothing")):
             self.open(anna, target)
             self.judge(name)
 
@@ -187,7 +188,7 @@ class Browser(PageCase):
         state = "return [scrollY, document.querySelectorAll('a[aria-expanded=true]').length]"
         browser.execute_script("scrollTo(0, 123); window.stale = true")
         self.assertEqual(browser.execute_script(state), [123, 2])
-        wait_until(lambda: not browser.execute_script("return window.stale"), 90, "the page refreshes itself", 1)
+        wait_until(lambda: not browser.execute_script("return window.stale"), 45, "the page refreshes itself", 1)
         wait_until(lambda: browser.execute_script(state) == [123, 2], 20, "the reader's place is back")
 
     def test_a_stopped_rollout_fits_in_every_language(self):

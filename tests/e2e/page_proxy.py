@@ -48,6 +48,7 @@ class BasePath(PageCase):
         self.assertRegex(login.headers["Set-Cookie"], "^__Secure-tapline_session=.*; Path=/taps;.*; Secure$")
         expected = {f"/taps/{name}" for name in ("page.css", "device", "pour", "charge", "enrol", "takings.csv")}
         self.assertEqual(expected - self.crawl(anna), set())
+        self.assertEqual(anna.get("/taps/?open=needs").headers["Refresh"], "30; url=/taps/?open=needs")
 
         resolve = "/taps/quarantine/resolve"
         preview = anna.submit("/taps/pour?id=1", resolve, card=CARD, reason="x")
