@@ -98,6 +98,15 @@ std::string unit_of(const Look& look, std::int64_t pid) {
     return {};
 }
 
+/// A container's processes are visible too, and it may run a tap's service of its own. Returns
+/// false if the process's root can't be read.
+bool lacks_file(const Look& look, std::int64_t pid, const fs::path& file) {
+    const fs::path root = look.at(fmt::format("/proc/{}/root", pid));
+    std::error_code error;
+    return file.is_absolute() && fs::is_directory(root, error) &&
+           fs::status(root / file.relative_path(), error).type() == fs::file_type::not_found;
+}
+
 std::string user_of(const Look& look, std::int64_t pid) {
     struct stat process {};
 
@@ -247,7 +256,8 @@ std::vector<TapProgram> find_tap_programs(const Look& look, const fs::path& jour
         // Like the real program, it has the journal open only while it pours.
         const bool simulates =
             program == "tapline-tap-sim" && has_argument(look, pid, directory, journal);
-        if (!one.opened && one.unit != tap_unit && !python_there && !simulates) {
+        const bool is_service = one.unit == tap_unit && !(there && lacks_file(look, pid, journal));
+        if (!one.opened && !is_service && !python_there && !simulates) {
             continue;
         }
         one.name = look.process(pid);

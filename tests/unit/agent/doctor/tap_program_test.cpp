@@ -121,6 +121,10 @@ TEST_CASE("The tap's program is found by its unit or its directory, with the fil
     process("40", "bash|", home);
     process("50", "python3|elsewhere.py|", "/");
     process("60", "tapline-agent|run|", home);
+    process("70", "python3|in_a_container.py|", "/");
+    plant("proc/70/cgroup", "0::/machine.slice/other/system.slice/beer-tap-controller.service\n");
+    fs::create_directory(root / "proc/70/root");
+    fs::create_symlink("/", root / "proc/20/root");
 
     const auto found = doctor::find_tap_programs(doctor::Look(root), home / "local_journal.db");
     REQUIRE(found.size() == 2);
