@@ -123,7 +123,9 @@ std::vector<Problem> problems_of(const Device& device, When now, bool held) {
     };
     // A device that central turns away looks silent or stuck, too; only the cause is named.
     if (device.pending_since.known()) {
-        add("pending", device.pending_since);
+        // Approval is a routine step, unless pours are known to wait for it.
+        add("pending", device.pending_since).severity =
+            device.unsent > 0 ? ProblemSeverity::critical : ProblemSeverity::warning;
     } else if (!device.fork.empty()) {
         add("fork", device.fork_since);
     } else if (!device.heard.known() && device.status == "enrolled") {

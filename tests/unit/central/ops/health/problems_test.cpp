@@ -19,6 +19,9 @@ TEST_CASE("Problems.NameTheCauseOfADeviceAndNotItsSymptom") {
     CHECK(problems_of(device, noon, false).at(0).kind == "silent");
     device.pending_since = noon;
     CHECK(problems_of(device, noon, false).back().kind == "pending");
+    CHECK(severity_of(problems_of(device, noon, false).back()) == ProblemSeverity::warning);
+    device.unsent = 1;
+    CHECK(severity_of(problems_of(device, noon, false).back()) == ProblemSeverity::critical);
     device.status = "retired";
     CHECK(problems_of(device, noon, false).empty());
 }
