@@ -26,8 +26,8 @@ struct Source {
     pg::Session& session;
     const bar::Rules* rules = nullptr;  ///< null if none fit
     bool has_charge_records = false;
-    std::string_view key_type;
-    std::string_view now;
+    std::string key_type;
+    std::string now;
 
     [[nodiscard]] std::string receipts_sql() const {
         return corrected_receipts_sql(has_charge_records, key_type);

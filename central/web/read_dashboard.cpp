@@ -47,8 +47,9 @@ AND coalesce(corrected_at, settled_at) >= $1::timestamptz GROUP BY 1, 2
 
 class DashboardReader {
   public:
-    DashboardReader(pg::Session& session, pg::Result calendar)
-        : session_(session), calendar_(std::move(calendar)) {
+    /// Readers on one session share `source`, which the first one fills.
+    DashboardReader(pg::Session& session, pg::Result calendar, std::optional<Source>& source)
+        : session_(session), calendar_(std::move(calendar)), source_(source) {
         dashboard_.yesterday = when_of(yesterday());
     }
 
@@ -83,14 +84,17 @@ class DashboardReader {
     }
 
     /// Not choose_rules: settling shares what that remembers, and has another role's rights.
-    Source source() {
-        const bar::Situation there = bar::inspect_schema(session_);
-        return {
-            session_,
-            bar::readable(there.rules, there.schema),
-            bar::has_charge_records(session_),
-            key_type(),
-            now()};
+    const Source& source() {
+        if (!source_) {
+            const bar::Situation there = bar::inspect_schema(session_);
+            source_.emplace(Source{
+                session_,
+                bar::readable(there.rules, there.schema),
+                bar::has_charge_records(session_),
+                std::string(key_type()),
+                std::string(now())});
+        }
+        return *source_;
     }
 
     void read_window() {
@@ -117,6 +121,7 @@ class DashboardReader {
 
     pg::Session& session_;
     pg::Result calendar_;
+    std::optional<Source>& source_;
     DashboardData dashboard_;
 };
 
@@ -135,13 +140,16 @@ DashboardData read_dashboard(
     health::IdleTapFinder& idle_taps
 ) {
     const pg::Result calendar = session.run(calendar_sql);
-    DashboardReader of_past(second != nullptr ? *second : session, calendar);
+    std::optional<Source> source;
+    std::optional<Source> second_source;
+    DashboardReader of_past = second != nullptr ? DashboardReader(*second, calendar, second_source)
+                                                : DashboardReader(session, calendar, source);
     auto reading =
         std::async(second != nullptr ? std::launch::async : std::launch::deferred, [&of_past] {
             return of_past.read_past();
         });
     DashboardData dashboard =
-        DashboardReader(session, calendar).read_present(changes_directory, idle_taps);
+        DashboardReader(session, calendar, source).read_present(changes_directory, idle_taps);
     DashboardData past = reading.get();
     dashboard.takings = std::move(past.takings);
     dashboard.today = std::move(past.today);
