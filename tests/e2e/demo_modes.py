@@ -86,7 +86,15 @@ class Demo(unittest.TestCase):
         enter, *commands = re.findall(r"^  .*", printed, re.M)
         days = self.paste(enter, 'psql "$DATABASE_URL" -XAtc "SELECT count(DISTINCT poured_at::date) FROM pours"')
         self.assertGreaterEqual(int(days), 14)
-        self.assertIn("gets back 43.20", self.paste(enter, *commands))
+        reconnect = commands.pop(commands.index("  rm club-2.offline"))
+        *prepare, roll_out, _ = commands
+        self.assertIn("gets back 43.20", self.paste(enter, *prepare))
+        self.assertRegex(self.paste(enter, roll_out.replace(" --wait", "")), r"offline.*\n +club-2")
+        self.paste(enter, reconnect)
+        wait_until(lambda: "offline" not in self.paste(enter, "tapline-central rollout status"), 60, "it is back", 1)
+        manual = pathlib.Path(ROOT, "docs/demo.md").read_text(encoding="utf-8")
+        self.paste(enter, roll_out, re.search(r"^sqlite3 [^`]+", manual, re.M)[0])
+        wait_until(lambda: "stein" in self.paste(enter, commands[-1]), 60, "the pour by hand arrives", 1)
         wait_until(lambda: re.search("pint|half|tulip", self.paste(enter, commands[-1])), 60, "a glass arrives", 1)
         self.assertNotIn("silent", dict(visitor.get("/").needs()))
         # TAPLINE_CENTRAL_CONFIG has kept the record in the demo's directory.

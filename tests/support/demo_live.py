@@ -57,6 +57,8 @@ UPDATE tapline.controller SET last_seen = %(cut)s WHERE name = %(offline)s;
 UPDATE tapline.journal SET reported_at = %(cut)s WHERE controller = %(offline)s;
 UPDATE tapline.cursor SET updated_at = %(cut)s
 WHERE journal_id IN (SELECT journal_id FROM tapline.journal WHERE controller = %(offline)s);
+UPDATE tapline.journal_report SET reported_at = %(cut)s
+WHERE journal_id IN (SELECT journal_id FROM tapline.journal WHERE controller = %(offline)s);
 ANALYZE
 """
 
@@ -151,7 +153,7 @@ class LiveDemo:
             f"Refund {disputed.volume_ml / 1000} litres of foam (or on the page: Pours, card {disputed.card})": [
                 f"tapline-central pours show {disputed.id}",
                 f"tapline-central pours void {disputed.id} --reason 'the meter counted foam'"],
-            "Bring the offline tap back, and its waiting pours arrive": [
+            "Bring the offline tap back; its pours arrive, and the rollout below can finish": [
                 f"rm {OFFLINE_TAP.device}.offline"],
             "Ship a column to PostgreSQL and to the taps, while they pour": [
                 NEW_APP_REVISION,
