@@ -17,7 +17,8 @@ namespace {
 pours::TakingsReport read_requested_takings(const Fields& query, pg::Session& session) {
     pours::TakingsRequest request;
     request.from = day_in_english(query.trimmed("from"));
-    request.until = day_in_english(query.trimmed("until"));
+    // The command calls it --to.
+    request.until = day_in_english(query.trimmed(query.has("until") ? "until" : "to"));
     request.bar = selected_bar(query);
     request.by = selected_interval(query);
     try {
@@ -39,7 +40,8 @@ bool asks_for_takings(std::string_view target) {
     // Somebody who adds a period to this address must not get yesterday's figures instead.
     if (path == "/yesterday.csv") {
         return std::ranges::any_of(split_at(target, '&'), [](const std::string& field) {
-            return field.starts_with("from=") || field.starts_with("until=");
+            return field.starts_with("from=") || field.starts_with("until=") ||
+                   field.starts_with("to=");
         });
     }
     return path == "/takings" || path == "/takings.csv";

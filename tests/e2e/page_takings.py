@@ -48,6 +48,7 @@ class Takings(PageCase):
         self.assertEqual(sorted((row["bar"], row["charged_cents"]) for row in csv.DictReader(io.StringIO(sheet))),
                          [("", "450"), ("'" + HOSTILE_BAR, "3600"), ("North", "1800"), ("North", "900")])
         self.assertEqual(site.get("/yesterday.csv" + period).body, sheet)
+        self.assertEqual(site.get(f"/takings.csv?from={first}&to={last}").body, sheet)
         self.settings(self.SETTINGS + f'[page]\nzone = "{ZONE}"\n')
         printed = must("tapline-central", ["takings", "--csv", "--from", first, "--to", last, "--config", self.config],
                        env={"DATABASE_URL": self.stage.database_url})
