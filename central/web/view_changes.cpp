@@ -2,6 +2,7 @@
 #include <set>
 
 #include "central/web/views.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::page {
 
@@ -10,6 +11,17 @@ namespace {
 Html state_text(const View& view, const std::string& state) {
     const Html text = view.translate.term("state.", state);
     return state == "failed" || state == "cut" || state == "broken" ? warning(text) : text;
+}
+
+/// The terminal's advice puts commands between backticks.
+Html next_step_text(const std::string& advice) {
+    Html text;
+    bool is_command = false;
+    for (const std::string& part : split_at(advice, '`')) {
+        text += is_command ? html("<code>{}</code>", {part}) : Html(part);
+        is_command = !is_command;
+    }
+    return html("<span lang='en'>{}</span>", {text});
 }
 
 Html rejection_form(const View& view, const ChangeSummary& summary, const ChangeDetails& details) {
@@ -108,14 +120,16 @@ Page change_page(const View& view, const ChangeSummary& summary, const ChangeDet
     if (!details.rejection.empty()) {
         facts += fact(translate("change.rejected_by"), details.rejection);
     }
-    facts += fact(translate("change.way_back"), translate.term("way_back.", details.way_back));
+    if (summary.state != "rejected" && summary.state != "abandoned") {
+        facts += fact(translate("change.way_back"), translate.term("way_back.", details.way_back));
+    }
     if (!summary.window_from.empty() || !summary.window_until.empty()) {
         facts += fact(
             translate("change.window"),
             time_of(when_of(summary.window_from)) + " … " + time_of(when_of(summary.window_until))
         );
     }
-    facts += fact(translate("change.next"), verbatim(details.next));
+    facts += fact(translate("change.next"), next_step_text(details.next));
     Table events(view, {"column.time", "column.action", "column.who"});
     for (const auto& event : details.events) {
         events.add(

@@ -404,6 +404,7 @@ class People(PageCase):
         page = anna.get(anna.post(REJECT, form).headers["Location"])
         self.assertEqual((page.facts()["State"], page.form(REJECT), self.sql(window)), ("rejected", None, []))
         self.assertRegex(page.facts()["Rejected by"], "^anna@page: .*<script>alert")
+        self.assertNotRegex(" ".join(page.facts().values()), "`|rehearsal")
         self.assertEqual(anna.post(REJECT, form).refusal, (403, "wrong_state"))
         error = self.refused("wrong_state", "change", "run", "--confirm", WORD)
         self.assertIn("rejected by anna@page", error["message"])
