@@ -88,14 +88,17 @@ class Takings(ChangeCase):
 
     def test_pours_stay_with_their_bar(self):
         self.pour(self.a, 100, "06-01 20:00")
-        self.good("controllers", "bar", "Wrong", "a")
+        for is_new in (True, False):
+            self.assertEqual("Created the bar 'Wrong'" in self.verb("controllers", "bar", "Wrong", "a")[2], is_new)
         self.assertEqual(self.bars(), {"Wrong": 100})
         self.good("controllers", "bar", "North", "a", "--since", "always")
         self.good("controllers", "bar", "South", "a")
         self.pour(self.a, 200, "06-03 20:00")
         self.a.pour(volume_ml=400)
         self.assertEqual(self.bars(), {"North": 300, "South": 400})
-        self.good("controllers", "bar", "South", "a", "--since", "2025-06-03")
+        moved = must("tapline-central", ["controllers", "bar", "South", "a", "--since", "2025-06-03"],
+                     env={"DATABASE_URL": self.stage.database_url})
+        self.assertIn("pours since 2025-06-03T00:00", moved.stdout)
         self.good("pours", "amend", "a-1", "--volume", "50", "--reason", "foam")
         self.good("bars", "rename", "South", "=Süd")
         self.good("bars", "remove", "North")

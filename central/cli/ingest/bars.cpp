@@ -1,6 +1,8 @@
 #include "central/cli/ingest/bars.hpp"
 
 #include <algorithm>
+#include <chrono>
+#include <iostream>
 #include <memory>
 #include <optional>
 #include <string>
@@ -18,6 +20,7 @@
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::cli {
 
@@ -140,6 +143,20 @@ fleet::Backdating read_backdating(pg::Session& session, const BarOptions& option
     return {(own == days.end() ? days.front() : *own).time.from_us};
 }
 
+std::string backdating_text(const std::optional<fleet::Backdating>& backdating) {
+    if (!backdating) {
+        return "";
+    }
+    if (!backdating->since_us) {
+        return "All their pours now count there, except archived ones. Their moves are "
+               "forgotten.\n";
+    }
+    return fmt::format(
+        "Their pours since {} now count there, except archived ones. Later moves are forgotten.\n",
+        format_utc(UtcTime(std::chrono::milliseconds(*backdating->since_us / 1'000)))
+    );
+}
+
 void run_assign_bar(const Context& context, const BarOptions& options) {
     const std::vector<std::string>& devices = options.update.add_devices;
     pg::Session session = options.since.empty() ? pg::Session(context.connect_options())
@@ -149,14 +166,17 @@ void run_assign_bar(const Context& context, const BarOptions& options) {
         fleet::require_bar_days(session, "--since");
         backdating = read_backdating(session, options);
     }
+    const std::string note = new_bar_note(session, options.name);
     fleet::assign_to_bar(session, devices, options.name, revision::who(), backdating);
+    std::cerr << note;
     print(
         context,
         {{"bar", options.name}, {"controllers", devices}},
         fmt::format(
-            "the page shows {} under {}\n",
+            "the page shows {} under {}\n{}",
             joined(devices),
-            options.name.empty() ? "no bar" : options.name
+            options.name.empty() ? "no bar" : options.name,
+            backdating_text(backdating)
         )
     );
 }
@@ -182,6 +202,21 @@ pg::Session connect_in_zone(const Context& context, const std::string& option) {
 void add_bar_option(Command& command, std::string& name) {
     command.add_option("--bar", name, "the bar in which it stands; a new name creates the bar")
         ->type_name("NAME");
+}
+
+std::string new_bar_note(pg::Session& session, const std::string& name) {
+    const std::string wanted(trimmed(name, " "));
+    // Older revisions keep neither zones nor hours.
+    if (wanted.empty() || !pours::is_storable(wanted) ||
+        !session.run(fleet::can_read_bars_sql)[0].boolean(0) ||
+        !session.query("SELECT FROM tapline.bar WHERE name = $1", wanted).empty()) {
+        return "";
+    }
+    return fmt::format(
+        "Created the bar '{}', without a time zone or hours; `tapline-central bars set` adds "
+        "them.\n",
+        printable(wanted)
+    );
 }
 
 void add_bar_filter(Command& command, std::optional<std::string>& name) {

@@ -1,6 +1,7 @@
 // controllers: which devices there are, and who let them in.
 #include "central/ingest/fleet/controllers.hpp"
 
+#include <iostream>
 #include <memory>
 
 #include <fmt/format.h>
@@ -121,12 +122,14 @@ pki::Certificate root_of(const Context& context, const ControllerFlags& flags) {
 void enroll(const Context& context, const ControllerFlags& flags) {
     const auto root = root_of(context, flags);
     pg::Session session(context.connect_options());
+    const std::string note = new_bar_note(session, flags.bar);
     const auto made = fleet::invite(
         session,
         {flags.name, flags.taps, flags.bar},
         std::chrono::minutes(flags.minutes),
         revision::who()
     );
+    std::cerr << note;
     const std::string token = fleet::token_of(root.fingerprint(), made.code);
     const auto shared = fleet::find_shared_taps(session, flags.name, made.taps);
     print(
@@ -240,7 +243,9 @@ void approve_controllers(Context& context, const ControllerFlags& flags) {
             warnings += shared_taps_text(device.name, shared);
         }
     }
+    const std::string note = approved.empty() ? "" : new_bar_note(session, flags.bar);
     fleet::approve(session, approved, revision::who(), flags.bar);
+    std::cerr << note;
     std::string text = candidates.empty() ? "no device with an image token is waiting\n" : "";
     for (const std::string& name : approved) {
         text += name + " may send pours\n";
@@ -263,8 +268,10 @@ void approve_controllers(Context& context, const ControllerFlags& flags) {
 void create_token(const Context& context, const ControllerFlags& flags) {
     const auto root = root_of(context, flags);
     pg::Session session(context.connect_options());
+    const std::string note = new_bar_note(session, flags.bar);
     const auto made =
         fleet::create_image_token(session, flags.devices, flags.days, revision::who(), flags.bar);
+    std::cerr << note;
     const std::string token = fleet::token_of(root.fingerprint(), made.code);
     const std::string id = fleet::code_id(made.code);
     print(

@@ -326,9 +326,11 @@ class SetupCommand {
         }
         const auto root =
             pki::Certificate::all_from_pem(trust::load(files_.tls).server_chain).back();
+        const std::string note = new_bar_note(session, options_.bar);
         const auto invitation = fleet::invite(
             session, {name, options_.taps, options_.bar}, first_token_lifetime, revision::who()
         );
+        text_ += note;
         const std::string token = fleet::token_of(root.fingerprint(), invitation.code);
         json_["token"] = token;
         json_["expires_at"] = invitation.expires_at;
