@@ -87,7 +87,7 @@ void count_device(const DashboardData& dashboard, const Device& device, BarState
 }  // namespace
 
 void rank_problems(std::vector<Problem>& problems) {
-    std::vector<std::pair<std::array<std::int64_t, 4>, Problem*>> ranks;
+    std::vector<std::pair<Urgency, Problem*>> ranks;
     ranks.reserve(problems.size());
     for (Problem& problem : problems) {
         ranks.push_back(
@@ -127,6 +127,7 @@ std::vector<bool> choose_featured(const std::vector<Problem>& ranked, std::size_
 
 Urgency urgency_of(const Problem& alert) {
     return {
+        severity_rank(alert),
         std::ranges::find(health::device_kinds, alert.kind) - health::device_kinds.begin(),
         alert.since.known() ? alert.since.utc_s : INT64_MAX,
         alert.margin};

@@ -38,8 +38,8 @@ inline constexpr std::size_t dashboard_bars = 10;
 /// The list of bars names so many devices of each.
 inline constexpr std::size_t dashboard_devices_per_bar = 3;
 
-/// Of a need of a device. The least is the most urgent: by kind, then by age, then by margin.
-using Urgency = std::array<std::int64_t, 3>;
+/// Of a need of a device. The least is the most urgent: by severity, kind, age and margin.
+using Urgency = std::array<std::int64_t, 4>;
 [[nodiscard]] Urgency urgency_of(const Problem& alert);
 
 /// Sorts the gravest first. Within a severity, outages come first, and then the oldest.

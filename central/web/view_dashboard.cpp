@@ -62,12 +62,17 @@ Html troubles_of(const View& view, const DashboardData& dashboard, const BarStat
 Html bars_table(
     const View& view, const DashboardData& dashboard, const Findings& findings, const Slice& slice
 ) {
-    Table table(view, {"column.bar", "#part.devices", "#column.troubled", "column.which"});
+    Table table(
+        view, {"column.bar", "#headline.money", "#part.devices", "#column.troubled", "column.which"}
+    );
     for (std::size_t i = slice.begin; i < slice.end; ++i) {
         const BarState& state = findings.bars[i];
+        const auto today = dashboard.today.find(state.name);
         const Html troubled = view.translate.number(static_cast<std::int64_t>(state.troubles()));
         table.add(
             {bar_name(view, state.name),
+             today == dashboard.today.end() ? Html("?")
+                                            : view.translate.number(today->second.cents, 2),
              view.translate.number(state.devices),
              state.troubles() == 0 ? troubled : warning(troubled),
              troubles_of(view, dashboard, state)}

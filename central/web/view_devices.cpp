@@ -303,7 +303,7 @@ Page enrol_page(const View& view, const Html& bar_field) {
         translate("part.enrol"),
         html(
             "<section>{}{}</section>",
-            {paragraph(warning(translate("enrol.about"))),
+            {html("<p class='callout'>{}</p>", {translate("enrol.about")}),
              form(view, "/enrol", fields, translate("enrol.button"))}
         )};
 }

@@ -51,7 +51,7 @@ class Overview(PageCase):
         self.assertEqual(page.text("headline-online"), "Devices online 60 / 61 Offline: 1")
         self.assertEqual(page.text("headline-waiting"), "Pours waiting 13 In quarantine: 3", "7 of 17 have arrived")
         worst = site.get("/bars").rows("devices")[0]
-        self.assertEqual((worst["Bar"], worst["Need somebody"]), ("Old Town", "3"))
+        self.assertEqual((worst["Bar"], worst["Problems"]), ("Old Town", "3"))
         self.assertRegex(worst["Which"], "^pi-3: silent.*pi-7: certificate.*Tap 12: keg empty$")
         self.assertEqual([one["controller"] for one in self.good("fleet")["silent"]], ["pi-3"])
 
