@@ -15,7 +15,8 @@ namespace {
 Html device_state(const View& view, const Device& device, bool held) {
     auto problems = health::problems_of(device, view.now, held);
     if (problems.empty()) {
-        return view.translate.term("status.", device.status);
+        const bool online = device.is_in_service() && device.is_online(view.now);
+        return view.translate.term("status.", online ? "online" : device.status);
     }
     rank_problems(problems);
     return html(

@@ -194,7 +194,7 @@ class OwnTables(unittest.TestCase):
         page = site.get("/")
         self.assertNotIn("unread", dict(page.needs()))
         self.assertEqual(page.rows("kegs")[0]["Beer"], "Pils")
-        self.assertEqual(page.rows("yesterday")[0]["Money"], str(self.cluster.rows(SOLD)[0][2]))
+        self.assertEqual(page.rows("yesterday")[0]["Amount"], str(self.cluster.rows(SOLD)[0][2]))
 
     def test_each_mistake_in_the_rules_is_named_and_nothing_is_kept(self):
         self.connect_by_the_page()

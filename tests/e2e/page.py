@@ -137,6 +137,7 @@ class Overview(PageCase):
         self.assertEqual([row["Device"] for row in site.get(page.link("SD card")).rows()], ["pi-9", "pi-25"])
         self.assertIsNone(page.link("waits to be admitted"))
         rest = (page.rows() + site.get(page.link("Next")).rows())[5:-1]
+        self.assertEqual({row["State"] for row in rest}, {"online"})
         self.assertEqual([(row["Device"], row["Agent version"], row["Revision"]) for row in rest],
                          [(f"pi-{n}", "0.1.0", "j0001") for n in range(1, 61) if n not in (44, 3, 9, 25, 7)])
         self.assertEqual([one["controller"] for one in self.good("fleet")["fleet"][:3]], ["pi-1", "pi-2", "pi-3"])
