@@ -118,6 +118,23 @@ class Takings(ChangeCase):
         self.assertEqual(self.csv("--to", "2025-06-30"), [
             ["2025-06-01", "North", "1", "50", "45", "true"], ["2025-06-03", "'=Süd", "1", "150", "135", "true"]])
 
+    def test_a_night_is_split_neither_by_a_move_nor_silently_by_new_hours(self):
+        def notes(hours):
+            code, _, errors = self.verb("bars", "set", "Club", "--time-zone", "UTC", "--hours", hours, "--device", "a")
+            self.assertEqual(code, 0, errors)
+            return [words for words in ("recounted", "is open") if words in errors]
+
+        self.assertEqual(notes("sun 18:00-24:00; mon 00:00-04:00"), ["is open"])
+        self.assertEqual(notes("mon-fri 10:00-23:00; sat 22:00-14:00"), ["recounted", "is open"])
+        self.assertEqual(notes("daily 18:00-04:00"), ["recounted"])
+        self.assertEqual(notes("closed"), [])
+        self.pour(self.a, 100, "06-02 03:00")
+        self.pour(self.a, 200, "06-02 12:00")
+        self.pour(self.b, 400, "06-02 03:00")
+        for _ in range(2):
+            self.good("controllers", "bar", "Pub", "a", "b", "--since", "2025-06-02")
+            self.assertEqual(self.rows("--to", "2025-06-30"), {("06-01", "Club"): 100, ("06-02", "Pub"): 600})
+
     def csv(self, *options):
         done = run_command("tapline-central", ["takings", "--csv", *options],
                            env={"DATABASE_URL": self.stage.database_url})

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <iostream>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -104,6 +105,32 @@ void run_bars_list(const Context& context) {
     );
 }
 
+void run_bars_set(const Context& context, const BarOptions& options) {
+    pg::Session session = connect_for_bars(context);
+    const std::vector<fleet::Bar> bars = fleet::list_bars(session);
+    const fleet::Bar record =
+        fleet::set_bar(session, options.name, options.update, revision::who());
+    print_bar(context, record);
+    const auto old = std::ranges::find(bars, record.name, &fleet::Bar::name);
+    if (old != bars.end() && old->day_start_minute != record.day_start_minute) {
+        std::cerr << fmt::format(
+            "The day's start has changed, so past days are recounted. To keep it, use --day-starts "
+            "{}.\n",
+            day_start_text(*old)
+        );
+    } else if (old != bars.end() && old->time_zone != record.time_zone) {
+        std::cerr << "The time zone has changed, so past days are recounted.\n";
+    }
+    if (!options.update.hours.empty() && record.hours &&
+        fleet::stays_open_at(*record.hours, record.day_start_minute)) {
+        std::cerr << fmt::format(
+            "Warning: the day starts at {}, while the bar is open. --day-starts sets another "
+            "time.\n",
+            day_start_text(record)
+        );
+    }
+}
+
 void add_bars_set(Command& family, Context& context, const std::shared_ptr<BarOptions>& options) {
     Command* set = add_verb(family, context, "set", "create a bar, or change the given values");
     set->add_option("name", options->name, "the bar's name")->required();
@@ -121,12 +148,7 @@ void add_bars_set(Command& family, Context& context, const std::shared_ptr<BarOp
            "--device", options->update.add_devices, "move these devices and their taps to the bar"
     )
         ->type_name("NAME");
-    set->callback([&context, options] {
-        pg::Session session = connect_for_bars(context);
-        print_bar(
-            context, fleet::set_bar(session, options->name, options->update, revision::who())
-        );
-    });
+    set->callback([&context, options] { run_bars_set(context, *options); });
 }
 
 /// A day or a local time is read by the bar's own clock, or else by the page's.
@@ -140,21 +162,20 @@ fleet::Backdating read_backdating(pg::Session& session, const BarOptions& option
     }
     const auto days = pours::BarDays(session).find(options.since);
     const auto own = std::ranges::find(days, trimmed(options.name, " "), &pours::BarDay::bar);
-    return {(own == days.end() ? days.front() : *own).time.from_us};
+    fleet::Backdating backdating{(own == days.end() ? days.front() : *own).time.from_us};
+    for (const pours::BarDay& day : days) {
+        backdating.day_starts_us[day.bar] = day.time.from_us;
+    }
+    return backdating;
 }
 
-std::string backdating_text(const std::optional<fleet::Backdating>& backdating) {
-    if (!backdating) {
-        return "";
+std::string backdating_text(const std::map<std::string, std::int64_t>& moved_us) {
+    std::string text = moved_us.empty() ? "All their pours now count there.\n" : "";
+    for (const auto& [device, since_us] : moved_us) {
+        const UtcTime since(std::chrono::milliseconds(since_us / 1'000));
+        text += fmt::format("{}: its pours since {} now count there.\n", device, format_utc(since));
     }
-    if (!backdating->since_us) {
-        return "All their pours now count there, except archived ones. Their moves are "
-               "forgotten.\n";
-    }
-    return fmt::format(
-        "Their pours since {} now count there, except archived ones. Later moves are forgotten.\n",
-        format_utc(UtcTime(std::chrono::milliseconds(*backdating->since_us / 1'000)))
-    );
+    return text + "This replaces the moves of that time. Archived days stay as they are.\n";
 }
 
 void run_assign_bar(const Context& context, const BarOptions& options) {
@@ -167,7 +188,8 @@ void run_assign_bar(const Context& context, const BarOptions& options) {
         backdating = read_backdating(session, options);
     }
     const std::string note = new_bar_note(session, options.name);
-    fleet::assign_to_bar(session, devices, options.name, revision::who(), backdating);
+    const auto moved_us =
+        fleet::assign_to_bar(session, devices, options.name, revision::who(), backdating);
     std::cerr << note;
     print(
         context,
@@ -176,7 +198,7 @@ void run_assign_bar(const Context& context, const BarOptions& options) {
             "the page shows {} under {}\n{}",
             joined(devices),
             options.name.empty() ? "no bar" : options.name,
-            backdating_text(backdating)
+            backdating ? backdating_text(moved_us) : ""
         )
     );
 }

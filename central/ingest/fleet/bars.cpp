@@ -70,14 +70,17 @@ INSERT INTO tapline.controller_event (controller, action, who, detail)
 SELECT name, 'bar', $3, $2 FROM tapline.controller WHERE bar = $1
 )sql";
 
-// $1 a device, $2 an array of one time. It ends the stay that the device was in at that time.
-constexpr std::string_view split_stay_sql = R"sql(
-INSERT INTO tapline.former_bar (controller, left_at, bar)
-SELECT $1, t.at, s.bar FROM unnest($2::timestamptz[]) AS t (at) JOIN (
+// $1 a device, $2 an array of one time -> the row of former_bar that would end its stay at that
+// time
+constexpr std::string_view stay_until_sql = R"sql(
+SELECT $1::text, t.at, s.bar FROM unnest($2::timestamptz[]) AS t (at) JOIN (
     SELECT left_at, bar FROM tapline.former_bar WHERE controller = $1
     UNION ALL SELECT 'infinity', bar FROM tapline.controller WHERE name = $1) s ON s.left_at >= t.at
-ORDER BY s.left_at LIMIT 1 ON CONFLICT DO NOTHING
+ORDER BY s.left_at LIMIT 1
 )sql";
+
+constexpr std::string_view insert_stay_sql =
+    "INSERT INTO tapline.former_bar (controller, left_at, bar) {} ON CONFLICT DO NOTHING";
 
 // $1 and $2 as above, where a NULL time means always; $3 who
 constexpr std::string_view forget_later_moves_sql = R"sql(
@@ -185,15 +188,17 @@ void move_devices(
     }
 }
 
-void move_devices_since(
-    pg::Session& session,
-    const std::vector<std::string>& devices,
-    const std::string& name,
-    const std::string& who,
-    std::optional<std::int64_t> since_us
+/// Returns nothing for "always".
+std::optional<std::int64_t> find_move_time_us(
+    pg::Session& session, const std::string& device, const Backdating& backdating
 ) {
-    const pg::Result now = session.run("SELECT (extract(epoch FROM now()) * 1000000)::bigint");
-    if (since_us > now[0].integer(0)) {
+    const std::int64_t since_us = backdating.since_us.value_or(0);
+    if (since_us <= 0) {
+        return std::nullopt;
+    }
+    const std::int64_t now_us =
+        session.run("SELECT (extract(epoch FROM now()) * 1000000)::bigint")[0].integer(0);
+    if (since_us > now_us) {
         throw Error(
             ErrorKind::usage,
             "future_move",
@@ -202,13 +207,42 @@ void move_devices_since(
         );
     }
     pg::ArrayBuilder since;
-    since.timestamp_us(since_us > 0 ? since_us : std::nullopt);
+    since.timestamp_us(since_us);
+    const pg::Result stay = session.query(stay_until_sql, device, since);
+    if (stay.empty() || stay[0].is_null(2)) {
+        return since_us;
+    }
+    const auto old_start = backdating.day_starts_us.find(std::string(stay[0].text(2)));
+    return old_start == backdating.day_starts_us.end()
+               ? since_us
+               : std::clamp(old_start->second, since_us, now_us);
+}
+
+std::map<std::string, std::int64_t> move_devices_since(
+    pg::Session& session,
+    const std::vector<std::string>& devices,
+    const std::string& name,
+    const std::string& who,
+    const Backdating& backdating
+) {
+    std::map<std::string, std::int64_t> moved_us;
     for (const std::string& device : devices) {
         session.query("SELECT FROM tapline.controller WHERE name = $1 FOR NO KEY UPDATE", device);
-        session.query(split_stay_sql, device, since);
+        const auto since_us = find_move_time_us(session, device, backdating);
+        pg::ArrayBuilder since;
+        since.timestamp_us(since_us);
+        session.query(fmt::format(insert_stay_sql, stay_until_sql), device, since);
         move_devices(session, {device}, name, who);
         session.query(forget_later_moves_sql, device, since, who);
+        if (since_us) {
+            moved_us[device] = *since_us;
+        }
     }
+    return moved_us;
+}
+
+void store_day_start(pg::Session& session, const std::string& name, std::optional<int> minute) {
+    session.query("UPDATE tapline.bar SET day_start_minute = $2 WHERE name = $1", name, minute);
 }
 
 }  // namespace
@@ -282,9 +316,10 @@ Bar set_bar(
         const auto minute = update.day_start == "none"
                                 ? std::nullopt
                                 : std::optional(parse_day_start(update.day_start));
-        session.query(
-            "UPDATE tapline.bar SET day_start_minute = $2 WHERE name = $1", record.name, minute
-        );
+        store_day_start(session, record.name, minute);
+    } else if (record.hours == OpeningHours() && record.day_start_minute != 0 && has_bar_days(session)) {
+        // A bar that closes for a while must not have its past nights cut at midnight.
+        store_day_start(session, record.name, record.day_start_minute);
     }
     move_devices(session, update.add_devices, record.name, who);
     record = get_bar(session, name);
@@ -334,7 +369,7 @@ void remove_bar(pg::Session& session, const std::string& name, const std::string
     transaction.commit();
 }
 
-void assign_to_bar(
+std::map<std::string, std::int64_t> assign_to_bar(
     pg::Session& session,
     const std::vector<std::string>& devices,
     const std::string& name,
@@ -345,12 +380,14 @@ void assign_to_bar(
         check_bar_name(name);
     }
     pg::Transaction transaction(session);
+    std::map<std::string, std::int64_t> moved_us;
     if (backdating) {
-        move_devices_since(session, devices, name, who, backdating->since_us);
+        moved_us = move_devices_since(session, devices, name, who, *backdating);
     } else {
         move_devices(session, devices, name, who);
     }
     transaction.commit();
+    return moved_us;
 }
 
 void create_bar(pg::Session& session, const std::string& name) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -37,6 +38,9 @@ struct BarUpdate {
 /// Says that devices were in a bar before the command that assigns them.
 struct Backdating {
     std::optional<std::int64_t> since_us;  ///< absent: always
+    /// For a move on a given day: when each bar starts that day. A device doesn't leave its old bar
+    /// before then, or it would take the end of the previous night along.
+    std::map<std::string, std::int64_t> day_starts_us{};
 };
 
 /// Throws Error{usage, "bad_bar_name"}.
@@ -74,7 +78,8 @@ void remove_bar(pg::Session& session, const std::string& name, const std::string
 /// Moves devices to a bar, which is created if it is new. An empty name takes them out of their
 /// bar. Unlike the functions above, it needs only the revision t0009_page.
 /// Throws Error{usage, "unknown_controller" | "bad_bar_name" | "future_move"}.
-void assign_to_bar(
+/// With a backdated time, it returns when each device moved, in microseconds.
+std::map<std::string, std::int64_t> assign_to_bar(
     pg::Session& session,
     const std::vector<std::string>& devices,
     const std::string& name,

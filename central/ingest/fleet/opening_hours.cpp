@@ -113,6 +113,22 @@ std::string format_opening_period(const OpeningPeriod& period) {
 
 }  // namespace
 
+bool stays_open_at(const OpeningHours& hours, int minute_of_day) {
+    constexpr int week = days_per_week * minutes_per_day;
+    const auto is_open = [&hours](int minute) {
+        return std::ranges::any_of(hours, [minute](const OpeningPeriod& period) {
+            return (minute + week - period.opens_minute) % week <
+                   period.closes_minute - period.opens_minute;
+        });
+    };
+    for (int minute = minute_of_day; minute < week; minute += minutes_per_day) {
+        if (is_open(minute - 1) && is_open(minute)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int parse_day_start(std::string_view text) {
     if (const auto minute = read_minute_of_day(text)) {
         return *minute % minutes_per_day;

@@ -29,6 +29,9 @@ using OpeningHours = std::vector<OpeningPeriod>;
 /// Reads "05:00" as minutes since midnight. Throws Error{usage, "bad_day_start"}.
 [[nodiscard]] int parse_day_start(std::string_view text);
 
+/// Whether, on any day, the bar is open both just before and just after this minute of the day.
+[[nodiscard]] bool stays_open_at(const OpeningHours& hours, int minute_of_day);
+
 /// Returns a text that parse_opening_hours() reads back.
 [[nodiscard]] std::string format_opening_hours(const OpeningHours& hours);
 
