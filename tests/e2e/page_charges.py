@@ -97,7 +97,7 @@ class Charges(PageCase):
         self.assertEqual(list(page.rows("yesterday")[0].values()),
                          ["All bars", "0.30 L", "0.30 L", "2.50", "0.30 L", "0.00 L", "Corrected pours: 2."])
         self.assertEqual({row["Remark"] for row in anna.get(page.link("Corrected")).rows()}, {"Voided", "Corrected"})
-        self.assertEqual({row["Money"] for row in anna.get("/device?name=a").rows("pours")}, {"0.00", "2.50"})
+        self.assertEqual({row["Amount"] for row in anna.get("/device?name=a").rows("pours")}, {"0.00", "2.50"})
         self.sql("UPDATE pours SET amount_charged = 1 WHERE volume_ml = 300")
         self.assertIn("altered", dict(anna.get("/").needs()))
         self.assertEqual(anna.submit(small, VOID, reason="x").refusal, (409, "pour_changed"))
@@ -204,7 +204,7 @@ class Charges(PageCase):
         anna.confirm(anna.submit("/pour?id=1", RESOLVE, card=CARD, reason="x"))
         for code, problems in (("behind_head", {"backup"}), ("missing_grants", {"backup", "unread"})):
             page = anna.get("/")
-            self.assertEqual((set(dict(page.needs())), page.rows("yesterday")[0]["Money"]), (problems, "2.25"))
+            self.assertEqual((set(dict(page.needs())), page.rows("yesterday")[0]["Amount"]), (problems, "2.25"))
             self.assertEqual([anna.get(target).status for target in ("/device?name=a", "/pour?id=1")], [200, 200])
             self.assertEqual(anna.get("/pours").refusal, (403, code))
             self.good("upgrade")
