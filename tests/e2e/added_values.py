@@ -29,6 +29,26 @@ class Values(BooksCase):
         sql(self.journal, "INSERT INTO pours (client_tx_id, card_uid, tap_id, duration_ms, volume_ml, glass)"
             f" VALUES (?, ?, 1, 0, 10, {literal})", (pour_id, self.cards[guest]))
 
+    def test_upgrade_warns_if_new_rules_stop_filling_a_column(self):
+        files = self.stage.path("migrations")
+        self.central("init", files)
+
+        def add(column, base, more=""):
+            self.stage.verb("revision", "--dir", files, "--lineage", "app", "-m", column, "--sql", "-", stdin=(
+                f"-- tapline: upgrade\nALTER TABLE pours ADD COLUMN {column} text;\n"
+                f"INSERT INTO tapline.settling_rules (name, body) VALUES ('{column}', $$\n"
+                f"-- Rules: {column}\n-- Based On: {base}\n-- Added Column: {column}\n$$);\n{more}"
+                "-- tapline: downgrade\nSELECT 1;\n"))
+            done = self.run_central("upgrade", "--dir", files)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            return re.findall(r"no longer fill (\S+); `-- Based On: (\w+)`", done.stderr)
+
+        self.assertEqual(add("glass", "bar_0001"), [])
+        self.assertEqual(add("foam", "glass"), [])
+        drop = ("-- tapline: allow data_loss: unused\n-- tapline: allow breaks_clients: unused\n"
+                "ALTER TABLE pours DROP COLUMN foam;\n")
+        self.assertEqual(add("colour", "bar_0001", drop), [("pours.glass", "foam")])
+
     def check_every_kind_of_value(self):
         expected = {
             "'a \"b\" \\ é' || char(10)": 'a "b" \\ é\n',

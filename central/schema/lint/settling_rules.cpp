@@ -1,11 +1,15 @@
 // Rules by which pours are settled, as a revision brings them (docs/settling.md). What is wrong
 // with them shows on the taps otherwise, whose pours wait.
+#include "central/schema/lint/settling_rules.hpp"
+
 #include <algorithm>
 #include <map>
+#include <optional>
 
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/analysis.hpp"
+#include "central/db/sql/text.hpp"
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
 #include "common/error.hpp"
@@ -157,7 +161,109 @@ std::vector<std::string> problems_of(const Catalog& catalog, const std::string& 
     return problems;
 }
 
+void store_rules(std::vector<bar::StoredRules>& stored, Node node) {
+    if (node.is("DeleteStmt")) {
+        std::erase_if(stored, [&](const bar::StoredRules& rules) {
+            return means(node["whereClause"], rules.name);
+        });
+        return;
+    }
+    for (const Written& row : node.is("InsertStmt") ? inserted_rows(node) : updated_rows(node)) {
+        if (!row.contains("name") || !row.contains("body")) {
+            continue;
+        }
+        const auto found = std::ranges::find(stored, row.at("name"), &bar::StoredRules::name);
+        if (found == stored.end()) {
+            stored.push_back({row.at("name"), row.at("body")});
+        } else {
+            found->body = row.at("body");
+        }
+    }
+}
+
+/// Returns nothing for rules that can't be read; judge_settling_rules() reports broken ones.
+std::optional<bar::Rules> newest_rules(const std::vector<bar::StoredRules>& stored) {
+    if (stored.empty()) {
+        return std::nullopt;
+    }
+    std::vector<bar::RulesFile> files;
+    files.reserve(stored.size());
+    for (const bar::StoredRules& rules : stored) {
+        files.push_back({rules.name, rules.body});
+    }
+    try {
+        bar::Rules newest = bar::read_rules(files, bar::built_in_rules()).back();
+        bar::require_pour_insert(newest);
+        return newest;
+    } catch (const Error& error) {
+        if (error.code() != "bad_rules") {
+            throw;
+        }
+        return std::nullopt;
+    }
+}
+
+std::vector<std::string> columns_left_unfilled(
+    const bar::Rules& previous, const bar::Rules& next, const Catalog& catalog
+) {
+    const sql::Write pours = bar::pour_insert(next);
+    const Relation* table = catalog.relation(pours.table.text());
+    std::vector<std::string> columns;
+    for (const auto& [name, expression] : previous.added_columns) {
+        const std::string column = pours.table.text() + "." + name;
+        const bool remains = table != nullptr && table->column(name) != nullptr;
+        const bool filled = next.added_columns.contains(name) || has_item(pours.columns, name);
+        if (remains && !filled && !has_item(next.no_longer_needs, column)) {
+            columns.push_back(column);
+        }
+    }
+    return columns;
+}
+
 }  // namespace
+
+Report follow_settling_rules(
+    std::vector<bar::StoredRules>& stored, const revision::Revision& revision, const Catalog& after
+) {
+    const std::vector<bar::StoredRules> before = stored;
+    int line = 0;
+    for (const auto& statement : revision.upgrade.statements) {
+        if (!sql::mentions(statement.text, {"", "settling_rules"})) {
+            continue;
+        }
+        const Tree tree = Tree::parse(sql::bind_keys(statement.text));
+        for (const Node node : tree.statements()) {
+            if (is_settling_rules(relation_name(node["relation"]))) {
+                store_rules(stored, node);
+                line = statement.line;
+            }
+        }
+    }
+    if (line == 0) {
+        return {};
+    }
+    const auto previous = newest_rules(before);
+    const auto next = newest_rules(stored);
+    if (!previous || !next) {
+        return {};
+    }
+    Report report;
+    for (const std::string& column : columns_left_unfilled(*previous, *next, after)) {
+        Finding& finding = report.findings.emplace_back();
+        finding.file = revision.file;
+        finding.line = line;
+        finding.direction = revision::Direction::upgrade;
+        finding.hazard = Hazard::settling_rules_broken;
+        finding.severity = Severity::warn;
+        finding.object = column;
+        finding.message = fmt::format("the rules {} no longer fill {}", next->name, column);
+        if (next->name != previous->name) {
+            finding.message += fmt::format("; `-- Based On: {}` would keep it", previous->name);
+        }
+        finding.safe_way = "inherit or repeat its `Added Column` line, unless you are retiring it";
+    }
+    return report;
+}
 
 bool is_settling_rules(const std::string& table) noexcept {
     return table == table_name;

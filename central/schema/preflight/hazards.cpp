@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <ostream>
+#include <tuple>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "central/db/sql/text.hpp"
 #include "central/schema/lint/lint.hpp"
+#include "central/schema/lint/settling_rules.hpp"
 #include "central/schema/revision/user_sql.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -29,6 +31,21 @@ void print_findings(const lint::Report& report, std::ostream& log) {
             finding.safe_way
         );
     }
+}
+
+std::vector<bar::StoredRules> stored_rules_at(
+    const revision::LineageSet& set, const revision::AppliedHeads& applied
+) {
+    std::vector<bar::StoredRules> stored;
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        const revision::IdSet applied_ids = set[i].lineage.with_ancestors(applied[i]);
+        for (const revision::Revision& revision : set[i].lineage.revisions()) {
+            if (applied_ids.contains(revision.id)) {
+                std::ignore = lint::follow_settling_rules(stored, revision, {});
+            }
+        }
+    }
+    return stored;
 }
 
 }  // namespace
@@ -77,10 +94,12 @@ lint::Report upgrade_findings(
         return {};
     }
     lint::Catalog catalog = catalog_at(set, applied);
+    std::vector<bar::StoredRules> rules = stored_rules_at(set, applied);
     lint::Report report;
     for (const revision::PartStep& step : steps) {
         const revision::Revision& revision = set[step.part].lineage.at(step.step.id);
         lint::Report revision_report = lint::lint_revision(catalog, revision);
+        revision_report.append(lint::follow_settling_rules(rules, revision, catalog));
         if (!applied[step.part].empty()) {
             report.append(std::move(revision_report));
         }
