@@ -34,7 +34,7 @@ class Tap(NamedTuple):
 
 TAPS = (
     Tap(1, "town-1", "Old Town", "Pilsner", 900, 41_000),
-    Tap(2, "town-2", "Old Town", "Pale Ale", 1100, 3_500),
+    Tap(2, "town-2", "Old Town", "Pale Ale", 1100, 1_200),  # low even at the pace of a quiet Monday
     Tap(3, "town-3", "Old Town", "Dry Stout", 1200, 33_000),
     Tap(4, "town-4", "Old Town", "Wheat Beer", 1000, 46_000),
     Tap(5, "harbour-1", "Harbour", "Helles", 900, 37_000),
