@@ -12,7 +12,7 @@ from lab.long_run import only_long
 from lab.old_release import needs_old_release, old_program
 from lab.programs import must, run_command
 
-EVER = ("--from", "2025-01-01", "--by", "month")
+EVER = ("--from", "2025-01-01", "--to", "2099-12-31", "--by", "month")
 SHORT = "takings.pours_stay_with_their_bar"
 
 
@@ -62,7 +62,7 @@ class Takings(ChangeCase):
         self.pour(self.b, 5, "10-25 15:20", card_uid="DEADBEEF")
         self.a.pour(volume_ml=640)
         self.sql("UPDATE pours SET poured_at = '2025-10-26 00:10Z' WHERE volume_ml = 640")
-        self.assertEqual(self.rows("--from", "2025-03-01"), {
+        self.assertEqual(self.rows("--from", "2025-03-01", "--to", "2025-12-31"), {
             ("03-29", "Club"): 10, ("03-30", "Club"): 20, ("10-25", "Club"): 760, ("10-26", "Club"): 160,
             ("10-26", ""): 320})
         self.assert_day("03-29", 10)
