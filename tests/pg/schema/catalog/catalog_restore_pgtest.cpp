@@ -67,6 +67,7 @@ TEST_CASE("Catalog.ARestoreUnderAnotherOwnerHasNotDrifted") {
         "schemaname, tablename) AS sql FROM pg_tables WHERE schemaname IN ('public', 'tapline') "
         "LOOP "
         "EXECUTE o.sql; END LOOP; END $$; ALTER SCHEMA tapline OWNER TO cat_carol; "
+        "ALTER VIEW tapline.planned_window OWNER TO cat_carol; "
         "DO $$ DECLARE f regprocedure; BEGIN FOR f IN SELECT oid FROM pg_proc WHERE pronamespace = "
         "'tapline'::regnamespace LOOP EXECUTE format('ALTER FUNCTION %s OWNER TO cat_carol', f); "
         "END LOOP; END $$;"
