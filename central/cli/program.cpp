@@ -12,6 +12,7 @@
 #include "central/cli/ingest/pours.hpp"
 #include "central/cli/ingest/retention.hpp"
 #include "central/cli/ingest/rollout.hpp"
+#include "central/cli/ingest/takings.hpp"
 #include "central/cli/ops/rebuild.hpp"
 #include "central/cli/ops/setup.hpp"
 #include "central/cli/schema/rekey_commands.hpp"
@@ -42,7 +43,8 @@ constexpr const char* examples =
     "  tapline-central serve --embedded DIR           the same with a private PostgreSQL\n"
     "  tapline-central current -v\n"
     "Exit codes: 0 ok, 1 negative finding, 2 usage, 3 refused by a gate, 4 unreachable,\n"
-    "5 data needs attention. DATABASE_URL names the database.";
+    "5 data needs attention. DATABASE_URL names the database, and TAPLINE_CENTRAL_CONFIG\n"
+    "the default of --config.";
 
 struct VerbGroup {
     std::string_view heading;
@@ -51,7 +53,7 @@ struct VerbGroup {
 
 constexpr VerbGroup verb_groups[] = {
     {"Commands to receive and check pours",
-     " serve doctor pours quarantine reconcile import people "},
+     " serve doctor pours takings quarantine reconcile import people "},
     {"Commands to remove old data", " period archive erase "},
     {"Commands to manage taps", " tls controllers bars fleet alerts rollout hold "},
     {"Commands to connect an existing database",
@@ -76,7 +78,7 @@ void add_commands(Command& app, Context& context, std::string_view wanted) {
         add_tls_verbs,         add_controllers_verbs, add_bars_commands,
         add_fleet_verbs,       add_alerts_commands,   add_rollout_commands,
         add_backup_verbs,      add_rebuild_command,   add_change_verbs,
-        add_rekey_commands,    add_audit_verbs,
+        add_rekey_commands,    add_audit_verbs,       add_takings_command,
     };
     for (const auto add : families) {
         add(app, context);
@@ -171,6 +173,7 @@ int run_program(int argc, char** argv) {
         start_logging(program_name, "warn");
     }
     Context context;
+    context.config_path = context.environment("TAPLINE_CENTRAL_CONFIG").value_or("");
     CommandLine line(program_name, about);
     Command& app = line.program();
     add_commands(app, context, argc > 1 ? argv[1] : "");

@@ -4,9 +4,7 @@
 
 #include "central/ingest/fleet/code.hpp"
 #include "central/ingest/fleet/controllers.hpp"
-#include "central/ops/change/approve.hpp"
-#include "central/ops/plan/shared_lock.hpp"
-#include "central/web/changes.hpp"
+#include "central/web/change_actions.hpp"
 #include "central/web/charge_actions.hpp"
 #include "central/web/quarantine_actions.hpp"
 #include "central/web/read.hpp"
@@ -18,52 +16,6 @@
 namespace tapline::page {
 
 namespace {
-
-/// Stricter than the command: accounts have no capitals, and the author may have used `sudo -u`.
-bool is_author(const change::Change& found, const std::string& who) {
-    std::string_view author = found.people.at("author").who;
-    const std::string me = account_name(change::person_of(who));
-    const std::string user = change::person_of(std::string(take_until(author, '(')));
-    return me == account_name(user) || me == account_name(take_until(author, ')'));
-}
-
-http::Response approve_change(Action& action) {
-    const change::Settings& settings = action.context.options.change;
-    const std::string role = action.fields.text("as");
-    const std::string id = action.fields.text("id");
-    const auto connect = [&action] {
-        return pg::ConnectOptions{action.context.options.settings.database_url, "tapline page"};
-    };
-    change::sync_records(connect, settings.directory);
-    // Before the lock, which would create the directory on a central that has only copies.
-    const auto [summary, details] = read_change(action.session, settings.directory, id);
-    if (role == "author" || !has_item(change::roles, role) || !summary.here) {
-        refuse("not_found");
-    }
-    if (details.clipped) {
-        refuse("clipped");
-    }
-    const change::SharedLock lock(
-        {.connect = connect,
-         .directory = settings.directory,
-         .verb = "approve",
-         .who = action.who(),
-         .allow_unshared = true}
-    );
-    change::Record record(
-        settings.directory, id, {action.who(), action.context.request.peer.address}
-    );
-    const change::Change found = change::fold(record);
-    if (found.planned().digest != action.fields.text("plan")) {
-        refuse("other_plan");
-    }
-    if (role == "reviewer" && !settings.one_person && is_author(found, action.who())) {
-        refuse("own_review");
-    }
-    change::check_approval(found, role, action.who(), settings);
-    change::approve(record, found, role);
-    return redirect_to("/change?id=" + url_encoded(id) + "#approvals");
-}
 
 http::Response make_token(Action& action) {
     const auto& root = action.context.options.fleet_root;
@@ -81,9 +33,9 @@ http::Response make_token(Action& action) {
         return device.status != "pending" && device.status != "revoked";
     });
     const auto shared_taps = fleet::find_shared_taps(action.session, name, taps);
-    const auto made = fleet::invite(
-        action.session, name, taps, std::chrono::minutes(token_minutes), action.who()
-    );
+    const fleet::Invitee invitee{name, taps, action.fields.trimmed("bar")};
+    const auto made =
+        fleet::invite(action.session, invitee, std::chrono::minutes(token_minutes), action.who());
     return answer_with(
         action.context,
         token_page(action.context.view, name, fleet::token_of(*root, made.code), taken, shared_taps)
@@ -105,6 +57,7 @@ struct Route {
 
 constexpr Route routes[] = {
     {"/logout", Role::see, log_out},
+    {"/password", Role::see, change_own_password},
     {"/quarantine/retry", Role::settle, decide_on_pours},
     {"/quarantine/resolve", Role::settle, decide_on_pours},
     {"/quarantine/dismiss", Role::settle, decide_on_pours},
@@ -116,6 +69,7 @@ constexpr Route routes[] = {
     {"/gap/seen", Role::settle, mark_gap_seen},
     {"/device/clock-seen", Role::settle, mark_clock_seen},
     {"/change/approve", Role::approve, approve_change},
+    {"/change/reject", Role::approve, reject_change},
     {"/enrol", Role::approve, make_token},
 };
 
@@ -130,6 +84,7 @@ std::string recorded_fields(const Fields& fields) {
           "as",
           "name",
           "taps",
+          "bar",
           "card",
           "tap",
           "keg",
@@ -137,6 +92,7 @@ std::string recorded_fields(const Fields& fields) {
           "price",
           "amount",
           "flag",
+          "comment",
           "reason"}) {
         if (const std::string value = fields.text(name); !value.empty()) {
             parts.push_back(joined({name, value}, ": "));
@@ -165,16 +121,8 @@ http::Response Actions::log_in(
     const auto account = find_account(session, name);
     // An unknown name may be a password that was typed into the wrong field.
     entry.who = account ? name : "";
-    const MonoTime now = system_clock().now_mono();
-    // Behind a proxy everybody has the same address.
-    const std::string& guesser = context.options.settings.url.empty() ? entry.address : name;
-    forget_past_minute();
-    if (!attempts_.may_try(guesser, now) || wrong_passwords_ >= max_wrong_passwords) {
-        refuse("too_many_attempts");
-    }
-    if (!is_password(account ? account->password_hash : "", fields.text("password")) || !account) {
-        attempts_.failed(guesser, now);
-        ++wrong_passwords_;
+    const std::string hash = account ? account->password_hash : "";
+    if (!passwords_.matches(context, name, hash, fields.text("password")) || !account) {
         refuse("wrong_password");
     }
     const std::string cookie =
@@ -194,19 +142,14 @@ void Actions::record_refusal(pg::Session& session, const AuditEntry& entry) {
         entry.address,
         entry.outcome
     );
-    forget_past_minute();
-    // At the login, anybody can give an account's name.
-    if (++refusals_[entry.action == "/login" ? "" : entry.who] <= max_recorded_refusals) {
-        record_audit_entry(session, entry);
-    }
-}
-
-void Actions::forget_past_minute() {
     if (const MonoTime now = system_clock().now_mono();
         now - minute_began_ >= std::chrono::minutes(1)) {
         minute_began_ = now;
         refusals_.clear();
-        wrong_passwords_ = 0;
+    }
+    // At the login, anybody can give an account's name.
+    if (++refusals_[entry.action == "/login" ? "" : entry.who] <= max_recorded_refusals) {
+        record_audit_entry(session, entry);
     }
 }
 
@@ -230,7 +173,7 @@ Actions::Answer Actions::answer(RequestContext& context, pg::Session& session) {
         // First the record, so that a kill leaves no action without its line.
         entry.outcome = "begun";
         entry.id = record_audit_entry(session, entry);
-        Action action{context, session, fields};
+        Action action{context, session, fields, passwords_};
         http::Response response = route->run(action);
         record_outcome(session, entry.id, action.outcome);
         return {std::move(response), route->role != Role::see};

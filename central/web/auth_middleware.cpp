@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "central/web/base_path.hpp"
 #include "central/web/views.hpp"
 #include "common/system/clock.hpp"
 
@@ -24,8 +25,12 @@ bool is_https(const Options& options) {
     return url.empty() ? !options.tls_key.empty() : url.starts_with("https:");
 }
 
-/// With the prefix, browsers let no other host of the domain set it.
+/// With __Host-, browsers let no other host of the domain set it. That prefix requires Path=/,
+/// which under a base path would send the session to every other program on the host.
 const char* session_cookie_name(const Options& options) {
+    if (!base_path(options.settings.url).empty()) {
+        return "__Secure-tapline_session";
+    }
     return is_https(options) ? "__Host-tapline_session" : "tapline_session";
 }
 
@@ -53,6 +58,8 @@ bool is_on_this_machine(const RequestContext& context) {
            http::find(headers, "Forwarded").empty();
 }
 
+}  // namespace
+
 int status_of(const Error& error) {
     const std::string& code = error.code();
     if (code == "not_found" || code == "not_in_quarantine" || code == "unknown_change" ||
@@ -71,8 +78,6 @@ int status_of(const Error& error) {
            : kind == ErrorKind::bug     ? 500
                                         : 503;
 }
-
-}  // namespace
 
 RequestContext::RequestContext(const Options& of_page, const http::Request& asked)
     : options(of_page),
@@ -124,7 +129,7 @@ void check_origin(const RequestContext& context) {
                                               is_https(context.options) ? "https" : "http",
                                               http::find(headers, "Host")
                                           )
-                                        : url;
+                                        : std::string(url_origin(url));
     if (http::find(headers, "Origin") != own) {
         refuse("other_origin");
     }
@@ -164,7 +169,12 @@ http::Response answer_with(const char* type, std::string body, int status) {
 http::Response answer_with(const RequestContext& context, const Page& page, int status) {
     http::Response response = answer_with("text/html", document(context.view, page), status);
     if (page.refreshes && !context.view.query.has("still")) {
-        response.headers.push_back({"Refresh", refresh_s});
+        // Without an address, a browser whose address has a #fragment only scrolls to it again.
+        const std::string& target = context.request.target;
+        response.headers.push_back(
+            {"Refresh",
+             fmt::format("{}; url={}", refresh_s, is_local_target(target) ? target : "/")}
+        );
     }
     return response;
 }
@@ -185,6 +195,14 @@ http::Response answer_with(
         Page{view.translate("error.title"), html("<section>{}</section>", {text}), again},
         status
     );
+}
+
+http::Response csv_download(const std::string& name, std::string body) {
+    http::Response response = answer_with("text/csv", std::move(body));
+    response.headers.push_back(
+        {"Content-Disposition", "attachment; filename=tapline-" + name + ".csv"}
+    );
+    return response;
 }
 
 http::Response redirect_to(const std::string& target) {

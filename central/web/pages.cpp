@@ -4,14 +4,14 @@
 #include <charconv>
 
 #include "central/db/access/environment.hpp"
+#include "central/ingest/fleet/bars.hpp"
 #include "central/web/changes.hpp"
 #include "central/web/charge_pages.hpp"
 #include "central/web/exports.hpp"
+#include "central/web/passwords.hpp"
 #include "central/web/read.hpp"
 #include "central/web/read_labels.hpp"
 #include "central/web/views.hpp"
-#include "common/log.hpp"
-#include "common/one_line.hpp"
 #include "common/revision/embedded.hpp"
 
 namespace tapline::page {
@@ -87,6 +87,15 @@ std::vector<std::string> named_in_bars(
     return names;
 }
 
+Html bar_input(const View& view, const std::vector<std::string>& bars) {
+    Html options;
+    for (const std::string& name : bars) {
+        options += html("<option value='{}'></option>", {name});
+    }
+    return input(view.translate("enrol.bar"), "bar", "list='bars' autocomplete='off'") +
+           html("<datalist id='bars'>{}</datalist>", {options});
+}
+
 http::Response download_takings(const DashboardData& dashboard) {
     if (const auto failed = dashboard.unread.find("yesterday"); failed != dashboard.unread.end()) {
         throw Error(
@@ -96,12 +105,7 @@ http::Response download_takings(const DashboardData& dashboard) {
             "use `tapline-central reconcile --day`"
         );
     }
-    http::Response response = answer_with("text/csv", takings_csv(dashboard));
-    response.headers.push_back(
-        {"Content-Disposition",
-         "attachment; filename=tapline-" + dashboard.yesterday.day() + ".csv"}
-    );
-    return response;
+    return csv_download(dashboard.yesterday.day(), takings_csv(dashboard));
 }
 
 }  // namespace
@@ -116,15 +120,6 @@ const Snapshot& Pages::snapshot(pg::Session& session) {
     dashboard = read_dashboard(session, second, options_.change.directory, idle_taps_);
     dashboard.server_certificate_ends = options_.fleet_certificate_ends;
     snapshot_.findings = evaluate(dashboard, options_.change.backup_age_h);
-    try {
-        dashboard.keeps = read_keep_times(session, named_in_bars(snapshot_, 0, dashboard_bars));
-    } catch (const Error& error) {
-        if (!session.is_open()) {
-            throw;
-        }
-        dashboard.unread["bars"] = printable_message(error.what());
-        snapshot_.findings = evaluate(dashboard, options_.change.backup_age_h);
-    }
     if (const std::chrono::milliseconds least(options_.settings.cache_s * 1'000);
         least.count() > 0) {
         const MonoTime now = system_clock().now_mono();
@@ -155,7 +150,7 @@ Page Pages::overview(View& view, pg::Session& session) {
         std::erase_if(names, [this](const std::string& name) {
             return snapshot_.dashboard.keeps.contains(name);
         });
-        if (!names.empty() && !dashboard.unread.contains("bars")) {
+        if (!names.empty()) {
             snapshot_.dashboard.keeps.merge(read_keep_times(session, names));
         }
         return bars_page(view, dashboard, findings);
@@ -173,6 +168,7 @@ Page Pages::overview(View& view, pg::Session& session) {
         for (std::size_t i = slice.begin; i < slice.end; ++i) {
             names.push_back(devices[i]->name);
         }
+        snapshot_.dashboard.versions = read_versions(session, names);
         return devices_page(view, dashboard, findings, devices, read_keep_times(session, names));
     }
     return dashboard_page(view, dashboard, findings);
@@ -184,6 +180,9 @@ Page Pages::page_for(View& view, pg::Session& session) {
     if (path == "/" || path == "/bars" || path == "/kegs" || path == "/devices" ||
         path == "/rollout") {
         return overview(view, session);
+    }
+    if (path == "/password") {
+        return password_page(view);
     }
     view.now = read_now(session);
     if (path == "/device") {
@@ -223,7 +222,7 @@ Page Pages::page_for(View& view, pg::Session& session) {
         refuse("role_too_low");
     }
     if (path == "/enrol") {
-        return enrol_page(view);
+        return enrol_page(view, bar_input(view, fleet::bar_names(session)));
     }
     return record_page(
         view,
@@ -249,10 +248,6 @@ std::optional<http::Response> Pages::answer_at_once(RequestContext& context) {
 
 http::Response Pages::answer(RequestContext& context, pg::Session& session) {
     View& view = context.view;
-    identify(context, session);
-    if (!view.admitted) {
-        return answer_with(context, login_page(view, context.request.target, {}), 403);
-    }
     if (view.path == "/login") {
         return redirect_to("/");
     }

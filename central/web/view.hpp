@@ -61,6 +61,12 @@ class Table {
 [[nodiscard]] Html device_link(const std::string& name);
 /// name: its id, and the key of its heading after "part.".
 [[nodiscard]] Html section(const View& view, const std::string& name, const Html& body);
+/// Replaces <details> on pages that refresh, because a reload would close that. The field `open` of
+/// the query lists the ids that are open, so an id must not contain a dot.
+[[nodiscard]] Html disclosure(
+    const View& view, const std::string& id, const Html& summary, const Html& body
+);
+[[nodiscard]] bool is_disclosed(const View& view, const std::string& id);
 /// One entry of a <dl>.
 [[nodiscard]] Html fact(const Html& name, const Html& value);
 /// What the commands say, which is English in every language.
@@ -73,12 +79,6 @@ class Table {
 [[nodiscard]] Html keep_time(const View& view, const KeepTimes& keeps, const std::string& device);
 /// Why a pour with this code waits (part "why"), or what helps (part "fix").
 [[nodiscard]] Html code_text(const View& view, const std::string& part, const std::string& code);
-/// `counts` is Findings::counts. The last line of each kind says how many were left out.
-[[nodiscard]] Html alert_list(
-    const View& view,
-    const std::vector<Problem>& alerts,
-    const std::map<std::string, std::int64_t>& counts = {}
-);
 
 [[nodiscard]] Html form(
     const View& view, const std::string& action, const Html& fields, const Html& button

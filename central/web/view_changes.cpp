@@ -2,6 +2,7 @@
 #include <set>
 
 #include "central/web/views.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::page {
 
@@ -10,6 +11,35 @@ namespace {
 Html state_text(const View& view, const std::string& state) {
     const Html text = view.translate.term("state.", state);
     return state == "failed" || state == "cut" || state == "broken" ? warning(text) : text;
+}
+
+/// The terminal's advice puts commands between backticks.
+Html next_step_text(const std::string& advice) {
+    Html text;
+    bool is_command = false;
+    for (const std::string& part : split_at(advice, '`')) {
+        text += is_command ? html("<code>{}</code>", {part}) : Html(part);
+        is_command = !is_command;
+    }
+    return html("<span lang='en'>{}</span>", {text});
+}
+
+Html rejection_form(const View& view, const ChangeSummary& summary, const ChangeDetails& details) {
+    if (!view.may(Role::approve) || !summary.here) {
+        return {};
+    }
+    const auto& translate = view.translate;
+    const Html fields =
+        hidden("id", summary.id) + hidden("plan", details.digest) +
+        input(
+            translate("change.comment"), "comment", "required maxlength='600' autocomplete='off'"
+        );
+    return html(
+        "<details id='reject'><summary>{}</summary>{}{}</details>",
+        {translate("change.reject"),
+         paragraph(translate("change.reject_about")),
+         form(view, "/change/reject", fields, translate("change.reject_button"))}
+    );
 }
 
 Html approvals(const View& view, const ChangeSummary& summary, const ChangeDetails& details) {
@@ -38,7 +68,7 @@ Html approvals(const View& view, const ChangeSummary& summary, const ChangeDetai
     }
     const Html list = html("<dl>{}</dl>", {facts});
     return waits ? paragraph(translate("change.terminal")) + list + obstacle +
-                       note(translate("change.roles"))
+                       note(translate("change.roles")) + rejection_form(view, summary, details)
                  : list;
 }
 
@@ -87,24 +117,26 @@ Page change_page(const View& view, const ChangeSummary& summary, const ChangeDet
     Html facts = fact(
         translate("column.state"), state_text(view, summary.state) + verbatim(details.failure)
     );
-    facts += fact(translate("change.way_back"), translate.term("way_back.", details.way_back));
+    if (!details.rejection.empty()) {
+        facts += fact(translate("change.rejected_by"), details.rejection);
+    }
+    if (summary.state != "rejected" && summary.state != "abandoned") {
+        facts += fact(translate("change.way_back"), translate.term("way_back.", details.way_back));
+    }
     if (!summary.window_from.empty() || !summary.window_until.empty()) {
         facts += fact(
             translate("change.window"),
             time_of(when_of(summary.window_from)) + " … " + time_of(when_of(summary.window_until))
         );
     }
-    facts += fact(translate("change.next"), verbatim(details.next));
+    facts += fact(translate("change.next"), next_step_text(details.next));
     Table events(view, {"column.time", "column.action", "column.who"});
     for (const auto& event : details.events) {
         events.add(
             {time_of(when_of(event.at(0))), translate.term("event.", event.at(1)), event.at(2)}
         );
     }
-    const Html sql = html(
-        "<details><summary>{}</summary>{}</details>",
-        {translate("change.sql"), verbatim(details.sql)}
-    );
+    const Html sql = disclosure(view, "sql", translate("change.sql"), verbatim(details.sql));
     const Html evidence =
         paragraph(link_to("/change.md?id=" + url_encoded(summary.key()), translate("change.report"))
         ) +

@@ -37,6 +37,7 @@ class Charges(PageCase):
 
     def test_each_field_narrows_the_search_and_bad_input_keeps_the_form(self):
         boris = add_guest(self.stage.cluster, "Boris", "Berg", "BB01")
+        self.good("bars", "set", "Club", "--day-starts", "06:00", "--device", "a")
         friday = local_time("last friday", 21)
         for hours, ml in ((-24, 100), (0, 9600), (4, 200), (9, 300)):
             self.tap.pour(volume_ml=ml, at=friday + datetime.timedelta(days=-7, hours=hours))
@@ -49,6 +50,7 @@ class Charges(PageCase):
                 ({"day": day, "end": "23:59"}, [9600]), ({"day": "Last Friday"}, [400]),
                 ({"day": "в прошлую пятницу"}, [400]), ({"guest": boris}, [400]), ({"tap": 2}, [400]),
                 ({"amount": "86,4"}, [9600]), ({"amount": "1 - 3"}, [300, 200]), ({"id": "a-3"}, [200]),
+                ({"day": day, "start": "00:30"}, [200]), ({"bar": "Club", "tap": 2}, [400]), ({"bar": "Old Town"}, []),
                 ({"flag": "price_differs"}, [400]), ({"card": "BB01", "tap": 1}, []), ({"card": NASTY}, [])):
             page = search(site, **fields)
             self.assertEqual((page.status, [int(row["Volume, ml"]) for row in page.rows()]), (200, volumes), fields)
@@ -95,7 +97,7 @@ class Charges(PageCase):
         self.assertEqual(list(page.rows("yesterday")[0].values()),
                          ["All bars", "0.30 L", "0.30 L", "2.50", "0.30 L", "0.00 L", "Corrected pours: 2."])
         self.assertEqual({row["Remark"] for row in anna.get(page.link("Corrected")).rows()}, {"Voided", "Corrected"})
-        self.assertEqual({row["Money"] for row in anna.get("/device?name=a").rows("pours")}, {"0.00", "2.50"})
+        self.assertEqual({row["Amount"] for row in anna.get("/device?name=a").rows("pours")}, {"0.00", "2.50"})
         self.sql("UPDATE pours SET amount_charged = 1 WHERE volume_ml = 300")
         self.assertIn("altered", dict(anna.get("/").needs()))
         self.assertEqual(anna.submit(small, VOID, reason="x").refusal, (409, "pour_changed"))
@@ -202,7 +204,7 @@ class Charges(PageCase):
         anna.confirm(anna.submit("/pour?id=1", RESOLVE, card=CARD, reason="x"))
         for code, problems in (("behind_head", {"backup"}), ("missing_grants", {"backup", "unread"})):
             page = anna.get("/")
-            self.assertEqual((set(dict(page.needs())), page.rows("yesterday")[0]["Money"]), (problems, "2.25"))
+            self.assertEqual((set(dict(page.needs())), page.rows("yesterday")[0]["Amount"]), (problems, "2.25"))
             self.assertEqual([anna.get(target).status for target in ("/device?name=a", "/pour?id=1")], [200, 200])
             self.assertEqual(anna.get("/pours").refusal, (403, code))
             self.good("upgrade")

@@ -8,6 +8,7 @@ import ssl
 import subprocess
 import time
 import unittest
+from unittest import mock
 
 import psycopg2
 
@@ -15,10 +16,12 @@ from lab import must, wait_until
 from lab.chain import CARD, Sender, furnish
 from lab.change_case import MORE, WORD, revision
 from lab.long_run import only_long
+from lab.old_release import OLD_BIN, needs_old_release
 from lab.page_case import NASTY, PAGE_ROLE, PASSWORD, PageCase, Visitor
 
 RESOLVE = "/quarantine/resolve"
 APPROVE = "/change/approve"
+REJECT = "/change/reject"
 KIND = "/quarantine?code=unknown_card"
 
 
@@ -56,7 +59,7 @@ class People(PageCase):
         for origin in ("http://other.invalid", "http://127.0.0.1", "null", None):
             refused(anna.post(RESOLVE, form, {"Origin": origin}), "anna", "other_origin")
         refused(boris.post(RESOLVE, of_boris), "boris", "role_too_low")
-        for action in (APPROVE, "/enrol"):
+        for action in (APPROVE, REJECT, "/enrol"):
             refused(anna.post(action, form), "anna", "role_too_low", action)
         for reason in (" ", "x" * 1001):
             refused(anna.post(RESOLVE, {**form, "reason": reason}), "anna", "bad_reason")
@@ -101,6 +104,32 @@ class People(PageCase):
             self.assertEqual(self.verb("people", *words)[1]["error"]["kind"], kind)
         self.assertEqual(self.good("people", "list")["people"],
                          [{"name": "boris", "role": "see", "by_proxy": False, "server_user": ""}])
+
+    def test_changing_ones_password_needs_the_current_one_and_ends_the_other_sessions(self):
+        site = self.serve()
+        self.assertEqual(site.get("/password").refusal, (403, "only_shows"))
+        anna, boris = self.person(site, "anna", "see"), self.person(site, "boris", "see")
+        site.log_in("anna")
+        copied, new = {"Cookie": anna.cookies["tapline_session"]}, " <script>новый пароль "
+
+        def change(**typed):
+            fields = {"current": PASSWORD, "password": new, "repeated": new, **typed}
+            return anna.submit("/password", "/password", **fields)
+
+        for typed, refusal in (({"current": NASTY}, (403, "wrong_current_password")),
+                               ({"repeated": "other"}, (403, "passwords_differ")),
+                               ({"password": "short", "repeated": "short"}, (400, "bad_password"))):
+            again = change(**typed)
+            self.assertEqual((again.refusal, self.recorded()[0]), (refusal, ("anna", "/password", refusal[1])))
+            self.assertNotIn("script", again.body)
+        self.assertIn("is changed", anna.get(change(name="boris").headers["Location"]).text())
+        self.assertEqual([site.get("/").status, anna.get("/", copied).status, boris.get("/").status], [403, 403, 200])
+        self.assertEqual([site.log_in("anna").status, site.log_in("anna", new).status], [403, 303])
+        self.assertNotRegex(str(self.good("people", "log")), "script|horse")
+
+        self.sql(f"REVOKE UPDATE ON tapline.page_account FROM {PAGE_ROLE}")
+        self.assertIn("grants --page-role", change(current=new).text())
+        wait_until(lambda: change().status == 429, 120, "guessing is stopped", 0)
 
     def test_pours_are_charged_once_one_or_all_of_a_kind_that_the_person_saw(self):
         furnish(self.stage.cluster, 1)
@@ -298,12 +327,15 @@ class People(PageCase):
         self.assertEqual(anna.submit("/enrol", "/enrol", name="bar-3").refusal, (403, "other_origin"))
         anna.origin = "https://taps.invalid"
         self.assertEqual(anna.log_in("anna@example.org", "").refusal, (403, "wrong_password"))
-        shown = anna.submit("/enrol", "/enrol", name="bar-3", taps="3, 4")
+        self.assertEqual(anna.get("/password").refusal, (403, "no_password"))
+        shown = anna.submit("/enrol", "/enrol", name="bar-3", taps="3, 4", bar="'><script>")
         self.assertIn("A device that had the name before is refused", shown.text())
         token = shown.text("token")
         must("tapline-agent", ["enroll", self.central.url, "--state-dir", self.stage.path("state")], stdin=token + "\n")
         facts = anna.get("/device?name=bar-3").facts()
         self.assertEqual((facts["Access"], facts["May report for taps"]), ("enrolled", "3, 4"))
+        self.assertEqual(anna.get("/devices").rows()[0]["Bar"], "'><script>")
+        self.assertEqual(anna.get("/enrol").tree.find(".//option").get("value"), "'><script>")
         self.assertEqual(self.recorded()[0], ("anna@example.org", "/enrol", "done"))
         self.assertEqual([kind for kind, _ in anna.get("/device?name=bar-3").needs()], ["unheard"])
 
@@ -356,6 +388,39 @@ class People(PageCase):
         pathlib.Path(self.stage.path("changes/c0001/plan.sql")).write_text("SELECT 'harmless'")
         self.assertIn("change_broken", dict(boris.get("/").needs()))
         self.assertNotIn("harmless", boris.get(change).text())
+
+    def test_a_rejection_ends_the_change_and_its_window_and_tells_the_author_why(self):
+        self.commit_with_snapshot(aaaa=MORE)
+        plan = ("change", "plan", "--title", "x", "--dir", self.files)
+        self.good(*plan, "--from", "yesterday")
+        anna, change = self.person(self.serve(), "anna", "approve"), "/change?id=c0001"
+        window = "SELECT 1 FROM tapline.setting WHERE key = 'planned_window'"
+        form = {**anna.get(change).form(REJECT), "comment": NASTY}
+        for comment in (" ", "x" * 2001):
+            self.assertEqual(anna.post(REJECT, {**form, "comment": comment}).refusal, (400, "bad_comment"))
+        self.assertEqual(anna.post(REJECT, {**form, "plan": "0"}).refusal, (403, "other_plan"))
+        self.assertTrue(self.sql(window))
+
+        page = anna.get(anna.post(REJECT, form).headers["Location"])
+        self.assertEqual((page.facts()["State"], page.form(REJECT), self.sql(window)), ("rejected", None, []))
+        self.assertRegex(page.facts()["Rejected by"], "^anna@page: .*<script>alert")
+        self.assertNotRegex(" ".join(page.facts().values()), "`|rehearsal")
+        self.assertEqual(anna.post(REJECT, form).refusal, (403, "wrong_state"))
+        error = self.refused("wrong_state", "change", "run", "--confirm", WORD)
+        self.assertIn("rejected by anna@page", error["message"])
+
+        self.good(*plan)
+        self.assertIn("c0001 had the same plan, and was rejected", anna.get("/change?id=c0002").text("review"))
+        self.good("change", "reject", "--comment", "still no index")
+        self.assertEqual(self.state()["rejection"]["comment"], "still no index")
+
+    @needs_old_release
+    def test_the_old_release_cannot_run_a_change_that_was_approved_and_then_rejected(self):
+        self.more_is_approved()
+        self.good("change", "reject", "--comment", "not before the weekend")
+        with mock.patch.dict(os.environ, TAPLINE_BIN=OLD_BIN):
+            self.assertIn("abandoned", self.refused("wrong_state", "change", "run", "--confirm", WORD)["message"])
+            self.good("audit", "verify")
 
     def test_no_way_back_from_the_revision_of_the_page_drops_people_unasked(self):
         self.good("downgrade", "t0008_rules")

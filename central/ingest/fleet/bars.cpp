@@ -1,12 +1,15 @@
 #include "central/ingest/fleet/bars.hpp"
 
+#include <algorithm>
 #include <string_view>
 
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
+#include "central/ingest/pours/bar_days.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/natural_order.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::fleet {
@@ -15,18 +18,19 @@ namespace {
 
 constexpr std::size_t max_bar_name_bytes = 100;
 
-// $1 is a name, or NULL for all bars. After each bar's own row, every row holds one of its opening
-// periods, devices or taps. One statement sees them all at the same moment.
+// $1 is a name, or NULL for all but removed bars. After each bar's own row, every row holds one of
+// its opening periods, devices or taps. One statement sees them all at the same moment.
 constexpr std::string_view select_bars_sql = R"sql(
 WITH device AS (SELECT bar, name FROM tapline.controller WHERE status NOT IN ('revoked', 'retired'))
-SELECT b.name, b.time_zone, b.opening_hours IS NOT NULL, i.is_open, lower(i.period), upper(i.period), i.device, i.tap
-FROM tapline.bar b JOIN (
+SELECT b.name, b.time_zone, b.opening_hours IS NOT NULL, i.is_open, lower(i.period), upper(i.period), i.device, i.tap,
+    b.starts
+FROM (SELECT b.*, {} AS starts FROM tapline.bar b
+    WHERE b.name = btrim($1) OR $1::text IS NULL AND (to_jsonb(b) ->> 'removed')::boolean IS NOT TRUE OFFSET 0) b JOIN (
     SELECT name, tapline.bar_is_open(name, now()), NULL::int4range, NULL::text, NULL::integer FROM tapline.bar
     UNION ALL SELECT name, NULL, unnest(opening_hours), NULL, NULL FROM tapline.bar
     UNION ALL SELECT bar, NULL, NULL, name, NULL FROM device
     UNION SELECT d.bar, NULL, NULL, NULL, t.tap_id FROM device d JOIN tapline.controller_tap t ON t.controller = d.name
 ) AS i (bar, is_open, period, device, tap) ON i.bar = b.name
-WHERE $1::text IS NULL OR b.name = btrim($1)
 ORDER BY b.name, i.period NULLS FIRST, i.device NULLS FIRST, i.tap NULLS FIRST
 )sql";
 
@@ -39,6 +43,7 @@ struct BarRow {
     std::optional<int> closes_minute;
     std::optional<std::string> device;
     std::optional<std::int64_t> tap;
+    int day_start_minute = 0;
 };
 
 // AT TIME ZONE reads CET as a fixed offset without summer time, and Etc/GMT+1 as west of Greenwich.
@@ -65,15 +70,43 @@ INSERT INTO tapline.controller_event (controller, action, who, detail)
 SELECT name, 'bar', $3, $2 FROM tapline.controller WHERE bar = $1
 )sql";
 
-void check_bar_name(const std::string& name) {
-    if (trimmed(name).empty() || name.size() > max_bar_name_bytes || printable(name) != name) {
-        throw Error(
-            ErrorKind::usage,
-            "bad_bar_name",
-            "'" + printable(name) + "' can't be the name of a bar",
-            fmt::format("use one line of at most {} bytes", max_bar_name_bytes)
-        );
-    }
+// $1 a device, $2 an array of one time -> the row of former_bar that would end its stay at that
+// time
+constexpr std::string_view stay_until_sql = R"sql(
+SELECT $1::text, t.at, s.bar FROM unnest($2::timestamptz[]) AS t (at) JOIN (
+    SELECT left_at, bar FROM tapline.former_bar WHERE controller = $1
+    UNION ALL SELECT 'infinity', bar FROM tapline.controller WHERE name = $1) s ON s.left_at >= t.at
+ORDER BY s.left_at LIMIT 1
+)sql";
+
+constexpr std::string_view insert_stay_sql =
+    "INSERT INTO tapline.former_bar (controller, left_at, bar) {} ON CONFLICT DO NOTHING";
+
+// $1 and $2 as above, where a NULL time means always; $3 who
+constexpr std::string_view forget_later_moves_sql = R"sql(
+WITH forgotten AS (
+    DELETE FROM tapline.former_bar WHERE controller = $1 AND left_at > coalesce(($2::timestamptz[])[1], '-infinity'))
+INSERT INTO tapline.controller_event (controller, action, who, detail)
+VALUES ($1, 'bar_since', $3, coalesce(($2::timestamptz[])[1]::text, 'always'))
+)sql";
+
+constexpr std::string_view mark_bar_removed_sql = R"sql(
+WITH tokens AS (UPDATE tapline.image_token SET bar = NULL WHERE bar = $1)
+UPDATE tapline.bar SET removed = true WHERE name = $1
+AND (EXISTS (SELECT FROM tapline.former_bar WHERE bar = $1) OR EXISTS (SELECT FROM tapline.archived_takings WHERE bar = $1))
+)sql";
+
+bool has_bar_days(pg::Session& session) {
+    return !session.run("SELECT to_regclass('tapline.former_bar')")[0].is_null(0);
+}
+
+[[noreturn]] void throw_needs_revision(std::string_view feature, std::string_view revision) {
+    throw Error(
+        ErrorKind::refused,
+        "behind_head",
+        fmt::format("{} needs the revision {}, which this database lacks", feature, revision),
+        "run `tapline-central upgrade`, or in production `tapline-central change apply`"
+    );
 }
 
 std::string find_time_zone(pg::Session& session, const std::string& name) {
@@ -91,7 +124,8 @@ std::string find_time_zone(pg::Session& session, const std::string& name) {
 
 std::vector<Bar> select_bars(pg::Session& session, const std::optional<std::string>& name) {
     std::vector<Bar> bars;
-    for (const BarRow& row : pg::decode_all<BarRow>(session.query(select_bars_sql, name))) {
+    const std::string sql = fmt::format(select_bars_sql, pours::day_start_minute_sql);
+    for (const BarRow& row : pg::decode_all<BarRow>(session.query(sql, name))) {
         if (row.opens_minute && row.closes_minute) {
             bars.back().hours->push_back({*row.opens_minute, *row.closes_minute});
         } else if (row.device) {
@@ -100,8 +134,13 @@ std::vector<Bar> select_bars(pg::Session& session, const std::optional<std::stri
             bars.back().taps.push_back(*row.tap);
         } else {
             const auto hours = row.has_hours ? std::optional(OpeningHours()) : std::nullopt;
-            bars.push_back({row.name, row.time_zone, hours, row.open_now, {}, {}});
+            bars.push_back(
+                {row.name, row.time_zone, hours, row.open_now, {}, {}, row.day_start_minute}
+            );
         }
+    }
+    for (Bar& record : bars) {
+        std::ranges::sort(record.devices, natural_less);
     }
     return bars;
 }
@@ -134,6 +173,9 @@ void move_devices(
     const std::string& name,
     const std::string& who
 ) {
+    if (session.run("SELECT to_regclass('tapline.page_account')")[0].is_null(0)) {
+        throw_needs_revision("a device's bar", "t0009_page");
+    }
     for (const std::string& device : devices) {
         if (session.query(move_device_sql, device, name, who).affected() == 0) {
             throw Error(
@@ -146,10 +188,97 @@ void move_devices(
     }
 }
 
+/// Returns nothing for "always".
+std::optional<std::int64_t> find_move_time_us(
+    pg::Session& session, const std::string& device, const Backdating& backdating
+) {
+    const std::int64_t since_us = backdating.since_us.value_or(0);
+    if (since_us <= 0) {
+        return std::nullopt;
+    }
+    const std::int64_t now_us =
+        session.run("SELECT (extract(epoch FROM now()) * 1000000)::bigint")[0].integer(0);
+    if (since_us > now_us) {
+        throw Error(
+            ErrorKind::usage,
+            "future_move",
+            "the time of the move is in the future",
+            "run this command once the device has moved"
+        );
+    }
+    pg::ArrayBuilder since;
+    since.timestamp_us(since_us);
+    const pg::Result stay = session.query(stay_until_sql, device, since);
+    if (stay.empty() || stay[0].is_null(2)) {
+        return since_us;
+    }
+    const auto old_start = backdating.day_starts_us.find(std::string(stay[0].text(2)));
+    return old_start == backdating.day_starts_us.end()
+               ? since_us
+               : std::clamp(old_start->second, since_us, now_us);
+}
+
+std::map<std::string, std::int64_t> move_devices_since(
+    pg::Session& session,
+    const std::vector<std::string>& devices,
+    const std::string& name,
+    const std::string& who,
+    const Backdating& backdating
+) {
+    std::map<std::string, std::int64_t> moved_us;
+    for (const std::string& device : devices) {
+        session.query("SELECT FROM tapline.controller WHERE name = $1 FOR NO KEY UPDATE", device);
+        const auto since_us = find_move_time_us(session, device, backdating);
+        pg::ArrayBuilder since;
+        since.timestamp_us(since_us);
+        session.query(fmt::format(insert_stay_sql, stay_until_sql), device, since);
+        move_devices(session, {device}, name, who);
+        session.query(forget_later_moves_sql, device, since, who);
+        if (since_us) {
+            moved_us[device] = *since_us;
+        }
+    }
+    return moved_us;
+}
+
+void store_day_start(pg::Session& session, const std::string& name, std::optional<int> minute) {
+    session.query("UPDATE tapline.bar SET day_start_minute = $2 WHERE name = $1", name, minute);
+}
+
 }  // namespace
 
+void check_bar_name(const std::string& name) {
+    if (trimmed(name).empty() || name.size() > max_bar_name_bytes || printable(name) != name) {
+        throw Error(
+            ErrorKind::usage,
+            "bad_bar_name",
+            "'" + printable(name) + "' can't be the name of a bar",
+            fmt::format("use one line of at most {} bytes", max_bar_name_bytes)
+        );
+    }
+}
+
+void require_bar_days(pg::Session& session, std::string_view feature) {
+    if (!has_bar_days(session)) {
+        throw_needs_revision(feature, "t0021_bar_days");
+    }
+}
+
+std::vector<std::string> bar_names(pg::Session& session) {
+    auto names = pg::decode_all<std::string>(session.run(
+        session.run(can_read_bars_sql)[0].boolean(0)
+            ? "SELECT name FROM tapline.bar b WHERE (to_jsonb(b) ->> 'removed')::boolean IS NOT "
+              "TRUE"
+            : "SELECT DISTINCT bar FROM tapline.controller WHERE bar IS NOT NULL"
+    ));
+    std::sort(names.begin(), names.end(), natural_less);
+    return names;
+}
+
 std::vector<Bar> list_bars(pg::Session& session) {
-    return select_bars(session, std::nullopt);
+    std::vector<Bar> bars = select_bars(session, std::nullopt);
+    std::ranges::sort(bars, natural_less, &Bar::name);
+    return bars;
 }
 
 Bar get_bar(pg::Session& session, const std::string& name) {
@@ -168,9 +297,8 @@ Bar get_bar(pg::Session& session, const std::string& name) {
 Bar set_bar(
     pg::Session& session, const std::string& name, const BarUpdate& update, const std::string& who
 ) {
-    check_bar_name(name);
     pg::Transaction transaction(session);
-    session.query(create_and_lock_bar_sql, name);
+    create_bar(session, name);
     Bar record = get_bar(session, name);
     if (update.time_zone == "none") {
         record.time_zone.reset();
@@ -183,6 +311,16 @@ Bar set_bar(
         record.hours = parse_opening_hours(update.hours);
     }
     store_bar(session, record);
+    if (!update.day_start.empty()) {
+        require_bar_days(session, "--day-starts");
+        const auto minute = update.day_start == "none"
+                                ? std::nullopt
+                                : std::optional(parse_day_start(update.day_start));
+        store_day_start(session, record.name, minute);
+    } else if (record.hours == OpeningHours() && record.day_start_minute != 0 && has_bar_days(session)) {
+        // A bar that closes for a while must not have its past nights cut at midnight.
+        store_day_start(session, record.name, record.day_start_minute);
+    }
     move_devices(session, update.add_devices, record.name, who);
     record = get_bar(session, name);
     transaction.commit();
@@ -203,7 +341,8 @@ Bar rename_bar(
             ErrorKind::refused,
             "bar_exists",
             fmt::format("there is already a bar '{}'", new_name),
-            "to merge two bars, move the devices with `tapline-central controllers bar`"
+            "to merge two bars, move the devices with `tapline-central controllers bar`; "
+            "a removed bar keeps its name until you rename it"
         );
     }
     session.query(log_bar_devices_sql, record.name, new_name, who);
@@ -226,22 +365,52 @@ void remove_bar(pg::Session& session, const std::string& name, const std::string
     }
     session.query(log_bar_devices_sql, record.name, "", who);
     session.query("UPDATE tapline.controller SET bar = NULL WHERE bar = $1", record.name);
-    session.query("DELETE FROM tapline.bar WHERE name = $1", record.name);
+    drop_empty_bar(session, record.name);
     transaction.commit();
 }
 
-void assign_to_bar(
+std::map<std::string, std::int64_t> assign_to_bar(
     pg::Session& session,
     const std::vector<std::string>& devices,
     const std::string& name,
-    const std::string& who
+    const std::string& who,
+    const std::optional<Backdating>& backdating
 ) {
     if (!trimmed(name, " ").empty()) {
         check_bar_name(name);
     }
     pg::Transaction transaction(session);
-    move_devices(session, devices, name, who);
+    std::map<std::string, std::int64_t> moved_us;
+    if (backdating) {
+        moved_us = move_devices_since(session, devices, name, who, *backdating);
+    } else {
+        move_devices(session, devices, name, who);
+    }
     transaction.commit();
+    return moved_us;
+}
+
+void create_bar(pg::Session& session, const std::string& name) {
+    check_bar_name(name);
+    session.query(create_and_lock_bar_sql, name);
+    if (has_bar_days(session)) {
+        session.query("UPDATE tapline.bar SET removed = false WHERE name = btrim($1)", name);
+    }
+}
+
+void place_device(
+    pg::Session& session, const std::string& device, const std::string& name, const std::string& who
+) {
+    if (!name.empty()) {
+        check_bar_name(name);
+        move_devices(session, {device}, name, who);
+    }
+}
+
+void drop_empty_bar(pg::Session& session, const std::string& name) {
+    if (!has_bar_days(session) || session.query(mark_bar_removed_sql, name).affected() == 0) {
+        session.query("DELETE FROM tapline.bar WHERE name = $1", name);
+    }
 }
 
 }  // namespace tapline::fleet

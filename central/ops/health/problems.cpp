@@ -123,12 +123,14 @@ std::vector<Problem> problems_of(const Device& device, When now, bool held) {
     };
     // A device that central turns away looks silent or stuck, too; only the cause is named.
     if (device.pending_since.known()) {
-        add("pending", device.pending_since);
+        // Approval is a routine step, unless pours are known to wait for it.
+        add("pending", device.pending_since).severity =
+            device.unsent > 0 ? ProblemSeverity::critical : ProblemSeverity::warning;
     } else if (!device.fork.empty()) {
         add("fork", device.fork_since);
     } else if (!device.heard.known() && device.status == "enrolled") {
         add("unheard");
-    } else if (device.heard.known() && now.utc_s - device.heard.utc_s > fleet::silent_after_s(device.heartbeat_s)) {
+    } else if (device.heard.known() && !device.is_online(now)) {
         add("silent", device.heard);
     } else if (device.stuck_since.known() && !held) {
         add("stuck", device.stuck_since, std::to_string(device.waiting));
