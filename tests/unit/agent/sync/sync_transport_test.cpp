@@ -12,6 +12,7 @@
 #include <boost/asio/write.hpp>
 #include <catch2/catch.hpp>
 #include <linux/filter.h>
+#include <netinet/tcp.h>
 
 #include "agent/sync/https_transport.hpp"
 #include "common/error.hpp"
@@ -90,6 +91,16 @@ bool say(tcp::socket& socket, const std::string& bytes) {
     boost::system::error_code failure;
     asio::write(socket, asio::buffer(bytes), failure);
     return !failure;
+}
+
+/// qemu-user passes on only the first four bytes.
+bool has_tcp_info() {
+    asio::io_context io;
+    tcp::socket socket(io, tcp::v4());
+    tcp_info info{};
+    socklen_t size = sizeof info;
+    REQUIRE(::getsockopt(socket.native_handle(), IPPROTO_TCP, TCP_INFO, &info, &size) == 0);
+    return size > sizeof(int);
 }
 
 const std::string answer = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nX-Test: yes\r\n\r\nok";
@@ -333,6 +344,10 @@ TEST_CASE("Transport: a connection that was idle too long is replaced") {
 }
 
 TEST_CASE("Transport: a large request gets no extra time on a link that drops every packet") {
+    if (!has_tcp_info()) {
+        WARN("not tested: this emulator has no TCP_INFO");
+        return;
+    }
     std::atomic<bool> dropping{false};
     std::atomic<bool> gave_up{false};
     Scripted server([&](tcp::socket& socket, int) {
