@@ -85,7 +85,7 @@ struct Versions {
 /// By the device's name.
 using DeviceVersions = std::map<std::string, Versions>;
 
-/// Today's charged pours of one bar, with their corrections.
+/// Today's charged pours of one bar, as `takings` counts them.
 struct Today {
     std::int64_t volume_ml = 0;
     std::int64_t cents = 0;

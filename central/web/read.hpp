@@ -16,7 +16,7 @@ inline constexpr std::int64_t max_kegs = 200;
 inline constexpr std::int64_t max_quarantined_a_day = 20'000;
 
 /// Returns a subquery like tapline.receipt, with each pour's last correction applied. It adds the
-/// column is_corrected. `key_type` is that of keg_id.
+/// columns is_corrected, sold_ml and sold_amount. `key_type` is that of keg_id.
 [[nodiscard]] std::string corrected_receipts_sql(
     bool has_charge_records, std::string_view key_type
 );

@@ -25,12 +25,12 @@ FROM (SELECT (value::json ->> 'from')::timestamptz AS opens, value::json ->> 'ti
     FROM tapline.setting WHERE key = 'planned_window' OFFSET 0) w WHERE w.closes IS NULL OR w.closes > now()
 )sql";
 
-// {0} is join_last_correction, and {1} the type of keys.
+// {0} join_last_correction, {1} the type of keys, {2} join_accepted_edit, {3} sold_columns_sql
 constexpr std::string_view with_corrections_sql = R"sql((
 SELECT r.journal_id, r.epoch, r.seq, r.pour_id, r.guest_id, r.recorded_at, r.corrected_at, r.settled_at,
     coalesce(c.new_keg_id::{1}, r.keg_id::{1}) AS keg_id, coalesce(c.new_volume_ml, r.volume_ml) AS volume_ml,
-    coalesce(c.new_amount, r.amount) AS amount, c.seq IS NOT NULL AS is_corrected
-FROM tapline.receipt r {0}))sql";
+    coalesce(c.new_amount, r.amount) AS amount, c.seq IS NOT NULL AS is_corrected, {3}
+FROM tapline.receipt r {0} {2}))sql";
 
 constexpr std::string_view hour_starts_sql =
     "SELECT date_trunc('hour', $1::timestamptz) - make_interval(hours => n) FROM "
@@ -128,9 +128,17 @@ class DashboardReader {
 }  // namespace
 
 std::string corrected_receipts_sql(bool has_charge_records, std::string_view key_type) {
-    return has_charge_records
-               ? fmt::format(with_corrections_sql, pours::join_last_correction, key_type)
-               : "(SELECT *, false AS is_corrected FROM tapline.receipt)";
+    if (!has_charge_records) {
+        return "(SELECT *, false AS is_corrected, volume_ml AS sold_ml, amount AS sold_amount"
+               " FROM tapline.receipt)";
+    }
+    return fmt::format(
+        with_corrections_sql,
+        pours::join_last_correction,
+        key_type,
+        pours::join_accepted_edit,
+        pours::sold_columns_sql
+    );
 }
 
 DashboardData read_dashboard(

@@ -32,18 +32,19 @@ LEFT JOIN unnest($1::text[], $2::timestamptz[], $3::timestamptz[], $4::timestamp
 // by hash.
 constexpr std::string_view two_days_sql = R"sql(
 SELECT d.bar, CASE WHEN x.at >= d.yesterday AND x.at < d.tomorrow THEN x.at >= d.today END,
-    sum(x.volume_ml), (sum(x.amount) * 100)::bigint, coalesce(sum(x.charged_ml), 0), coalesce(sum(x.charged) * 100, 0)::bigint,
+    sum(x.volume_ml), sum(x.sold_ml), (sum(x.sold_amount) * 100)::bigint,
+    coalesce(sum(x.charged_ml), 0), coalesce(sum(x.charged) * 100, 0)::bigint,
     count(*) FILTER (WHERE x.is_altered), count(*) FILTER (WHERE x.is_corrected)
 FROM (
-    SELECT r.journal_id, coalesce(r.corrected_at, p.poured::timestamptz, r.settled_at) AS at, r.volume_ml, r.amount,
-        r.is_corrected, p.ml::int AS charged_ml, p.amount::numeric AS charged,
+    SELECT r.journal_id, coalesce(r.corrected_at, p.poured::timestamptz, r.settled_at) AS at, r.volume_ml,
+        r.sold_ml, r.sold_amount, r.is_corrected, p.ml::int AS charged_ml, p.amount::numeric AS charged,
         (p.ml::int, p.amount::numeric) IS DISTINCT FROM (r.volume_ml, r.amount) AND NOT {3} AS is_altered
     FROM {2} r LEFT JOIN ({0}
     ) AS p (id, tap, payer, keg, ml, amount, poured, made) ON p.id::{1} = r.pour_id
     WHERE r.settled_at >= to_timestamp($5::bigint - 86400)
     AND coalesce(r.corrected_at >= to_timestamp($5::bigint) AND r.corrected_at < to_timestamp($6::bigint), true)
     UNION ALL
-    SELECT r.journal_id, r.corrected_at, r.volume_ml, r.amount, r.is_corrected, NULL, NULL, false FROM {2} r
+    SELECT r.journal_id, r.corrected_at, r.volume_ml, r.sold_ml, r.sold_amount, r.is_corrected, NULL, NULL, false FROM {2} r
     WHERE r.settled_at >= to_timestamp($6::bigint - 86400) AND r.corrected_at >= to_timestamp($6::bigint)
 ) x {4}
 GROUP BY 1, 2
@@ -53,7 +54,8 @@ struct DaySums {
     std::string bar;
     std::optional<bool> is_today;  ///< nullopt: neither today nor yesterday
     std::int64_t drawn_ml = 0;
-    std::int64_t cents = 0;
+    std::int64_t sold_ml = 0;
+    std::int64_t sold_cents = 0;
     std::int64_t charged_ml = 0;
     std::int64_t charged_cents = 0;
     std::int64_t altered = 0;
@@ -64,10 +66,7 @@ struct DaySums {
 constexpr std::string_view receipts_as_pours_sql =
     "SELECT pour_id, 0, guest_id, keg_id, volume_ml, amount, corrected_at, settled_at FROM {} r";
 
-constexpr std::string_view waiting_time_sql =
-    "coalesce(q.corrected_at, q.recorded_at, q.created_at)";
-
-// In both, {0} is the joins and {1} waiting_time_sql.
+// In both, {0} is the joins and {1} quarantined_time_sql.
 constexpr std::string_view written_off_sql = R"sql(
 SELECT d.bar, sum(w.volume_ml) FROM tapline.write_off w JOIN tapline.quarantine q USING (quarantine_id) {0}
 WHERE {1} >= d.yesterday AND {1} < d.today GROUP BY 1
@@ -121,6 +120,11 @@ class TwoDaysReader {
         return days_.join_bar(journal_id, time).append(join_two_days_sql);
     }
 
+    [[nodiscard]] std::string for_quarantine(std::string_view sql) const {
+        const std::string_view time = pours::quarantined_time_sql;
+        return fmt::format(fmt::runtime(sql), joins("q.journal_id", time), time);
+    }
+
     template <typename... Args>
     pg::Result query(const std::string& sql, const Args&... more) {
         return source_.session.query(sql, bars_, starts_[0], starts_[1], starts_[2], more...);
@@ -143,8 +147,8 @@ class TwoDaysReader {
         for (const DaySums& sums : pg::decode_all<DaySums>(rows)) {
             if (sums.is_today.value_or(false)) {
                 Today& today = today_[sums.bar];
-                today.volume_ml = sums.drawn_ml;
-                today.cents = sums.cents;
+                today.volume_ml = sums.sold_ml;
+                today.cents = sums.sold_cents;
             } else if (sums.is_today.has_value()) {
                 takings_[sums.bar] = {
                     .drawn_ml = sums.drawn_ml,
@@ -160,18 +164,13 @@ class TwoDaysReader {
         if (!source_.has_charge_records) {
             return;
         }
-        const std::string sql =
-            fmt::format(written_off_sql, joins("q.journal_id", waiting_time_sql), waiting_time_sql);
-        for (const pg::Row row : query(sql)) {
+        for (const pg::Row row : query(for_quarantine(written_off_sql))) {
             takings_[std::string(row.text(0))].written_off_ml = row.integer(1);
         }
     }
 
     void read_quarantined() {
-        const pg::Result rows = query(
-            fmt::format(quarantined_sql, joins("q.journal_id", waiting_time_sql), waiting_time_sql),
-            max_quarantined_a_day + 1
-        );
+        const pg::Result rows = query(for_quarantine(quarantined_sql), max_quarantined_a_day + 1);
         if (rows.rows() > max_quarantined_a_day) {
             throw Error(
                 ErrorKind::data,

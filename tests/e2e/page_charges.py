@@ -104,6 +104,18 @@ class Charges(PageCase):
         self.verb("reconcile", "--accept", "--reason", "agreed with the guest")
         self.assertNotIn("altered", dict(anna.get("/").needs()))
 
+    def test_today_counts_accepted_edits_and_deletions_as_takings_does(self):
+        for ml in (100, 200, 400):
+            self.tap.pour(volume_ml=ml)
+        self.sql("UPDATE pours SET amount_charged = 1, volume_ml = 300 WHERE volume_ml = 400;"
+                 "DELETE FROM pours WHERE volume_ml = 200")
+        self.verb("reconcile", "--accept", "--reason", "agreed with the guest")
+        site = self.serve()
+        page = site.get("/")
+        self.assertIn("today 0.40 L", page.text("headline-volume"))
+        self.assertIn("today 1.90", page.text("headline-money"))
+        self.assertRegex(site.get("/takings?from=today").text(), "0.40 L.*1.90")
+
     def test_names_need_the_grant_and_the_role_and_a_doubtful_pour_offers_its_candidates(self):
         boris = add_guest(self.stage.cluster, "Boris", "Berg", "BB01")
         add_guest(self.stage.cluster, "Clara", "Berg", "CC01")

@@ -25,6 +25,10 @@ coalesce((to_jsonb(b) ->> 'day_start_minute')::int,
 inline constexpr std::string_view indexed_time_sql =
     "coalesce(r.corrected_at, r.settled_at, r.recorded_at, to_timestamp(0))";
 
+/// The time at which the quarantined pour `q` counts.
+inline constexpr std::string_view quarantined_time_sql =
+    "coalesce(q.corrected_at, q.recorded_at, q.created_at)";
+
 /// A business day of one bar, or another span of its time.
 struct BarDay {
     std::string bar;

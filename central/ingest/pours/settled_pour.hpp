@@ -63,4 +63,20 @@ LEFT JOIN (
 ) c ON (c.journal_id, c.epoch, c.seq) = (r.journal_id, r.epoch, r.seq)
 )sql";
 
+/// Follows join_last_correction. It adds a pour's accepted edit or deletion as `a`, unless its
+/// correction is newer.
+inline constexpr std::string_view join_accepted_edit = R"sql(
+LEFT JOIN (
+    SELECT DISTINCT ON (d.journal_id, d.epoch, d.seq) d.journal_id, d.epoch, d.seq, d.accepted_at,
+        coalesce(d.volume_ml, 0) AS volume_ml, coalesce(d.amount, 0) AS amount
+    FROM tapline.accepted_pour d WHERE d.code IN ('pour_changed', 'pour_gone')
+    ORDER BY d.journal_id, d.epoch, d.seq, d.accepted_at DESC) a
+ON (a.journal_id, a.epoch, a.seq) = (r.journal_id, r.epoch, r.seq) AND a.accepted_at > coalesce(c.created_at, '-infinity')
+)sql";
+
+/// What a pour counts for in the takings. It needs both joins.
+inline constexpr std::string_view sold_columns_sql =
+    "coalesce(a.volume_ml, c.new_volume_ml, r.volume_ml) AS sold_ml,"
+    " coalesce(a.amount, c.new_amount, r.amount) AS sold_amount";
+
 }  // namespace tapline::pours

@@ -24,16 +24,6 @@ constexpr std::string_view takings_settings_sql =
     "SET LOCAL jit = off; SET LOCAL enable_nestloop = off; SET LOCAL enable_mergejoin = off;"
     " SET LOCAL enable_sort = off; SET LOCAL work_mem = '32MB'";
 
-// The newest of a pour's correction `c` and its accepted edit or deletion `a` applies.
-constexpr std::string_view join_adjustments_sql = R"sql({}
-LEFT JOIN (
-    SELECT DISTINCT ON (d.journal_id, d.epoch, d.seq) d.journal_id, d.epoch, d.seq, d.accepted_at,
-        coalesce(d.volume_ml, 0) AS volume_ml, coalesce(d.amount, 0) AS amount
-    FROM tapline.accepted_pour d WHERE d.code IN ('pour_changed', 'pour_gone')
-    ORDER BY d.journal_id, d.epoch, d.seq, d.accepted_at DESC) a
-ON (a.journal_id, a.epoch, a.seq) = (r.journal_id, r.epoch, r.seq) AND a.accepted_at > coalesce(c.created_at, '-infinity')
-)sql";
-
 // OFFSET 0 has each pour's time computed once.
 constexpr std::string_view daily_totals_sql = R"sql(
 SELECT business.day, place.bar, count(*) FILTER (WHERE r.ml <> 0 OR r.amount <> 0) AS pours, sum(r.ml) AS ml, sum(r.amount) AS amount
@@ -91,15 +81,10 @@ std::string daily_totals(
     return fmt::format(
         fmt::runtime(daily_totals_sql),
         fmt::arg("time", counted_time_sql(session, rules)),
-        fmt::arg(
-            "values",
-            is_adjusted ? "coalesce(a.volume_ml, c.new_volume_ml, r.volume_ml),"
-                          " coalesce(a.amount, c.new_amount, r.amount)"
-                        : "r.volume_ml, r.amount"
-        ),
+        fmt::arg("values", is_adjusted ? sold_columns_sql : "r.volume_ml, r.amount"),
         fmt::arg(
             "adjustments",
-            is_adjusted ? fmt::format(join_adjustments_sql, join_last_correction) : ""
+            is_adjusted ? std::string(join_last_correction).append(join_accepted_edit) : ""
         ),
         fmt::arg("condition", condition),
         fmt::arg("join_day", days.join_day("r.journal_id", "r.at"))
@@ -224,11 +209,10 @@ class TakingsReader {
     }
 
     void count_quarantined() {
-        constexpr std::string_view time = "coalesce(q.corrected_at, q.recorded_at, q.created_at)";
         const std::string sql = fmt::format(
             "SELECT count(*) FROM tapline.quarantine q {} WHERE q.state = 'waiting' AND {}",
-            days_.join_bar("q.journal_id", time),
-            in_days_sql(time, "place.bar", "$1")
+            days_.join_bar("q.journal_id", quarantined_time_sql),
+            in_days_sql(quarantined_time_sql, "place.bar", "$1")
         );
         report_.quarantined_pours = session_.query(sql, days_parameter(spans_))[0].integer(0);
     }

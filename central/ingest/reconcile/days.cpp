@@ -244,8 +244,6 @@ std::vector<TapDay> read_bar_days(
     const std::optional<std::int64_t>& tap_id,
     const std::vector<pours::BarDay>& days
 ) {
-    constexpr std::string_view waiting_time =
-        "coalesce(q.corrected_at, q.recorded_at, q.created_at)";
     const pours::BarDays calendar(books.session());
     calendar.require_grants();
     const pours::TimeRange span = pours::span_of(days);
@@ -263,8 +261,8 @@ std::vector<TapDay> read_bar_days(
         ),
         fmt::format(
             waiting_sql,
-            calendar.join_bar("q.journal_id", waiting_time),
-            pours::in_days_sql(waiting_time, "place.bar", "$3")
+            calendar.join_bar("q.journal_id", pours::quarantined_time_sql),
+            pours::in_days_sql(pours::quarantined_time_sql, "place.bar", "$3")
         ),
         pours::days_parameter(days)};
     return read_taps(books, tap_id, queries);
