@@ -144,6 +144,36 @@ void apply_rules(ParseTree& node) {
     }
 }
 
+/// t.a -> a, except in subqueries, where the bare name may be another table's column.
+void drop_qualifier(ParseTree& node, const std::string& table) {
+    if (!node.is_structured() || node.contains("SelectStmt")) {
+        return;
+    }
+    if (node.contains("ColumnRef")) {
+        ParseTree& fields = node.at("ColumnRef").at("fields");
+        if (fields.size() == 2 && fields.back().contains("String") &&
+            fields.front().value("/String/sval"_json_pointer, "") == table) {
+            fields.erase(0);
+        }
+        return;
+    }
+    for (ParseTree& child : node) {
+        drop_qualifier(child, table);
+    }
+}
+
+/// PostgreSQL 15 qualifies the columns of a view of one table, and later versions don't.
+void unqualify_single_table(ParseTree& tree) {
+    const auto select = "/stmts/0/stmt/SelectStmt"_json_pointer;
+    const auto from = select / "fromClause";
+    if (!tree.contains(from / 0 / "RangeVar") || tree.at(from).size() != 1) {
+        return;
+    }
+    const ParseTree& table = tree.at(from / 0 / "RangeVar");
+    const std::string name = table.value("relname", "");
+    drop_qualifier(tree.at(select), table.value("/alias/aliasname"_json_pointer, name));
+}
+
 std::optional<std::string> tree_of(const std::string& sql) {
     sql::Tree parsed = sql::Tree::parse(sql);
     // "1) ; SELECT (2" is no expression: a frame must stay one statement.
@@ -153,6 +183,7 @@ std::optional<std::string> tree_of(const std::string& sql) {
     ParseTree tree = std::move(parsed).release();
     drop_positions(tree);
     apply_rules(tree);
+    unqualify_single_table(tree);
     return json_text(tree);
 }
 

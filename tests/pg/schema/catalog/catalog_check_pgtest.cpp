@@ -83,6 +83,13 @@ TEST_CASE("Check.SnapshotsInTheTreeAreWhatTheRevisionsMake") {
         REQUIRE(kept);
         // On each server that the built-in ones count for.
         catalog::Snapshot expected = *kept;
+        REQUIRE(catalog::compare(expected.catalog, made.catalog).empty());
+        for (auto& [name, object] : expected.catalog.objects) {
+            // Each version spells a view in its own way.
+            if (name.starts_with("view ")) {
+                object.attributes = made.catalog.objects.at(name).attributes;
+            }
+        }
         expected.catalog.server_major = made.catalog.server_major;
         CHECK(catalog::snapshot_text(expected) == catalog::snapshot_text(made));
     }

@@ -46,6 +46,11 @@ TEST_CASE("Normalise.WhatARestorePrintsDifferentlyIsTheSame") {
         {"timezone('utc'::text, now())", "(now() AT TIME ZONE 'utc'::text)"},
         {"\"substring\"(a, 1, 2)", "SUBSTRING(a FROM 1 FOR 2)"},
         {"now()", "CURRENT_TIMESTAMP"},
+        // These are views as PostgreSQL 15 and 16 print them.
+        {"SELECT setting.value FROM tapline.setting WHERE (setting.key = 'x'::text);",
+         "SELECT value FROM tapline.setting WHERE (key = 'x'::text);"},
+        {"SELECT x.a FROM t x WHERE (x.b IN (SELECT u.b FROM u WHERE (u.a = x.a))) GROUP BY x.a;",
+         "SELECT a FROM t x WHERE (b IN (SELECT u.b FROM u WHERE (u.a = x.a))) GROUP BY a;"},
     };
     for (const Pair& pair : pairs) {
         INFO(pair.a << "\n" << pair.b << "\n" << normalised(pair.a) << "\n" << normalised(pair.b));
@@ -79,6 +84,10 @@ TEST_CASE("Normalise.WhatMeansSomethingElseStaysDifferent") {
         {"now()", "CURRENT_TIMESTAMP(0)"},
         {"now()", "public.now()"},
         {"SELECT a FROM t", "SELECT b FROM t"},
+        {"SELECT t.a FROM t;", "SELECT b FROM t;"},
+        {"SELECT t.a FROM t, u;", "SELECT u.a FROM t, u;"},
+        {"SELECT t.a FROM t FULL JOIN u USING (a);", "SELECT a FROM t FULL JOIN u USING (a);"},
+        {"SELECT (SELECT t.a FROM u) FROM t;", "SELECT (SELECT a FROM u) FROM t;"},
         {"nextval('a'::regclass)", "nextval('b'::regclass)"},
     };
     for (const Pair& pair : pairs) {
