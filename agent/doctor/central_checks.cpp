@@ -42,7 +42,7 @@ using namespace std::chrono_literals;
 
 constexpr std::chrono::milliseconds answer_limit = 4s;
 constexpr std::chrono::milliseconds group_limit = 5s;
-constexpr int tries = 2;
+constexpr int max_hellos = 5;
 
 /// One way to central. Nothing here moves.
 class Way {
@@ -343,7 +343,7 @@ void ask_versions(
         tell(clock);
         return;
     }
-    for (int i = 0; i < tries; ++i) {
+    for (int i = 0; i < max_hellos; ++i) {
         auto question = compose(journal, shown);
         question.hello.heartbeat_s = settings.idle_heartbeat.count();
         const MonoTime sent_at = system_clock().now_mono();
@@ -353,14 +353,27 @@ void ask_versions(
             clock = compare_clocks(sent_at, *reply);
             break;
         }
-        // A running agent may have brought pours between our look and central's answer.
         const auto& problem = std::get<wire::Problem>(answer);
+        // If the agent delivered a newer pour first, central is ahead of our hello without a fork.
+        if (problem.code == "fork" &&
+            compose(journal, shown).hello.max_seq > question.hello.max_seq) {
+            check = warn_if(
+                true,
+                "central_accepts",
+                "not compared with central's record, because the tap poured during each attempt",
+                "Try again in a quiet moment."
+            );
+            continue;
+        }
         check = verdict_of(problem);
         if (problem.code == "not_yours" && !problem.new_journal && !way.has_certificate()) {
             check.what_to_do = fmt::format(
                 "The check used the name {}. If `run` uses another name, give the same --name.",
                 as.name
             );
+        }
+        if (i > 0) {
+            break;
         }
     }
     tell(check);

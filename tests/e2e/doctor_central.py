@@ -1,13 +1,16 @@
 """`doctor` beside a running agent and a running central, over TLS: healthy, it names nothing; then what central says."""
 
+import http.client
+import http.server
 import json
 import os
 import shutil
 import subprocess
 import sys
+import threading
 import unittest
 
-from lab import Stage, free_port, must, run_command, work_directory
+from lab import Stage, free_port, must, run_command, wait_until, work_directory
 from lab.doctor_case import PLANTER
 
 
@@ -38,7 +41,8 @@ class DoctorAndCentral(unittest.TestCase):
         return {i for i, check in checks.items() if check["verdict"] in ("warn", "fail")} - {"journal_in_memory"}
 
     def test_a_healthy_bar_at_work_names_nothing(self):
-        self.stage.add_tap(self.journal, 1, count=100, rate=100).start()
+        # Each pour can overtake one of the doctor's five hellos.
+        self.stage.add_tap(self.journal, 1, count=4, rate=10).start()
         checks = self.doctor()
         self.stage.finish_taps()
         self.assertEqual(self.named(checks), set(), json.dumps(checks, indent=1))
@@ -144,6 +148,54 @@ class WithoutCertificates(unittest.TestCase):
             self.assertIn("not_yours", stranger["measured"])
             self.assertIn("--name", stranger["what_to_do"])
             self.assertEqual(accepts("--name", "bar-1")["verdict"], "ok")
+
+    def test_pours_that_overtake_the_doctors_hello_are_no_fork(self):
+        stage = self.enterContext(Stage(taps=1))
+        journal = stage.new_journal()
+        agent = stage.add_agent(journal, "bar-1")
+        agent.start()
+
+        def pour():
+            before = stage.settled()
+            stage.add_tap(journal, count=1, rate=1000).run()
+            wait_until(lambda: stage.settled() > before, 60, "the pour is settled", 0.01)
+
+        class Relay(http.server.BaseHTTPRequestHandler):
+            overtaking = 0
+
+            def forward(self):
+                body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                if self.path == "/v1/hello" and Relay.overtaking:
+                    Relay.overtaking -= 1
+                    pour()
+                central = http.client.HTTPConnection(stage.central.url.removeprefix("http://"), timeout=60)
+                central.request(self.command, self.path, body, {**self.headers, "Connection": "close"})
+                self.wfile.write(b"".join(iter(lambda: central.sock.recv(65536), b"")))
+                central.close()
+
+            do_GET = do_POST = forward
+
+        relay = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Relay))
+        threading.Thread(target=relay.serve_forever).start()
+        self.addCleanup(relay.shutdown)
+
+        def says(overtaking, verdict, text):
+            Relay.overtaking = overtaking
+            done = run_command("tapline-agent", ["doctor", "--json", "--journal", journal, "--central",
+                                                 f"http://127.0.0.1:{relay.server_port}"],
+                               env={"TAPLINE_STATUS_FILE": agent.status_file})
+            check = next(c for c in json.loads(done.stdout)["checks"] if c["id"] == "central_accepts")
+            if verdict != "fail":
+                self.assertNotEqual(check["verdict"], "fail", check)
+            return check["verdict"] == verdict and text in check["measured"]
+
+        pour()
+        # On a busy machine, the doctor's own time limit may end an attempt.
+        wait_until(lambda: says(4, "ok", "central t0"), 120, "the fifth hello is accepted")
+        wait_until(lambda: says(5, "warn", "poured during each attempt"), 120, "the doctor gives up")
+        agent.stop()
+        stage.cluster.one("UPDATE tapline.cursor SET cursor = cursor + 1 RETURNING 1")
+        wait_until(lambda: says(0, "fail", "fork"), 120, "a real fork is reported")
 
 
 if __name__ == "__main__":
