@@ -29,7 +29,8 @@ function(tapline_e2e name)
         TIMEOUT ${timeout}
         COST 10
         ENVIRONMENT "TAPLINE_BIN=${TAPLINE_E2E_BIN};PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/support;PYTHONUNBUFFERED=1${long_environment}")
-    if(name MATCHES "${repeated_on_18}")
+    # The old release supports only PostgreSQL 15 to 17.
+    if(name MATCHES "${repeated_on_18}" AND NOT name STREQUAL change_old_release)
         set_property(TEST e2e.${name} APPEND PROPERTY LABELS pg18)
     endif()
     if("BUSY" IN_LIST ARGN)
