@@ -8,6 +8,7 @@
 #include "agent/journal/journal.hpp"
 #include "agent/journal/schema/adopt.hpp"
 #include "agent/journal/schema/damage_check.hpp"
+#include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/run_section.hpp"
 #include "agent/journal/schema/schema.hpp"
 #include "common/revision/file.hpp"
@@ -226,4 +227,41 @@ TEST_CASE("Added columns never cause a pour to be truncated") {
         CHECK(batch->rows[0].more.size() == wire::max_columns);
         CHECK(wire::decode_batch(wire::encode(*batch)).rows == batch->rows);
     }
+}
+
+TEST_CASE("A journal is recognised while another connection adds columns") {
+    const bool adopted = GENERATE(false, true);
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    make_journal(file, "gen8", 3);
+    if (adopted) {
+        journal::adopt(file);
+    }
+
+    struct Migrator {
+        Plain connection;
+        int added = 0;
+    } migrator{Plain(file)};
+
+    // A commit before each of the reader's statements covers every gap between them.
+    const auto add_column = [](unsigned, void* context, void*, void*) {
+        auto& other = *static_cast<Migrator*>(context);
+        const auto sql = fmt::format("ALTER TABLE pours ADD COLUMN c{} TEXT", other.added);
+        other.added += other.connection.run(sql) == SQLITE_OK ? 1 : 0;
+        return 0;
+    };
+    // Database keeps its handle private, but SQLite passes each new one to its extensions.
+    static sqlite3* handle = nullptr;
+    const auto capture = reinterpret_cast<void (*)()>(+[](sqlite3* opened, char**, const void*) {
+        handle = opened;
+        return SQLITE_OK;
+    });
+    sqlite3_auto_extension(capture);
+    journal::Database reader(file);
+    sqlite3_cancel_auto_extension(capture);
+    sqlite3_trace_v2(handle, SQLITE_TRACE_STMT, add_column, &migrator);
+    const auto found = journal::recognise(reader);
+    CHECK(migrator.added > 2);
+    CHECK(found.kind == journal::Recognised::Kind::revision);
+    CHECK(found.name == (adopted ? "j0001" : "gen8"));
 }

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/pours/rows.hpp"
 #include "agent/journal/schema/flipped.hpp"
 #include "agent/journal/schema/ledger.hpp"
 #include "agent/journal/schema/per_revision.hpp"
@@ -272,6 +273,8 @@ Recognised recognise(Database& database) {
             "gen8",
             {{"file", "changed", "encoding UTF-8", "encoding " + encoding}}};
     }
+    // A migration that commits between two of these reads would look like an altered table.
+    const auto snapshot = hold_snapshot(database);
     if (const auto flipped = flipped_rows(database); !flipped.empty()) {
         throw damaged_error(fmt::format("{}: {}", database.file().string(), flipped));
     }
