@@ -185,7 +185,8 @@ class Watched(ChangeCase):
             with contextlib.closing(self.stage.cluster.connect()) as connection:
                 while not stop.wait(0.005):
                     with contextlib.suppress(psycopg2.Error):
-                        connection.cursor().execute("INSERT INTO more VALUES (NULL)")
+                        # PostgreSQL publishes a session's rollbacks only along with statistics of a table.
+                        connection.cursor().execute("SELECT FROM more; INSERT INTO more VALUES (NULL)")
 
         failing = threading.Thread(target=fail)
         failing.start()
