@@ -251,6 +251,7 @@ TEST_CASE("A journal is recognised while another connection adds columns") {
         return 0;
     };
     // Database keeps its handle private, but SQLite passes each new one to its extensions.
+    // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): they get no context
     static sqlite3* handle = nullptr;
     const auto capture = reinterpret_cast<void (*)()>(+[](sqlite3* opened, char**, const void*) {
         handle = opened;
