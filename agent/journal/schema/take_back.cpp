@@ -47,7 +47,7 @@ WHERE rowid > (SELECT max(rowid) FROM pours) - 1000 AND status = 'new')sql";
 constexpr std::string_view sql_end_of_slice = R"sql(
 SELECT coalesce(max(r), ?1) FROM (SELECT rowid AS r FROM pours WHERE rowid > ?1 ORDER BY 1 LIMIT ?2)
 )sql";
-constexpr std::string_view sql_used_bytes = R"sql(
+constexpr std::string_view sql_needed_bytes = R"sql(
 SELECT (page_count - 2 * freelist_count) * page_size
 FROM pragma_page_count, pragma_freelist_count, pragma_page_size)sql";
 // Without a row at the cursor, new pours would get numbers that count as sent.
@@ -113,7 +113,7 @@ class TableRepair {
             return;
         }
         list_changes();
-        require_free_space(database_.file(), database_.integer(sql_used_bytes));
+        require_free_space(database_.file(), database_.integer(sql_needed_bytes));
         refuse_if_damaged(database_, quick_finding(database_));
         const RulesAside without_checks(database_);
         add_rowids();
