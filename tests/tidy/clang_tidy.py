@@ -4,8 +4,8 @@
 clang_tidy.py BUILD [FOLDER...], from the top of the tree. BUILD is a configured build directory.
 Exit 1 with one line per finding, 2 when a tool is missing or fails.
 
-Most of clang-tidy's time goes into the libraries' headers, so the files of a target are checked as one unit. A unit's
-result is cached under the contents of all that it includes.
+Most of clang-tidy's time goes into the libraries' headers, so the files of a target are checked as one unit, and
+the targets in each of AREAS are joined too. A unit's result is cached under the contents of all that it includes.
 """
 import concurrent.futures
 import functools
@@ -29,6 +29,9 @@ CLANG_TIDY = "clang-tidy-14"
 OPTIONS = ("-w", "-Xclang", "-analyzer-config", "-Xclang", "max-nodes=10000")
 # This header needs Catch2 3, and Debian 12 has version 2.
 UNCOMPILABLE = "tests/support/catch2_3/catch2/catch.hpp"
+# A larger area makes a cold run shorter, and the run after a small change longer.
+AREAS = ("agent/", "central/ingest/", "central/ops/", "central/schema/", "central/", "tests/fuzz/", "tests/pg/",
+         "tests/sqlite/", "tests/unit/")
 UNIT_TIMEOUT_S = 1200
 CACHE_DAYS = 30
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "tapline-tidy"
@@ -65,6 +68,15 @@ def group_files(paths: list[str], compiled: dict[str, Unit]) -> dict[Unit, list[
             unit = Unit(path, unit.flags)
         groups[unit].append(path)
     return groups
+
+
+def group_targets(groups: dict[Unit, list[str]]) -> dict[str, dict[Unit, list[str]]]:
+    """A source that is compiled alone stays alone, because it may set macros for the headers that it includes."""
+    areas: dict[str, dict[Unit, list[str]]] = defaultdict(dict)
+    for unit, paths in groups.items():
+        area = next((area for area in AREAS if unit.name.startswith(area)), unit.name)
+        areas[unit.name if unit.name.endswith(".cpp") else area][unit] = paths
+    return areas
 
 
 def run(*command: str) -> subprocess.CompletedProcess[str]:
@@ -107,6 +119,17 @@ def check(unit: Unit, paths: list[str], tool_version: str) -> list[str]:
     return cached.read_text(encoding="utf-8").splitlines()
 
 
+def check_area(area: str, targets: dict[Unit, list[str]], tool_version: str) -> list[str]:
+    if len(targets) > 1:
+        joined = Unit(area, tuple(flag for unit in targets for flag in unit.flags))
+        try:
+            return check(joined, [path for paths in targets.values() for path in paths], tool_version)
+        except ToolFailed as failure:
+            # The build lets two targets use the same private name, so that must not fail here.
+            print(f"{failure}\nIts targets are checked one by one, which takes longer.", file=sys.stderr, flush=True)
+    return [finding for unit, paths in targets.items() for finding in check(unit, paths, tool_version)]
+
+
 def prune_cache() -> None:
     for entry in CACHE.iterdir():
         if entry.is_file() and entry.stat().st_mtime < time.time() - CACHE_DAYS * 86400:
@@ -128,8 +151,8 @@ def main(build: str, *folders: str) -> int:
     failed = False
     with concurrent.futures.ThreadPoolExecutor(int(os.environ.get("TAPLINE_JOBS", "2"))) as pool:
         # The largest units start first, so that no core idles at the end.
-        largest_first = sorted(groups.items(), key=lambda group: -len(group[1]))
-        for job in [pool.submit(check, unit, files, tool_version) for unit, files in largest_first]:
+        largest_first = sorted(group_targets(groups).items(), key=lambda area: -sum(map(len, area[1].values())))
+        for job in [pool.submit(check_area, area, targets, tool_version) for area, targets in largest_first]:
             try:
                 for finding in job.result():
                     if finding.split(":")[0] in paths and finding not in findings:

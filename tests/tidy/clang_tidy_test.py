@@ -31,12 +31,23 @@ class ClangTidy(unittest.TestCase):
         self.write("common/old.hpp", "inline void use(int*) {}\nvoid BadName();\n")
         self.write("common/new.cpp", CALLER)
         self.write("tests/new.cpp", "")
+        self.configure()
+
+    def configure(self):
         subprocess.run(["cmake", "-GNinja", "-Bbuild", "-DTAPLINE_JOINED=128", "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON"],
                        cwd=self.tree, check=True, capture_output=True)
 
     def write(self, path, text):
         (self.tree / path).parent.mkdir(parents=True, exist_ok=True)
         (self.tree / path).write_text(text)
+
+    def add_agent_targets(self, **sources):
+        self.write("CMakeLists.txt", PROJECT + "".join(f"add_subdirectory(agent/{name})\n" for name in sources))
+        for name, text in sources.items():
+            self.write(f"agent/{name}/new.cpp", text)
+            self.write(f"agent/{name}/CMakeLists.txt", f"tapline_library({name} SOURCES new.cpp)\n"
+                       f"target_compile_definitions({name} PRIVATE {name.upper()}={name})\n")
+        self.configure()
 
     def tidy(self):
         """Returns the exit code, the findings' locations and how many units weren't cached."""
@@ -60,6 +71,17 @@ class ClangTidy(unittest.TestCase):
         self.assertEqual(self.tidy(), (0, [], 0))
         self.write("common/old.hpp", "inline void use(int* value) { delete value; }\n")
         self.assertEqual(self.tidy(), (1, ["common/new.cpp:5"], 1))
+
+    def test_the_targets_of_an_area_are_checked_together_with_the_macros_of_each(self):
+        self.add_agent_targets(one=FREED % "one" + "const auto first = &ONE;\n",
+                               two=FREED % "two" + "const auto second = &TWO;\n")
+        self.assertEqual(self.tidy(), (1, ["agent/one/new.cpp:4", "agent/two/new.cpp:4"], 2))
+
+    def test_targets_that_use_the_same_name_are_still_checked(self):
+        self.add_agent_targets(one=FREED % "same", two=FREED % "same")
+        self.assertEqual(self.tidy()[:2], (1, ["agent/one/new.cpp:4", "agent/two/new.cpp:4"]))
+        self.write("agent/two/new.cpp", "no such type;\n")
+        self.assertEqual(self.tidy()[0], 2)
 
     def test_code_that_cannot_be_parsed_fails_every_time(self):
         self.write("common/old.hpp", "no such type;\n")
