@@ -10,12 +10,15 @@ import unittest
 
 from lab import Cluster, run_command
 from lab.change_case import revision
+from lab.long_run import LONG
 from lab.programs import ROOT, clean_environment
 
 # It asks the whole fleet, whose tables are older than this program.
 CONTRACT = revision("aaaa", "0001_m1_baseline", "CREATE TABLE more (id int PRIMARY KEY);", "DROP TABLE more;",
                     more="-- Requires Journal: j0001\n").replace("Phase: expand", "Phase: contract")
 RELEASED = sorted(os.path.basename(path)[:-4] for path in glob.glob(f"{ROOT}/migrations/postgres/tapline/t*.sql"))
+# The short run takes the oldest, the heads of the older releases, and the two newest.
+SAMPLED = [at for at in RELEASED if at.startswith(("t0001", "t0007", "t0009"))] + RELEASED[-2:]
 
 
 class Starts(unittest.TestCase):
@@ -70,7 +73,8 @@ class Starts(unittest.TestCase):
         return self.verb("change", "run", "--confirm", f"{database}-PROD-OK", "--spread", "0")
 
     def test_every_released_revision_is_measured_with_the_schema_that_is_there(self):
-        for number, at in enumerate(RELEASED):
+        for at in RELEASED if LONG else SAMPLED:
+            number = RELEASED.index(at)
             with self.subTest(at):
                 self.database(f"from{number}", at)
                 planned = self.good("change", "plan", "--title", "x", "--dir", self.files)
