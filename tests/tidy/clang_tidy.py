@@ -25,11 +25,13 @@ from typing import NamedTuple
 from lint import ToolFailed, kind, new_files
 
 CLANG_TIDY = "clang-tidy-14"
-# By default the analyzer explores 225,000 states of each function, which CI has no time for.
-OPTIONS = ("-w", "-Xclang", "-analyzer-config", "-Xclang", "max-nodes=10000")
+# By default the analyzer explores 225,000 states of each function, which CI has no time for. It would also skip
+# a function that it has entered from a caller, and so miss the paths that this caller doesn't take.
+OPTIONS = ("-w", "-Xclang", "-analyzer-config", "-Xclang", "max-nodes=10000", "-Xclang", "-analyzer-inlining-mode=all")
 # This header needs Catch2 3, and Debian 12 has version 2.
 UNCOMPILABLE = "tests/support/catch2_3/catch2/catch.hpp"
-# A larger area makes a cold run shorter, and the run after a small change longer.
+# A larger area makes a cold run shorter, and the run after a small change longer. Its targets see each other's
+# macros, so they must not need different values of one.
 AREAS = ("agent/", "central/ingest/", "central/ops/", "central/schema/", "central/", "tests/fuzz/", "tests/pg/",
          "tests/sqlite/", "tests/unit/")
 UNIT_TIMEOUT_S = 1200
@@ -119,15 +121,23 @@ def check(unit: Unit, paths: list[str], tool_version: str) -> list[str]:
     return cached.read_text(encoding="utf-8").splitlines()
 
 
-def check_area(area: str, targets: dict[Unit, list[str]], tool_version: str) -> list[str]:
+def check_area(area: str, targets: dict[Unit, list[str]], tool_version: str) -> tuple[list[str], list[str]]:
+    """Returns the findings, and a message for each target that couldn't be checked."""
     if len(targets) > 1:
         joined = Unit(area, tuple(flag for unit in targets for flag in unit.flags))
         try:
-            return check(joined, [path for paths in targets.values() for path in paths], tool_version)
-        except ToolFailed as failure:
+            return check(joined, [path for paths in targets.values() for path in paths], tool_version), []
+        except (ToolFailed, subprocess.TimeoutExpired) as failure:
             # The build lets two targets use the same private name, so that must not fail here.
-            print(f"{failure}\nIts targets are checked one by one, which takes longer.", file=sys.stderr, flush=True)
-    return [finding for unit, paths in targets.items() for finding in check(unit, paths, tool_version)]
+            print(f"{failure}\nThe targets of {area} are checked one by one, which takes longer. "
+                  "If two define the same name, rename one.", file=sys.stderr, flush=True)
+    findings, failures = [], []
+    for unit, paths in targets.items():
+        try:
+            findings += check(unit, paths, tool_version)
+        except (ToolFailed, subprocess.TimeoutExpired) as failure:
+            failures.append(str(failure))
+    return findings, failures
 
 
 def prune_cache() -> None:
@@ -153,12 +163,12 @@ def main(build: str, *folders: str) -> int:
         # The largest units start first, so that no core idles at the end.
         largest_first = sorted(group_targets(groups).items(), key=lambda area: -sum(map(len, area[1].values())))
         for job in [pool.submit(check_area, area, targets, tool_version) for area, targets in largest_first]:
-            try:
-                for finding in job.result():
-                    if finding.split(":")[0] in paths and finding not in findings:
-                        findings.add(finding)
-                        print(finding, flush=True)
-            except (ToolFailed, subprocess.TimeoutExpired) as failure:
+            found, failures = job.result()
+            for finding in found:
+                if finding.split(":")[0] in paths and finding not in findings:
+                    findings.add(finding)
+                    print(finding, flush=True)
+            for failure in failures:
                 print(failure, flush=True)
                 failed = True
     if findings:

@@ -80,8 +80,21 @@ class ClangTidy(unittest.TestCase):
     def test_targets_that_use_the_same_name_are_still_checked(self):
         self.add_agent_targets(one=FREED % "same", two=FREED % "same")
         self.assertEqual(self.tidy()[:2], (1, ["agent/one/new.cpp:4", "agent/two/new.cpp:4"]))
-        self.write("agent/two/new.cpp", "no such type;\n")
+
+    def test_a_broken_target_hides_no_finding_of_its_neighbour(self):
+        self.add_agent_targets(one="no such type;\n", two=FREED % "two")
         self.assertEqual(self.tidy()[0], 2)
+        self.assertIn("agent/two/new.cpp:4", self.tidy()[1])
+
+    def test_a_fault_is_found_on_a_path_that_no_caller_takes(self):
+        self.add_agent_targets(one="int ratio(int n) { if (n == 0) { return 1 / n; } return 1; }\n",
+                               two="int ratio(int n);\nint caller() { return ratio(1); }\n")
+        self.assertEqual(self.tidy(), (1, ["agent/one/new.cpp:1"], 2))
+
+    def test_a_source_outside_the_joined_targets_keeps_its_macros_to_itself(self):
+        self.add_agent_targets(one=f"#ifndef ALONE\n{FREED % 'one'}#endif\n")
+        self.write("agent/one/alone.cpp", "#define ALONE\n")
+        self.assertEqual(self.tidy(), (1, ["agent/one/new.cpp:5"], 3))
 
     def test_code_that_cannot_be_parsed_fails_every_time(self):
         self.write("common/old.hpp", "no such type;\n")
