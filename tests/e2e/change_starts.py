@@ -73,6 +73,7 @@ class Starts(unittest.TestCase):
         return self.verb("change", "run", "--confirm", f"{database}-PROD-OK", "--spread", "0")
 
     def test_every_released_revision_is_measured_with_the_schema_that_is_there(self):
+        """Without TAPLINE_LONG, only the sampled ones."""
         for at in RELEASED if LONG else SAMPLED:
             number = RELEASED.index(at)
             with self.subTest(at):
