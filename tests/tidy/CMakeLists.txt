@@ -11,6 +11,7 @@ add_test(NAME tidy.lint_test COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR
 add_test(NAME tidy.clang_tidy_test COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/clang_tidy_test.py)
 set_tests_properties(tidy.lint tidy.lint_test tidy.clang_tidy_test
     PROPERTIES LABELS tidy TIMEOUT 600 RESOURCE_GROUPS halves:2)
+set_tests_properties(tidy.lint PROPERTIES COST 45) # it starts early, so that the run does not end with it alone
 # What it tests runs only on an idle core.
 add_test(NAME tidy.idle_builder COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/idle_builder_test.py)
 set_tests_properties(tidy.idle_builder PROPERTIES LABELS tidy TIMEOUT 600 RUN_SERIAL ON)
