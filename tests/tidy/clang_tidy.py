@@ -31,7 +31,7 @@ OPTIONS = ("-w", "-Xclang", "-analyzer-config", "-Xclang", "max-nodes=10000", "-
 # This header needs Catch2 3, and Debian 12 has version 2.
 UNCOMPILABLE = "tests/support/catch2_3/catch2/catch.hpp"
 # A larger area makes a cold run shorter, and the run after a small change longer. Its targets see each other's
-# macros, so they must not need different values of one.
+# macros, so they must not need different values of one. A target belongs to the first area that matches.
 AREAS = ("agent/", "central/ingest/", "central/ops/", "central/schema/", "central/", "tests/fuzz/", "tests/pg/",
          "tests/sqlite/", "tests/unit/")
 UNIT_TIMEOUT_S = 1200
@@ -82,7 +82,10 @@ def group_targets(groups: dict[Unit, list[str]]) -> dict[str, dict[Unit, list[st
 
 
 def run(*command: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(command, capture_output=True, encoding="utf-8", errors="replace", timeout=UNIT_TIMEOUT_S)
+    try:
+        return subprocess.run(command, capture_output=True, encoding="utf-8", errors="replace", timeout=UNIT_TIMEOUT_S)
+    except subprocess.TimeoutExpired:
+        return subprocess.CompletedProcess(command, 1, "", f"{command[0]} timed out after {UNIT_TIMEOUT_S} s")
 
 
 @functools.cache
@@ -127,7 +130,7 @@ def check_area(area: str, targets: dict[Unit, list[str]], tool_version: str) -> 
         joined = Unit(area, tuple(flag for unit in targets for flag in unit.flags))
         try:
             return check(joined, [path for paths in targets.values() for path in paths], tool_version), []
-        except (ToolFailed, subprocess.TimeoutExpired) as failure:
+        except ToolFailed as failure:
             # The build lets two targets use the same private name, so that must not fail here.
             print(f"{failure}\nThe targets of {area} are checked one by one, which takes longer. "
                   "If two define the same name, rename one.", file=sys.stderr, flush=True)
@@ -135,7 +138,7 @@ def check_area(area: str, targets: dict[Unit, list[str]], tool_version: str) -> 
     for unit, paths in targets.items():
         try:
             findings += check(unit, paths, tool_version)
-        except (ToolFailed, subprocess.TimeoutExpired) as failure:
+        except ToolFailed as failure:
             failures.append(str(failure))
     return findings, failures
 

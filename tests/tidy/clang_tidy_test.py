@@ -6,6 +6,9 @@ import shutil
 import subprocess
 import tempfile
 import unittest
+from unittest import mock
+
+import clang_tidy
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROJECT = f"""cmake_minimum_required(VERSION 3.25)
@@ -95,6 +98,11 @@ class ClangTidy(unittest.TestCase):
         self.add_agent_targets(one=f"#ifndef ALONE\n{FREED % 'one'}#endif\n")
         self.write("agent/one/alone.cpp", "#define ALONE\n")
         self.assertEqual(self.tidy(), (1, ["agent/one/new.cpp:5"], 3))
+
+    def test_a_timeout_is_reported_like_any_other_failure(self):
+        with mock.patch.object(clang_tidy, "UNIT_TIMEOUT_S", 0.1):
+            result = clang_tidy.run("sleep", "60")
+        self.assertEqual((result.returncode, result.stderr), (1, "sleep timed out after 0.1 s"))
 
     def test_code_that_cannot_be_parsed_fails_every_time(self):
         self.write("common/old.hpp", "no such type;\n")
