@@ -12,7 +12,7 @@ from pathlib import Path
 
 from lab.long_run import only_long
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 KEY, OTHER_KEY, CANNOT_SIGN = "taps@example.org", "other@example.org", "certifier@example.org"
 
 # Its command line insists on root and on files in /var/run.

@@ -12,25 +12,20 @@ import unittest
 from pathlib import Path
 from typing import Any
 
-from failover import Standby
-from full_card import Card
 from lab.change_case import ChangeCase
 from lab.long_run import only_long
 from lab.page_case import Visitor
 from lab.programs import ROOT, Central, must, run_command
+from lab.shifted_clock import shifted_clock
+from lab.small_disk import SmallDisk
 from lab.stage import Stage
+from lab.standby import Standby
 from lab.waiting import free_port, freeze, wait_until, work_directory
 
 SHORT = "central_doctor.test_the_remedies_make_a_new_server_healthy"
 # The test's machine may have no time server.
 UNTIDY = ["clock_synchronized"]
 NEW_SERVER = ["backup", "fsync_off", "no_copy_command", "no_recovery_key"]
-
-
-def shifted_clock(offset: str) -> dict[str, str]:
-    [library] = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
-    return {"LD_PRELOAD": library, "FAKETIME": offset, "FAKETIME_DONT_FAKE_MONOTONIC": "1",
-            "FAKETIME_FORCE_MONOTONIC_FIX": "0"}
 
 
 class CentralDoctor(unittest.TestCase):
@@ -209,7 +204,7 @@ class CentralDoctor(unittest.TestCase):
     @only_long(SHORT)
     def test_a_disk_that_fills(self) -> None:
         try:
-            disk = Card(self.stage.path("backups"), 80 << 20)
+            disk = SmallDisk(self.stage.path("backups"), 80 << 20)
         except subprocess.CalledProcessError:
             self.skipTest("needs the right to mount")
         self.addCleanup(disk.remove)

@@ -13,7 +13,6 @@ from decimal import Decimal
 
 import psycopg2
 
-from change_visits import AUTHORISE, DOWN, OPEN, UP
 from lab import run_command, sql as journal_sql, wait_until
 from lab.change_case import WORD, ChangeCase, revision
 from lab.kept import begins_with
@@ -21,6 +20,7 @@ from lab.long_run import LONG, only_long
 from lab.old_release import needs_old_release, use_old
 from lab.page_case import PageCase
 from lab.programs import ROOT
+from lab.visits import AUTHORISE, DOWN, OPEN, UP
 
 UNDO = ("change", "recover", "--confirm", WORD, "--spread", "0")
 SHORT = "change_pause.a_failure_pauses_settling_until_the_rollback"

@@ -129,7 +129,7 @@ class DraftDecisions(unittest.TestCase):
         self.assertIn("column luck stays NULL", "".join(report["notes"]))
 
     def test_a_recreated_table_keeps_the_history_triggers(self):
-        baseline = (pathlib.Path(__file__).parents[2] / "migrations/postgres/app/0001_m1_baseline.sql").read_text()
+        baseline = (pathlib.Path(__file__).parents[3] / "migrations/postgres/app/0001_m1_baseline.sql").read_text()
         (self.revisions / "app").mkdir()
         (self.revisions / "app/0001_m1_baseline.sql").write_text(baseline)
         self.central("upgrade")

@@ -50,7 +50,7 @@ class Environment(unittest.TestCase):
     def bar(self):
         files = os.path.join(self.cluster.directory, "files")
         os.makedirs(os.path.join(files, "app"))
-        base = os.path.join(os.path.dirname(__file__), "../../migrations/postgres/app/0001_m1_baseline.sql")
+        base = os.path.join(os.path.dirname(__file__), "../../../migrations/postgres/app/0001_m1_baseline.sql")
         with open(base, encoding="utf-8") as source, open(os.path.join(files, "app/0001_m1_baseline.sql"), "w", encoding="utf-8") as file:
             file.write(source.read())
         with open(os.path.join(files, "app/aaaa_more.sql"), "w", encoding="utf-8") as file:

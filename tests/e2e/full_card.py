@@ -10,41 +10,11 @@ import time
 import unittest
 
 from lab import Stage, freeze, must, report, run_command, wait_until
+from lab.small_disk import SmallDisk
 
 LONG = bool(os.environ.get("TAPLINE_LONG"))
 CYCLES = 1000 if LONG else 20
 CARD_BYTES = 1 << 20
-
-
-class Card:
-    def __init__(self, directory, size=CARD_BYTES):
-        self.directory = directory
-        os.mkdir(directory)
-        self.mount("-t", "tmpfs", "-o", f"size={size},mode=0755", "tmpfs")
-
-    def mount(self, *words):
-        subprocess.run(["mount", *words, self.directory], check=True, capture_output=True)
-
-    def remove(self):
-        subprocess.run(["umount", "-l", self.directory], check=False, capture_output=True)
-
-    def free(self):
-        system = os.statvfs(self.directory)
-        return system.f_bavail * system.f_frsize
-
-    def fill(self, leave=0):
-        with open(os.path.join(self.directory, "filler"), "ab", buffering=0) as filler:
-            while self.free() > leave:
-                try:
-                    filler.write(b"x" * 4096)
-                except OSError:
-                    return
-
-    def empty(self):
-        try:
-            os.remove(os.path.join(self.directory, "filler"))
-        except FileNotFoundError:
-            pass
 
 
 class CardTest(unittest.TestCase):
@@ -54,7 +24,7 @@ class CardTest(unittest.TestCase):
         with Stage(taps=1) as stage:
             self.stage = stage
             try:
-                self.card = Card(stage.path("card"), size)
+                self.card = SmallDisk(stage.path("card"), size)
             except subprocess.CalledProcessError as refused:
                 self.skipTest(f"mounting isn't allowed here: {refused.stderr.decode().strip()}")
             try:

@@ -9,10 +9,10 @@ import subprocess
 import time
 import unittest
 
-import failover
-import pooled
 from lab import Central, Cluster, Program, Stage, free_port, freeze, program, run_command, wait_until
 from lab.long_run import only_long
+from lab.pooler import WithPooler
+from lab.standby import WithStandby
 from lab.wire_calls import hello
 
 WAITING = "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
@@ -48,11 +48,7 @@ def say_hello(central):
     return central.request("POST", "/v1/hello", json.dumps(hello()), 60, headers={"Tapline-Controller": "tap-9"})[0]
 
 
-class Hung(unittest.TestCase):
-    both = failover.Failover.both
-    pooler = pooled.Pooled.pooler
-    synchronous = False
-
+class Hung(WithStandby, WithPooler, unittest.TestCase):
     def open_bar(self, **options):
         self.stage = self.enterContext(Stage(taps=1, **options))
         self.journal = self.stage.new_journal()

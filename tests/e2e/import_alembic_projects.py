@@ -5,8 +5,8 @@ import os
 import pathlib
 import unittest
 
-from import_alembic import ENV_PY, ImportCase, Project
 from lab import Cluster, run_command
+from lab.alembic_project import ENV_PY, ImportCase, Project
 
 
 def step(revision, parent, upgrade, downgrade="    pass"):

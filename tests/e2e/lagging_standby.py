@@ -5,10 +5,10 @@ import shutil
 import unittest
 import urllib.parse
 
-from failover import Standby
 from lab import work_directory
 from lab.change_case import MORE, WORD, ChangeCase
 from lab.long_run import only_long
+from lab.standby import Standby
 
 
 class LaggingStandby(ChangeCase):

@@ -14,13 +14,13 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from full_card import Card
 from lab.change_case import MORE, WORD, ChangeCase
 from lab.cluster import Cluster
 from lab.journals import sql
 from lab.long_run import LONG, only_long
 from lab.old_release import needs_old_release, old_program, use_old
 from lab.programs import ROOT, Program, clean_environment, must, program, run_command
+from lab.small_disk import SmallDisk
 from lab.waiting import wait_until
 from planting.trees import write
 
@@ -158,7 +158,7 @@ class LostServer(ChangeCase):
     def test_three_commands_bring_every_pour_back(self):
         stage = self.stage
         with contextlib.suppress(subprocess.CalledProcessError):
-            card = Card(stage.path("card"), 48 << 20)
+            card = SmallDisk(stage.path("card"), 48 << 20)
             self.addCleanup(card.remove)
         self.copy_off_site()
         self.make_change(run=LONG)

@@ -17,7 +17,7 @@ from lab import Stage
 from lab.wire_calls import (ENROLL, EPOCHS, HELLO, JOURNAL, POURS, RENEW, ZERO, WireCase, batch, document, epoch_wanted,
                             hello, shown)
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 FINDINGS, NONE_FOUND = "/v1/findings", {"findings": []}
 REVISION = "/v1/journal-revisions/{revision}"
 CONTRACT_LOCK = 0x7461706C00000002  # central/db/compat/lock.hpp

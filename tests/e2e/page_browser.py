@@ -17,6 +17,7 @@ from lab.chain import CARD, Sender, add_guest, furnish, hand_card_over, plant_se
 from lab.change_case import revision
 from lab.long_run import LONG, only_long
 from lab.page_case import NASTY, PAGE_ROLE, PASSWORD, PageCase, local_time
+from lab.programs import ROOT
 from lab.stopped_rollout import plant_stopped_rollout
 
 LISTS = ("/", "/takings", "/pours", "/bars", "/kegs", "/devices", "/quarantine", "/changes")
@@ -41,7 +42,7 @@ class Browser(PageCase):
         cls.addClassCleanup(cls.browser.quit)
         cls.browser.set_script_timeout(300)
         if LONG:
-            path = subprocess.check_output([pathlib.Path(__file__).with_name("page_tools"), "axe"], text=True)
+            path = subprocess.check_output([f"{ROOT}/tests/support/page_tools", "axe"], text=True)
             cls.axe = pathlib.Path(path.strip()).read_text(encoding="utf-8")
 
     def open(self, site, target, language="en"):

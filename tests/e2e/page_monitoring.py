@@ -104,7 +104,7 @@ class Monitoring(PageCase):
         file = pathlib.Path(self.stage.path("rules_test.yml"))
         cases = [case(healthy, 0), case(troubled, len(ALERTS))]
         file.write_text(yaml.dump({"rule_files": [str(RULES)], "tests": cases}))
-        promtool = subprocess.check_output([pathlib.Path(__file__).with_name("page_tools"), "promtool"], text=True)
+        promtool = subprocess.check_output([f"{ROOT}/tests/support/page_tools", "promtool"], text=True)
         subprocess.run([promtool.strip(), "test", "rules", file], check=True)
 
 

@@ -11,10 +11,10 @@ from lab import wait_until
 from lab.chain import CARD, Sender, furnish
 from lab.long_run import only_long
 from lab.page_case import PASSWORD, PageCase, Visitor
+from lab.programs import ROOT
 from lab.waiting import free_port
 
-HERE = pathlib.Path(__file__).resolve().parent
-EXAMPLE = HERE.parents[1] / "examples/nginx/tapline.conf"
+EXAMPLE = pathlib.Path(ROOT, "examples/nginx/tapline.conf")
 
 
 def listens(port):
@@ -79,7 +79,7 @@ class BasePath(PageCase):
         paths = "".join(f"{kind}_temp_path {kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
         pathlib.Path(home, "nginx.conf").write_text(
             f"daemon off; master_process off; pid pid; events {{}} http {{ access_log off; {paths}\n{example}}}")
-        program = subprocess.check_output([HERE / "page_tools", "nginx"], text=True).strip()
+        program = subprocess.check_output([f"{ROOT}/tests/support/page_tools", "nginx"], text=True).strip()
         nginx = subprocess.Popen([program, "-p", home, "-c", "nginx.conf", "-e", "stderr"])
         self.addCleanup(nginx.wait)
         self.addCleanup(nginx.kill)

@@ -7,10 +7,10 @@ import os
 import subprocess
 import unittest
 
-import runbooks
 from lab import Cluster, wait_until
 from lab.change_case import MORE, WORD
 from lab.cluster import as_postgres, server_programs
+from lab.runbook_case import AtTerminal, commands_of, read
 
 NEW = os.environ.pop("TAPLINE_POSTGRES", "")
 OLD = server_programs()
@@ -18,7 +18,7 @@ os.environ.pop("TAPLINE_CLUSTERS", None)  # its templates are of the new version
 
 
 @unittest.skipIf(NEW in ("", OLD), "needs a newer PostgreSQL: ./test --suite pg18")
-class MajorUpgrade(runbooks.AtTerminal):
+class MajorUpgrade(AtTerminal):
     def upgrade(self):
         old = self.stage.cluster
         old.halt()
@@ -42,7 +42,7 @@ class MajorUpgrade(runbooks.AtTerminal):
         self.assertEqual(self.run_it()[0], 0)
         journal = stage.new_journal()
         stage.add_agent(journal).start()
-        for _, command in runbooks.commands_of(runbooks.read("major-upgrade.md")):
+        for _, command in commands_of(read("major-upgrade.md")):
             if command == "systemctl stop tapline-central":
                 stage.central.stop()
                 stage.add_tap(journal, 1, count=20, rate=500).run()

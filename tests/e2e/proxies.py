@@ -12,7 +12,7 @@ from lab.long_run import only_long
 from lab.middleboxes import Tinyproxy, scripted_server
 from lab.old_release import needs_old_release, use_old
 from lab.programs import clean_environment
-from trust import openssl
+from lab.stranger import openssl
 
 FOREIGN_TOKEN = "TAP1-" + "0" * 64 + "-"
 

@@ -8,12 +8,12 @@ import subprocess
 import time
 import unittest
 
-from full_card import Card
 from lab import Stage, free_port, report, run_command, sql, wait_until
 from lab.live_tap import LiveTap, columns_of
 from lab.long_run import LONG
 from lab.migrations import Migrations
 from lab.old_release import OLD_BIN, use_old
+from lab.small_disk import SmallDisk
 
 FLEET = {"offline": 5 if LONG else 1, "old": 2 if OLD_BIN else 0, "full": 1, "bad": 1}
 FLEET["plain"] = 50 - sum(FLEET.values()) if LONG else 3
@@ -65,7 +65,7 @@ class RolloutCampaign(unittest.TestCase):
                 taps=sum(FLEET.values()), tls=True, central_url=Stage.as_gateway_role,
                 central_toml="[fleet]\nheartbeat_s = 5\n"))
             try:
-                self.card = Card(self.stage.path("card"), 64 << 20)
+                self.card = SmallDisk(self.stage.path("card"), 64 << 20)
             except subprocess.CalledProcessError as refused:
                 self.skipTest(f"mounting isn't allowed here: {refused.stderr.decode().strip()}")
             stack.callback(self.card.remove)

@@ -5,44 +5,25 @@ The test stands in for what belongs to the machine: the place of central.toml, s
 
 import glob
 import os
-import pty
 import pwd
 import re
-import select
-import shlex
-import subprocess
-import time
 import unittest
 
 from lab import run_command, wait_until
-from lab.change_case import ChangeCase, revision
+from lab.change_case import revision
 from lab.kept import begins_with
-from lab.programs import ROOT, clean_environment, program
+from lab.programs import ROOT
+from lab.runbook_case import BLOCK, PAGES, AtTerminal, commands_of, read
 
-PAGES = os.path.join(ROOT, "docs", "runbooks")
 # These need more than one server, so each has a script of its own.
 OWN_SCRIPTS = {"major-upgrade.md": "postgres_upgrade.py", "lost-server.md": "lost_server.py",
                "failover.md": "cluster_runbooks.py", "point-in-time.md": "cluster_runbooks.py"}
-LIMIT_S = 120
 MORE = revision("aaaa", "0001_m1_baseline", "CREATE TABLE more (id int PRIMARY KEY, note text NOT NULL);", "DROP TABLE more;")
 TRAP = revision("bbbb", "aaaa", """DO $$ BEGIN
     IF EXISTS (SELECT FROM system_states WHERE key = 'trap') THEN RAISE EXCEPTION 'the trap is shut'; END IF;
 END $$;""", "SELECT 1;")
 NOTES = revision("aaaa", "0001_m1_baseline", "ALTER TABLE guests ADD COLUMN note text;", "ALTER TABLE guests DROP COLUMN note;")
-BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.S | re.M)
 OTHER_PROGRAMS = "tapline-agent sudo systemctl psql git pg_dump pg_restore createdb dropdb ALTER CREATE DROP SELECT".split()
-
-
-def read(page):
-    with open(os.path.join(PAGES, page), encoding="utf-8") as file:
-        return file.read()
-
-
-def commands_of(text):
-    """(step, command) for each line of the sh blocks. A step is named by the bold words that begin it."""
-    for block in BLOCK.finditer(text):
-        step = re.findall(r"^\*\*(.+?)\*\*", text[:block.start()], re.M)[-1].rstrip(".")
-        yield from ((step, line) for line in block[1].splitlines())
 
 
 def never_run(text, skipped, verbs):
@@ -74,7 +55,8 @@ class Pages(unittest.TestCase):
         self.assertIn("change", verbs)
         routes = [route for case in vars(Runbooks).values() for route in getattr(case, "routes", [])]
         for page, script in OWN_SCRIPTS.items():
-            with open(os.path.join(ROOT, "tests", "e2e", script), encoding="utf-8") as file:
+            [path] = glob.glob(os.path.join(ROOT, "tests", "e2e", "*", script))
+            with open(path, encoding="utf-8") as file:
                 self.assertIn(page, file.read())
             routes.append((page, None))
         for page in map(os.path.basename, glob.glob(PAGES + "/*.md")):
@@ -88,53 +70,6 @@ class Pages(unittest.TestCase):
         self.assertTrue(never_run(page, ["Look"], ["hold"]))
         for more in ("Run `hold close`.", "Run `systemctl stop x`.", "```\nls\n```", "    ls"):
             self.assertTrue(never_run(page + more, [None], ["hold"]), more)
-
-
-class AtTerminal(ChangeCase):
-    def setUp(self):
-        super().setUp()
-        shim = self.stage.path("bin")
-        os.makedirs(shim)
-        central = program("tapline-central")
-        self.stand_in("tapline-central", f'case $1 in lint) exec {central} "$@";; esac\n'
-                                         f'exec {central} "$@" --config {self.config}')
-        self.stand_in("sudo", 'case "$*" in "-E "*) shift; exec "$@";; "-u postgres psql "*) shift 3\n'
-                              f'exec psql -X {shlex.quote(self.stage.cluster.url("postgres"))} "$@";; esac; exit 2')
-        self.stand_in("systemctl", "exit 2")  # follow() knows the two commands that are meant
-        self.environment = clean_environment({"DATABASE_URL": self.stage.database_url, "HOME": self.stage.directory})
-        self.environment["PATH"] = f"{shim}:{os.environ['PATH']}"
-        for key, value in (("NAME", "x"), ("EMAIL", "x@x")):
-            self.environment[f"GIT_AUTHOR_{key}"] = self.environment[f"GIT_COMMITTER_{key}"] = value
-
-    def stand_in(self, name, script):
-        path = self.stage.path(f"bin/{name}")
-        with open(path, "w", encoding="utf-8") as file:
-            file.write(f"#!/bin/sh\n{script}\n")
-        os.chmod(path, 0o755)
-        return path
-
-    def at_terminal(self, command, codes=(0,)):
-        master, slave = pty.openpty()
-        process = subprocess.Popen(["/bin/sh", "-ec", command], cwd=self.stage.directory, env=self.environment,
-                                   stdin=slave, stdout=slave, stderr=slave, start_new_session=True)
-        os.close(slave)
-        shown, answered, end = "", 0, time.monotonic() + LIMIT_S
-        while time.monotonic() < end:
-            if not select.select([master], [], [], 0.2)[0]:
-                if process.poll() is not None:
-                    break
-                continue
-            try:
-                shown += os.read(master, 65536).decode(errors="replace")
-            except OSError:  # the last one has closed the terminal
-                break
-            asked = re.findall(r"Type (\S+) to continue: ", shown)
-            if len(asked) > answered:
-                answered += 1
-                os.write(master, (asked[-1] + "\n").encode())
-        os.close(master)
-        self.assertIn(process.wait(10), codes, f"{command}\n{shown}")
-        return shown
 
 
 class Runbooks(AtTerminal):

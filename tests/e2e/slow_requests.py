@@ -9,7 +9,7 @@ import time
 import unittest
 
 from lab import Stage
-from trust import HELLO
+from lab.stranger import HELLO
 
 READ_S = 2
 PIECES = 30

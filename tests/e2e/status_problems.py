@@ -9,12 +9,12 @@ import unittest
 import uuid
 from pathlib import Path
 
-from doctor_faults import NAMED, ROOTS_BUSINESS
 from lab import Stage, sql
 from lab.doctor_case import DoctorCase
 from lab.long_run import LONG, only_long
 from lab.programs import Agent, adopt, must, run_command
 from lab.waiting import freeze, wait_until
+from planting.expected import NAMED, ROOTS_BUSINESS
 
 INSERT = ("INSERT INTO pours (client_tx_id, short_id, card_uid, tap_id, duration_ms, volume_ml)"
           " VALUES (?, ?, ?, 1, 6000, 400)")

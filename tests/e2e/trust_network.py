@@ -8,7 +8,7 @@ import unittest
 
 from lab import Network, Stage, network_possible, sql, wait_until
 from lab.programs import must, run_command
-from trust import HELLO, openssl, request_for
+from lab.stranger import HELLO, openssl, request_for
 
 LIFETIME_S = 20
 

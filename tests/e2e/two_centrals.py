@@ -6,11 +6,11 @@ import signal
 import unittest
 from pathlib import Path
 
-from central_doctor import shifted_clock
 from lab.live_tap import columns_of
 from lab.long_run import only_long
 from lab.migrations import Migrations
 from lab.programs import Agent, Central, must, run_command
+from lab.shifted_clock import shifted_clock
 from lab.stage import Stage
 from lab.waiting import free_port, wait_until
 

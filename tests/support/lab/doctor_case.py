@@ -1,4 +1,4 @@
-"""A planted machine, its planter (e2e/plant_faults.py, a process of its own) and the doctor."""
+"""A planted machine, its planter (support/plant_faults.py, a process of its own) and the doctor."""
 
 import json
 import os
@@ -11,7 +11,7 @@ from .journals import sql
 from .programs import ROOT, TapSim, adopt, run_command
 from .waiting import work_directory
 
-PLANTER = os.path.join(ROOT, "tests", "e2e", "plant_faults.py")
+PLANTER = os.path.join(ROOT, "tests", "support", "plant_faults.py")
 IS_ROOT = os.geteuid() == 0
 
 

@@ -1,4 +1,4 @@
-"""Faults, by name, for somebody else to find: the parts of e2e/plant_faults.py."""
+"""Faults, by name, for somebody else to find: the parts of support/plant_faults.py."""
 
 FAULTS = {}
 

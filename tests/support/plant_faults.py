@@ -15,10 +15,8 @@ import shutil
 import subprocess
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "support"))
-
-from planting import FAULTS, journals, machine  # noqa: E402,F401  (they register their faults)
-from planting.trees import TREES  # noqa: E402
+from planting import FAULTS, journals, machine  # noqa: F401  (they register their faults)
+from planting.trees import TREES
 
 
 class Plan:
