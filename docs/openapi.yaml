@@ -1,6 +1,6 @@
 openapi: 3.1.0
 info: {title: 'tapline, the wire', version: '1', description: 'How an agent brings pours to central; docs/wire.md says the
-    same in words. tests/e2e/openapi.py holds this file against the running server. x-codes: the values of a problem''s
+    same in words. tests/e2e/gateway/openapi.py holds this file against the running server. x-codes: the values of a problem''s
     `code`.'}
 servers:
 - {url: 'https://central.example:8443', description: mutual TLS; the device's certificate says who asks}

@@ -90,7 +90,7 @@ void add_commands(Command& app, Context& context, std::string_view wanted) {
     }
 }
 
-/// A verb that no group names stays under "Subcommands", which tests/e2e/manual.py reports.
+/// A verb that no group names stays under "Subcommands", which tests/e2e/commands/manual.py reports.
 void group_verbs(Command& app) {
     for (Command& verb : app.subcommands()) {
         for (const VerbGroup& group : verb_groups) {

@@ -294,7 +294,7 @@ class ServedCase(Case):
         machine.run("tapline-agent", "journal", "adopt", JOURNAL)
         machine.write("/etc/tapline/agent.toml", SETTINGS)
         machine.run("tapline-agent", "enroll", "https://localhost:8443", stdin=cls.invite() + "\n")
-        # No old server and no old loop are here that it could prove to be off: tests/e2e/handover.py.
+        # No old server and no old loop are here that it could prove to be off: tests/e2e/handover/handover.py.
         machine.run("tapline-agent", "journal", "handover", JOURNAL, "--wait", "1", "--unproven")
         cls.oracle.expect_quarantine("test_pour")
 

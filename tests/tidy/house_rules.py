@@ -83,7 +83,7 @@ def main():
                 notes.append(f"note: {path} has {lines} lines; can it be two concepts?")
     for file in sorted((ROOT / "tests").rglob("*.[ch]pp")):
         broken += co_await_rule(file.relative_to(ROOT), strip(file.read_text(encoding="utf-8")))
-    broken += long_rule({file.stem: file.read_text(encoding="utf-8") for file in (ROOT / "tests/e2e").glob("*.py")})
+    broken += long_rule({file.stem: file.read_text(encoding="utf-8") for file in (ROOT / "tests/e2e").glob("*/*.py")})
     broken += check_modules((ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8"), includes)
     for page in [*ROOT.glob("*.md"), *ROOT.glob("docs/*.md")]:
         broken += path_rule(page.name, page.read_text(encoding="utf-8"))

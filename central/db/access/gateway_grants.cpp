@@ -19,7 +19,7 @@ namespace {
 
 /// What `serve` reads and writes beside the bar's tables: settling, hello, enrolling, renewing,
 /// /readyz, /metrics. Columns where a table holds more than that. A new statement of theirs needs
-/// its line here, and tests/e2e/gateway_role.py fails without it.
+/// its line here, and tests/e2e/gateway/gateway_role.py fails without it.
 struct Right {
     const char* table;
     const char* rights;
@@ -84,7 +84,7 @@ constexpr Right rights[] = {
 };
 
 /// What the page reads, and what the verbs behind its forms write. It can't create an account, or
-/// remove a line of its record. tests/e2e/page_people.py runs every form as this role.
+/// remove a line of its record. tests/e2e/page/page_people.py runs every form as this role.
 constexpr Right page_rights[] = {
     {"tapline.revision_log, tapline.setting, tapline.hold, tapline.backup", "SELECT"},
     {"tapline.certificate, tapline.cursor, tapline.journal_side, tapline.epoch_grant", "SELECT"},

@@ -1,0 +1,67 @@
+"""docs/runbooks/major-upgrade.md, from Debian's PostgreSQL to that of TAPLINE_POSTGRES.
+
+pg_upgradecluster knows only the system's clusters, so the test runs the pg_upgrade behind it.
+"""
+# ctest: pg18
+
+import os
+import subprocess
+import unittest
+
+from lab import Cluster, wait_until
+from lab.change_case import MORE, WORD
+from lab.cluster import as_postgres, server_programs
+from lab.runbook_case import AtTerminal, commands_of, read
+
+NEW = os.environ.pop("TAPLINE_POSTGRES", "")
+OLD = server_programs()
+os.environ.pop("TAPLINE_CLUSTERS", None)  # its templates are of the new version
+
+
+@unittest.skipIf(NEW in ("", OLD), "needs a newer PostgreSQL: ./test --suite pg18")
+class MajorUpgrade(AtTerminal):
+    def upgrade(self):
+        old = self.stage.cluster
+        old.halt()
+        os.environ["TAPLINE_POSTGRES"] = NEW
+        new = Cluster()
+        self.addCleanup(new.stop)
+        # Both clusters must agree on checksums, which 18 switches on.
+        subprocess.run(as_postgres([f"{NEW}/pg_checksums", "--disable", "--no-sync", new.data]), cwd="/", check=False)
+        upgrade = [f"{NEW}/pg_upgrade", "--no-sync", "-b", OLD, "-d", old.data, "-D", new.data, "-U", old.USER]
+        subprocess.run(as_postgres([*upgrade, "--socketdir", new.directory]), cwd=new.directory,
+                       check=True, timeout=300)
+        os.rename(f"{old.data}/postgresql.conf", f"{new.data}/postgresql.conf")
+        os.rename(old.data, old.data + ".old")
+        os.rename(new.data, old.data)
+        old.start()
+
+    def test_pours_settle_and_an_earlier_change_is_rolled_back_from_its_old_backup(self):
+        stage = self.stage
+        self.commit_with_snapshot(aaaa=MORE)
+        self.prepared()
+        self.assertEqual(self.run_it()[0], 0)
+        journal = stage.new_journal()
+        stage.add_agent(journal).start()
+        for _, command in commands_of(read("major-upgrade.md")):
+            if command == "systemctl stop tapline-central":
+                stage.central.stop()
+                stage.add_tap(journal, 1, count=20, rate=500).run()
+                stage.finish_taps()
+            elif command == "systemctl start tapline-central":
+                stage.central.start().wait_ready()
+            elif "pg_upgradecluster" in command:
+                self.upgrade()
+                self.assertIn("change transfer", self.state()["next"])
+            else:
+                as_superuser = f"PGHOST={stage.cluster.directory} PGUSER={Cluster.USER}"
+                self.at_terminal(command.replace("sudo -u postgres", as_superuser))
+        wait_until(lambda: stage.settled() == 20, 120, "the pours of the downtime are settled")
+        self.good("change", "undo", "--restore", "--confirm", WORD, "--spread", "0")
+        self.assertEqual(self.heads(), ["0001_m1_baseline"])
+        self.assertTrue(stage.compare()["ok"])
+        self.good("audit", "verify")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

@@ -1,0 +1,262 @@
+"""Every command of docs/runbooks, typed at a terminal in the order of its page.
+
+The test stands in for what belongs to the machine: the place of central.toml, sudo, systemctl and the editor.
+"""
+# ctest: busy
+
+import glob
+import os
+import pwd
+import re
+import unittest
+
+from lab import run_command, wait_until
+from lab.change_case import revision
+from lab.kept import begins_with
+from lab.programs import ROOT
+from lab.runbook_case import BLOCK, PAGES, AtTerminal, commands_of, read
+
+# These need more than one server, so each has a script of its own.
+OWN_SCRIPTS = {"major-upgrade.md": "postgres_upgrade.py", "lost-server.md": "lost_server.py",
+               "failover.md": "cluster_runbooks.py", "point-in-time.md": "cluster_runbooks.py"}
+MORE = revision("aaaa", "0001_m1_baseline", "CREATE TABLE more (id int PRIMARY KEY, note text NOT NULL);", "DROP TABLE more;")
+TRAP = revision("bbbb", "aaaa", """DO $$ BEGIN
+    IF EXISTS (SELECT FROM system_states WHERE key = 'trap') THEN RAISE EXCEPTION 'the trap is shut'; END IF;
+END $$;""", "SELECT 1;")
+NOTES = revision("aaaa", "0001_m1_baseline", "ALTER TABLE guests ADD COLUMN note text;", "ALTER TABLE guests DROP COLUMN note;")
+OTHER_PROGRAMS = "tapline-agent sudo systemctl psql git pg_dump pg_restore createdb dropdb ALTER CREATE DROP SELECT".split()
+
+
+def never_run(text, skipped, verbs):
+    """The commands of a page that no case runs. skipped: for each case of the page, the step that it leaves out."""
+    commands = list(commands_of(text))
+    missed = [command for step, command in commands if all(step == each for each in skipped)]
+    prose = BLOCK.sub("", text)
+    missed += re.findall(r"^(?: *```.*| *~~~.*| {4,}\S.*)", prose, re.M)
+    # Prose may name a command only if a block of the page runs it.
+    for quoted in re.findall(r"`([^`]+)`", prose):
+        words = quoted.split()
+        if words and words[0] in {"tapline-central", *verbs, *OTHER_PROGRAMS}:
+            if not any(f" {' '.join(words)} " in f" {command} " for _, command in commands):
+                missed.append(quoted)
+    return missed
+
+
+def follows(page, without=None):
+    """The case has to call follow(). without: the step that it leaves out where the page offers a choice."""
+    def mark(case):
+        case.routes = [(page, without), *getattr(case, "routes", [])]
+        return case
+    return mark
+
+
+class Pages(unittest.TestCase):
+    def test_every_command_of_every_page_is_run_by_a_case(self):
+        verbs = re.findall(r"^  ([a-z-]+)  ", run_command("tapline-central", ["--help"]).stdout, re.M)
+        self.assertIn("change", verbs)
+        routes = [route for case in vars(Runbooks).values() for route in getattr(case, "routes", [])]
+        for page, script in OWN_SCRIPTS.items():
+            [path] = glob.glob(os.path.join(ROOT, "tests", "e2e", "*", script))
+            with open(path, encoding="utf-8") as file:
+                self.assertIn(page, file.read())
+            routes.append((page, None))
+        for page in map(os.path.basename, glob.glob(PAGES + "/*.md")):
+            with self.subTest(page):
+                self.assertEqual(never_run(read(page), [step for name, step in routes if name == page], verbs), [])
+
+    def test_a_command_that_no_case_runs_is_noticed(self):
+        page = "**Look** with `hold status`:\n```sh\ntapline-central hold status\n```\n"
+        self.assertEqual(never_run(page, [None], ["hold"]), [])
+        self.assertTrue(never_run(page, [], ["hold"]))
+        self.assertTrue(never_run(page, ["Look"], ["hold"]))
+        for more in ("Run `hold close`.", "Run `systemctl stop x`.", "```\nls\n```", "    ls"):
+            self.assertTrue(never_run(page + more, [None], ["hold"]), more)
+
+
+class Runbooks(AtTerminal):
+    def setUp(self):
+        super().setUp()
+        self.routes = list(getattr(self, self._testMethodName).routes)
+
+    def tearDown(self):
+        self.assertEqual(self.routes, [], "the case didn't follow these pages")
+
+    def follow(self):
+        """Follows the case's next page. Returns everything that the terminal showed."""
+        page, without = self.routes.pop(0)
+        shown = ""
+        for step, command in commands_of(read(page)):
+            if step == without:
+                continue
+            if command == "systemctl stop tapline-central":
+                self.stage.central.stop()
+            elif command == "systemctl start tapline-central":
+                self.stage.central.start().wait_ready()
+            elif command.endswith(" || true"):
+                # A finding or a refusal, but never wrong usage or a crash.
+                shown += self.at_terminal(command.removesuffix(" || true"), (0, 1, 3, 5))
+            else:
+                shown += self.at_terminal(command)
+        return shown
+
+    @follows("window.md")
+    def test_window(self):
+        self.commit_with_snapshot(aaaa=MORE)
+        self.good("environment", "production")
+        self.settings(f'contacts = ["on call"]\nci_users = ["{pwd.getpwuid(os.getuid()).pw_name}"]\n')
+        self.stand_in("sudo", 'shift; exec env -u SUDO_USER TAPLINE_ACTOR=approver "$@"')
+        self.assertRegex(self.follow(), "(?s)all roles are filled.*c0001 is closed")
+        self.assertEqual(self.heads(), ["aaaa"])
+
+    def two_steps_are_approved(self):
+        self.commit_with_snapshot(aaaa=MORE, bbbb=TRAP)
+        self.prepared()
+
+    def fail_second_step(self):
+        self.stage.cluster.rows("INSERT INTO system_states (key, value) VALUES ('trap', 'shut')")
+        self.assertEqual(self.run_it()[0], 5)
+
+    def kill_between_steps(self):
+        self.assertEqual(self.run_it(env={"TAPLINE_TEST_STOP_AT": "change.step:2"})[0], -9)
+
+    @follows("onboarding.md")
+    @follows("grants.md")
+    def test_onboarding_and_grants_right_after_it(self):
+        sql = self.stage.cluster.rows
+        self.environment["DATABASE_URL"] = self.pilot()
+        shown = self.follow()
+        self.assertIn("is closed", shown)
+        self.assertIn("pilot is production", shown)
+        self.assertEqual(sql("SELECT version_num FROM alembic_version", database="pilot"), [("0001_m1_baseline",)])
+
+        sql("CREATE ROLE bar_app LOGIN")
+        self.settings(self.SETTINGS + 'app_role = "bar_app"\n')
+        plan = next(command for _, command in commands_of(read("grants.md")) if "change apply" in command)
+        self.assertIn(f"`{plan}`", self.at_terminal("tapline-central change plan --title grants", (3,)))
+        self.assertIn(f"`{plan}`", self.follow())
+        self.assertEqual(sql("SELECT has_table_privilege('bar_app', 'pours', 'INSERT')", database="pilot"), [(True,)])
+
+    @follows("failed-step.md", without="Either resume")
+    @begins_with(two_steps_are_approved)
+    def test_failed_step_is_rolled_back(self):
+        self.fail_second_step()
+        shown = self.follow()
+        self.assertIn("method: downgrade", shown)
+        self.assertEqual(self.heads(), ["0001_m1_baseline"])
+
+    @follows("failed-step.md", without="Or roll back")
+    @begins_with(two_steps_are_approved)
+    def test_failed_step_is_resumed(self):
+        self.fail_second_step()
+        self.stage.cluster.rows("DELETE FROM system_states WHERE key = 'trap'")
+        self.follow()
+        self.assertEqual(self.heads(), ["bbbb"])
+
+    @follows("partial-state.md", without="Or roll back")
+    @begins_with(two_steps_are_approved)
+    def test_partial_state_is_resumed(self):
+        self.kill_between_steps()
+        shown = self.follow()
+        self.assertIn("[!] migrate", shown)
+        self.assertIn("between two steps", shown)
+        self.assertEqual(self.heads(), ["bbbb"])
+
+    @follows("partial-state.md", without="Either resume")
+    @begins_with(two_steps_are_approved)
+    def test_partial_state_is_rolled_back(self):
+        self.kill_between_steps()
+        self.follow()
+        self.assertEqual(self.heads(), ["0001_m1_baseline"])
+
+    @follows("hotfix.md")
+    @begins_with(two_steps_are_approved)
+    def test_hotfix_of_a_closed_change(self):
+        self.assertEqual(self.run_it()[0], 0)
+        self.environment["EDITOR"] = self.stand_in("editor", """sed -i "$1" \\
+            -e "/^-- tapline: upgrade/a ALTER TABLE more ALTER COLUMN note SET DEFAULT 'none';" \\
+            -e "/^-- tapline: downgrade/a ALTER TABLE more ALTER COLUMN note DROP DEFAULT;" """)
+        self.follow()
+        self.assertEqual(self.heads(), ["hotfix1"])
+        self.assertEqual(self.stage.cluster.one("INSERT INTO more (id) VALUES (1) RETURNING note"), "none")
+
+    @follows("take-back.md")
+    def test_take_back_with_three_notes_written_since(self):
+        self.commit_with_snapshot(aaaa=NOTES)
+        self.prepared()
+        self.assertEqual(self.run_it()[0], 0)
+        self.stage.cluster.rows("UPDATE guests SET note = 'regular' WHERE guest_id IN (SELECT guest_id FROM guests LIMIT 3)")
+        self.follow()
+        self.assertEqual(self.heads(), ["0001_m1_baseline"])
+
+    @follows("restore.md", without="If the database still exists")
+    def test_restore_of_a_lost_database(self):
+        stage = self.stage
+        journal = stage.new_journal()
+        stage.add_agent(journal).start()
+        stage.add_tap(journal, 1, count=50, rate=500).run()
+        wait_until(lambda: stage.settled() == 50, 30, "pours before the backup")
+        self.is_backed_up()
+        stage.add_tap(journal, 1, count=50, rate=500).run()
+        wait_until(lambda: stage.settled() == 100, 90, "pours after it")
+        stage.cluster.rows("DROP DATABASE bar WITH (FORCE)", database="postgres")
+        self.assertIn("may be missing", self.follow())
+        stage.finish_taps()
+        stage.wait_quiet(180)
+        self.assertTrue(stage.compare()["ok"])
+        self.assertEqual(len(stage.cluster.rows("SELECT seq FROM tapline.receipt WHERE basis = 'first_charge'")), 50)
+
+    @follows("restore.md")
+    @begins_with(two_steps_are_approved)
+    def test_restore_of_a_damaged_database(self):
+        self.stage.cluster.rows("DELETE FROM alembic_version")
+        self.follow()
+        self.assertEqual(self.heads(), ["0001_m1_baseline"])
+        self.assertEqual(self.stage.cluster.rows("TABLE alembic_version", database="bar_damaged"), [])
+
+
+class StampHints(AtTerminal):
+    """On production a hint gives the change that stamps, because `stamp` itself is refused."""
+
+    def hinted(self, command):
+        shown = self.at_terminal("tapline-central " + command, (1, 2, 3))
+        self.assertNotRegex(shown, "tapline-central stamp|stamp --purge")
+        found = re.search(r"tapline-central change plan [^`\r\n]*--stamp[^`\r\n]*", shown)
+        self.assertTrue(found, f"{command}\n{shown}")
+        return found[0]
+
+    def carry_out(self, plan):
+        self.at_terminal("tapline-central backup take")
+        self.at_terminal(plan)
+        for verb in ("rehearse", "approve --as reviewer", "approve --as operator", "approve --as incident-owner", "run"):
+            self.at_terminal("tapline-central change " + verb)
+
+    def test_every_verb_gives_the_same_line_for_an_unknown_id_and_it_works(self):
+        self.commit()
+        self.good("environment", "production")
+        self.stage.cluster.rows("UPDATE alembic_version SET version_num = '57c6ac405ef5'")
+        plan = self.hinted("recognise --dir migrations")
+        for verb in ("current", "check", "upgrade --dry-run", "stamp heads --lineage app", "change plan --title x"):
+            with self.subTest(verb):
+                self.assertEqual(self.hinted(verb + " --dir migrations"), plan)
+        self.carry_out(plan)
+        self.assertEqual(self.heads(), ["0001_m1_baseline"])
+
+    def test_the_line_for_a_pilot_database_accepts_its_drift(self):
+        self.environment["DATABASE_URL"] = self.pilot()
+        self.stage.cluster.rows("CREATE TABLE extra (id int)", database="pilot")
+        plan = self.hinted("recognise")
+        self.assertEqual(self.hinted("check"), plan)
+        self.at_terminal(plan.replace("WHY", "the till uses it"))
+
+    def test_the_line_for_a_version_without_tables_names_the_base_of_one_lineage(self):
+        self.environment["DATABASE_URL"] = self.stage.cluster.create_database("bare")
+        self.stage.cluster.rows("CREATE TABLE alembic_version (version_num varchar(32) PRIMARY KEY);"
+                                "INSERT INTO alembic_version VALUES ('57c6ac405ef5');"
+                                "ALTER DATABASE bare SET tapline.environment = 'production'", database="bare")
+        plan = self.hinted("recognise")
+        self.assertIn("@base", plan)
+        self.at_terminal(plan)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
