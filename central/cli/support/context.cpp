@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/support/credentials.hpp"
+#include "central/db/pg/idle_connections.hpp"
 #include "common/error.hpp"
 
 namespace tapline::cli {
@@ -291,7 +292,14 @@ pg::ConnectOptions Context::connect_options() const {
     options.url = database().url;
     options.application_name = program_name;
     options.unlimited = true;
+    options.idle = idle_connections;
     return options;
+}
+
+void Context::reuse_connections() const {
+    if (!idle_connections) {
+        idle_connections = std::make_shared<pg::IdleConnections>();
+    }
 }
 
 pg::ConnectOptions server_or_private(

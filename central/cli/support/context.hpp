@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -85,7 +86,11 @@ struct Context {
     /// database() as options, for verbs that need nothing else.
     [[nodiscard]] pg::ConnectOptions connect_options() const;
 
-    mutable std::optional<Settings> kept_settings;  ///< of settings()
+    /// For a command that opens many sessions: from now on they share connections.
+    void reuse_connections() const;
+
+    mutable std::optional<Settings> kept_settings;                  ///< of settings()
+    mutable std::shared_ptr<pg::IdleConnections> idle_connections;  ///< of reuse_connections()
 };
 
 /// The server of the database that is named, else a private one, which is then in `server`.

@@ -3,9 +3,12 @@
 
 #include <chrono>
 #include <map>
+#include <memory>
 #include <string>
 
 namespace tapline::pg {
+
+class IdleConnections;
 
 struct ConnectOptions {
     /// A libpq URI or "key=value" string; several hosts allowed (see central/db/pg/url.hpp).
@@ -22,6 +25,8 @@ struct ConnectOptions {
     bool unlimited = false;
     /// Custom settings, such as app.vat, that each session begins with.
     std::map<std::string, std::string> variables{};
+    /// Sessions reuse these connections for as long as somebody owns them.
+    std::weak_ptr<IdleConnections> idle{};
 };
 
 /// Narrows several hosts to the current primary, by connecting. PostgreSQL's own programs need

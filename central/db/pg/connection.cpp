@@ -23,6 +23,10 @@ constexpr std::string_view session_defaults_sql =
 constexpr std::string_view identity_sql =
     "SELECT pg_backend_pid(), extract(epoch FROM pg_postmaster_start_time()), "
     "NOT pg_is_in_recovery()";
+// PostgreSQL applies these only at login.
+constexpr std::string_view login_settings_column = R"sql(, ARRAY(
+SELECT s::text FROM pg_catalog.pg_db_role_setting s, pg_catalog.pg_database d
+WHERE d.datname = current_database() AND s.setdatabase IN (0, d.oid) ORDER BY 1))sql";
 constexpr const char* show_lease_sql = "SHOW idle_in_transaction_session_timeout";
 constexpr int heartbeats_per_lease = 6;
 
@@ -108,7 +112,9 @@ void Connection::apply_session_defaults() {
         const std::string text = boost::replace_all_copy(quote_sql(value, '\''), "\\", "\\\\");
         defaults_sql_ += fmt::format("; SET {} = E{}", quote_sql(name, '"'), text);
     }
-    const pqxx::row row = run(fmt::format("{}; {}", defaults_sql_, identity_sql)).one_row();
+    const std::string_view more = options().idle.expired() ? "" : login_settings_column;
+    const pqxx::row row = run(fmt::format("{}; {}{}", defaults_sql_, identity_sql, more)).one_row();
+    login_settings_ = more.empty() ? "" : row[3].c_str();
     backend_.pid = row[0].as<int>();
     backend_.server_start = row[1].c_str();
     backend_.primary = row[2].as<bool>();
@@ -119,6 +125,28 @@ void Connection::apply_session_defaults() {
     pooled_ = client_.backendpid() != backend_.pid;
     watchdog_.watch(backend_);
     start_lease();
+}
+
+bool Connection::reset_for_reuse() {
+    if (!reusable_ || pooled_ || !queue_.empty() || !handle_->is_open() ||
+        handle_->in_transaction()) {
+        return false;
+    }
+    heartbeat_.reset();
+    on_notice({});
+    run("DISCARD ALL");
+    prepared_.clear();
+    memos_.clear();
+    return true;
+}
+
+bool Connection::resume() {
+    if (is_replaced()) {
+        return false;
+    }
+    const std::string at_login = login_settings_;
+    apply_session_defaults();
+    return login_settings_ == at_login;
 }
 
 void Connection::start_lease() {

@@ -1,6 +1,7 @@
 // The libpqxx connection behind a Session. It never reconnects. Private to central/db/pg.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -36,6 +37,13 @@ class Connection {
 
     /// Applies the settings that Session promises, reads backend_pid() and starts the heartbeat.
     void apply_session_defaults();
+
+    /// For IdleConnections. Releases all that the last session held, or returns false.
+    [[nodiscard]] bool reset_for_reuse();
+    /// Begins the next session, or returns false if a new connection would have other settings.
+    [[nodiscard]] bool resume();
+
+    void forbid_reuse() noexcept { reusable_ = false; }
 
     [[nodiscard]] const std::string& defaults_sql() const noexcept { return defaults_sql_; }
 
@@ -149,6 +157,8 @@ class Connection {
     std::string begin_sql_ = "BEGIN";
     int server_version_;
     bool pooled_ = false;
+    std::atomic<bool> reusable_ = true;
+    std::string login_settings_;             ///< of the database and role, if it may be reused
     std::string lease_text_;                 ///< as SHOW prints it
     Activity activity_ = Activity::used;     ///< guarded by the handle's mutex
     std::optional<PeriodicTask> heartbeat_;  // last: it uses everything above

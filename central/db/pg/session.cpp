@@ -4,6 +4,7 @@
 
 #include "central/db/pg/connection.hpp"
 #include "central/db/pg/errors.hpp"
+#include "central/db/pg/idle_connections.hpp"
 #include "central/db/pg/pipeline.hpp"
 
 namespace tapline::pg {
@@ -36,12 +37,26 @@ const char* Params::checked(const std::string& text) {
     return text.c_str();
 }
 
-Session::Session(const ConnectOptions& options)
-    : connection_(std::make_shared<Connection>(options)) {
-    connection_->apply_session_defaults();
+Session::Session(const ConnectOptions& options) {
+    if (const auto idle = options.idle.lock()) {
+        connection_ = idle->take(options);
+    }
+    if (!connection_) {
+        connection_ = std::make_shared<Connection>(options);
+        connection_->apply_session_defaults();
+    }
 }
 
-Session::~Session() = default;
+Session::~Session() {
+    // An open transaction shares the connection.
+    if (connection_.use_count() != 1) {
+        return;
+    }
+    if (const auto idle = connection_->options().idle.lock()) {
+        idle->put(std::move(connection_));
+    }
+}
+
 Session::Session(Session&&) noexcept = default;
 Session& Session::operator=(Session&&) noexcept = default;
 
@@ -90,7 +105,12 @@ void Session::on_notice(NoticeHandler handler) noexcept {
     connection_->on_notice(std::move(handler));
 }
 
+void Session::forbid_reuse() noexcept {
+    connection_->forbid_reuse();
+}
+
 void Session::cancel() noexcept {
+    forbid_reuse();  // The request may arrive late.
     connection_->handle().cancel();
 }
 

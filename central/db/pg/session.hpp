@@ -233,6 +233,9 @@ class Session {
     /// Without a handler, notices are dropped.
     void on_notice(NoticeHandler handler) noexcept;
 
+    /// Its connection is closed with it, rather than left to the next session.
+    void forbid_reuse() noexcept;
+
     /// Asks the server to stop the statement that runs now; it then fails with code "canceled" in
     /// its own thread. The one member that another thread may call. Best effort, never throws.
     void cancel() noexcept;

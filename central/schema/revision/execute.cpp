@@ -151,6 +151,8 @@ void Runner::take_runner_lock() {
             "tapline needs PostgreSQL 15 to 18 (docs/install.md)"
         );
     }
+    // A revision can leave state that no reset removes, such as a loaded library.
+    session_.forbid_reuse();
     // The lock would stay with whoever gets the server's session next.
     pg::refuse_transaction_pool(session_, options_.connect);
     const auto begin = steady_clock::now();
