@@ -1,5 +1,5 @@
 tapline_library(tapline_catalog
-    SOURCES accepted.cpp catalog.cpp compare.cpp default_value.cpp expectation.cpp finding_json.cpp names.cpp
+    SOURCES accepted.cpp cache.cpp catalog.cpp compare.cpp default_value.cpp expectation.cpp finding_json.cpp names.cpp
         normalise.cpp privileges.cpp queries_other.cpp recognise.cpp queries_relations.cpp queries_routines.cpp
         queries_table_parts.cpp queries_types.cpp read.cpp reader.cpp scratch.cpp snapshot_file.cpp maintenance.cpp
         portability.cpp

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/catalog/cache.hpp"
 #include "central/schema/catalog/maintenance.hpp"
 #include "central/schema/catalog/portability.hpp"
 #include "central/schema/catalog/read.hpp"
@@ -15,6 +16,7 @@
 #include "central/schema/revision/own_tables.hpp"
 #include "central/schema/revision/scratch_run.hpp"
 #include "common/error.hpp"
+#include "common/revision/digest.hpp"
 #include "common/revision/errors.hpp"
 
 namespace tapline::catalog {
@@ -105,6 +107,50 @@ Catalog replay_revisions(
     return read_catalog(runner.session());
 }
 
+Catalog replay_once(
+    const revision::LineageSet& set,
+    const revision::AppliedHeads& heads,
+    const CheckOptions& options,
+    bool own_tables
+) {
+    const auto replay = [&] { return replay_revisions(set, heads, options.connect, {}); };
+    if (options.cache == nullptr) {
+        return replay();
+    }
+    std::string key = fmt::format("{}\n{}", describe_scratch_origin(options.connect), own_tables);
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        for (const std::string& id : set[i].lineage.with_ancestors(heads[i])) {
+            key += fmt::format("\n{} {}", id, revision::digest(set[i].lineage.at(id)));
+        }
+    }
+    return options.cache->find_or_make(key, replay);
+}
+
+/// Runs the revisions for each lineage that has no snapshot which applies.
+void complete_snapshots(
+    std::vector<Expected>& expected,
+    const revision::LineageSet& set,
+    revision::AppliedHeads heads,
+    const CheckOptions& options,
+    bool own_tables
+) {
+    // Our own revisions run last and make nothing of the bar's, so they needn't run for its sake.
+    if (const auto& ours = expected.back().snapshot;
+        expected.back().lineage == LineageName::tapline && ours && ours->built_in) {
+        heads.back().clear();
+    }
+    std::optional<Parts> built;
+    for (auto& [name, snapshot] : expected) {
+        if (snapshot) {
+            continue;
+        }
+        if (!built) {
+            built = split(replay_once(set, heads, options, own_tables));
+        }
+        snapshot = Snapshot{{}, {}, std::move(built->of(name))};
+    }
+}
+
 }  // namespace
 
 Catalog build_expected(
@@ -187,16 +233,16 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
     std::future<std::vector<Expected>> reading = std::async(std::launch::async, [&] {
         return read_snapshots(set, heads, options, own_tables);
     });
-    Parts live = split(read_catalog(options.connect));
-    std::optional<Parts> built;
-    std::vector<Finding> findings;
-    for (auto& [name, snapshot] : reading.get()) {
-        if (!snapshot || !snapshot_applies(*snapshot, live.of(name), options)) {
-            if (!built) {
-                built = split(build_expected(set, heads, options.connect));
-            }
-            snapshot = Snapshot{{}, {}, built->of(name)};
+    Parts live = split(read_cached_catalog(options.connect, options.cache));
+    std::vector<Expected> expected = reading.get();
+    for (auto& [name, snapshot] : expected) {
+        if (snapshot && !snapshot_applies(*snapshot, live.of(name), options)) {
+            snapshot.reset();
         }
+    }
+    complete_snapshots(expected, set, heads, options, own_tables);
+    std::vector<Finding> findings;
+    for (auto& [name, snapshot] : expected) {
         Catalog& found = live.of(name);
         ignore_maintenance(snapshot->catalog, found);
         if (options.look) {

@@ -26,6 +26,8 @@ namespace tapline::catalog {
     const revision::LineageSet& set, const pg::ConnectOptions& server
 );
 
+class Cache;
+
 struct CheckOptions {
     pg::ConnectOptions connect;
     /// As LineageOptions::directory: where the snapshots are looked for.
@@ -38,6 +40,8 @@ struct CheckOptions {
     std::function<void(const Catalog& expected, const Catalog& live)> look{};
     /// Told each accepted difference that is let stand; may be empty.
     std::function<void(const Finding&)> stands{};
+    /// For a command that checks several times; may be null.
+    Cache* cache = nullptr;
 };
 
 /// The live database against the snapshots of the revisions that it stands at; where there is none,

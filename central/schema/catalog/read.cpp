@@ -5,9 +5,11 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/catalog/cache.hpp"
 #include "central/schema/catalog/queries.hpp"
 #include "central/schema/catalog/reader.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::catalog {
 
@@ -125,11 +127,12 @@ std::optional<Results> read_beside(const pg::ConnectOptions& connect, const std:
     return ask_all(*session, printed_queries());
 }
 
-Catalog read_once(
-    pg::Session& session, const std::optional<Owners>& wanted, const pg::ConnectOptions* second
+Catalog read_objects(
+    pg::Session& session,
+    const std::optional<Owners>& wanted,
+    const pg::ConnectOptions* second,
+    const GrantedRoles& granted
 ) {
-    pg::Transaction transaction(session);
-    prepare(session, {});
     const pg::Result relations = ask(session, relations_sql);
     std::future<std::optional<Results>> beside;
     if (second != nullptr && relations.rows() > most_relations_for_one_connection) {
@@ -141,7 +144,7 @@ Catalog read_once(
     Catalog catalog;
     catalog.server_major = session.server_version() / 10'000;
     catalog.owners = read_owners(session, wanted);
-    Reader reader(catalog, read_granted(session));
+    Reader reader(catalog, granted);
     reader.learn_relations(relations);
     for (const auto queries :
          {relation_queries(),
@@ -163,12 +166,31 @@ Catalog read_once(
     for (const pg::Result& rows : *printed) {
         reader.add(rows);
     }
-    transaction.commit();
     return catalog;
 }
 
+Catalog read_once(
+    pg::Session& session,
+    const std::optional<Owners>& wanted,
+    const pg::ConnectOptions* second,
+    Cache* cache
+) {
+    const pg::Transaction transaction(session);
+    prepare(session, {});
+    const GrantedRoles granted = read_granted(session);
+    const auto read = [&] { return read_objects(session, wanted, second, granted); };
+    if (cache == nullptr) {
+        return read();
+    }
+    const std::string fingerprint = read_fingerprint(session);
+    return cache->find_or_make(fingerprint.empty() ? "" : fingerprint + joined(granted), read);
+}
+
 Catalog read_patiently(
-    pg::Session& session, const std::optional<Owners>& wanted, const pg::ConnectOptions* second
+    pg::Session& session,
+    const std::optional<Owners>& wanted,
+    const pg::ConnectOptions* second,
+    Cache* cache = nullptr
 ) {
     const int major = session.server_version() / 10'000;
     if (major < oldest_major) {
@@ -183,7 +205,7 @@ Catalog read_patiently(
     }
     for (int attempt = 1;; ++attempt) {
         try {
-            return read_once(session, wanted, second);
+            return read_once(session, wanted, second, cache);
         } catch (const Error& error) {
             if (error.sqlstate() != internal_error || attempt == tries) {
                 throw;
@@ -199,6 +221,11 @@ Catalog read_catalog(
 ) {
     pg::Session session(connect);
     return read_patiently(session, same_owners_as, &connect);
+}
+
+Catalog read_cached_catalog(const pg::ConnectOptions& connect, Cache* cache) {
+    pg::Session session(connect);
+    return read_patiently(session, std::nullopt, &connect, cache);
 }
 
 Catalog read_catalog(pg::Session& session, const std::optional<Owners>& same_owners_as) {

@@ -9,6 +9,8 @@
 
 namespace tapline::catalog {
 
+class Cache;
+
 /// The oldest server whose catalogs the statements fit.
 inline constexpr int oldest_major = 15;
 
@@ -28,6 +30,9 @@ inline constexpr int most_relations_for_one_connection = 500;
 [[nodiscard]] Catalog read_catalog(
     const pg::ConnectOptions& connect, const std::optional<Owners>& same_owners_as = std::nullopt
 );
+
+/// The same, unless the cache has it and the catalog is unchanged. `cache` may be null.
+[[nodiscard]] Catalog read_cached_catalog(const pg::ConnectOptions& connect, Cache* cache);
 
 /// The same on one connection, which must have no transaction open.
 [[nodiscard]] Catalog read_catalog(

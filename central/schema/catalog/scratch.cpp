@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/idle_connections.hpp"
 #include "central/db/pg/settings.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/schema/revision/legacy_settings.hpp"
@@ -34,6 +35,14 @@ WHERE datname ~ ('^' || $2 || '_[0-9]{9,11}_[0-9a-f]{12}$')
     AND split_part(datname, '_', 3)::bigint + $1 < extract(epoch FROM now())
     AND pg_has_role(datdba, 'USAGE')
 )sql";
+constexpr std::string_view server_identity_sql = R"sql(
+SELECT ROW(pg_postmaster_start_time(), session_user, current_user, ARRAY(SELECT rolname FROM pg_roles ORDER BY 1))
+)sql";
+
+void inherit_variables(pg::Session& source, pg::ConnectOptions& scratch) {
+    revision::inherit_legacy_revisions(source, scratch);
+    revision::inherit_database_owner(source, scratch);
+}
 
 void drop(pg::Session& session, const std::string& name) {
     session.run(fmt::format("DROP DATABASE IF EXISTS {} WITH (FORCE)", name));
@@ -62,6 +71,19 @@ void sweep_left_databases(pg::Session& session, const ScratchKind& kind) {
 
 std::string read_locale(pg::Session& session) {
     return std::string(session.run(locale_sql)[0].text(0));
+}
+
+std::string describe_scratch_origin(const pg::ConnectOptions& server) {
+    pg::ConnectOptions scratch = server;
+    scratch.variables.merge(pg::read_database_settings(server));
+    pg::Session session(server);
+    inherit_variables(session, scratch);
+    std::string text = std::string(session.run(server_identity_sql)[0].text(0));
+    text += read_locale(session);
+    for (const auto& [name, value] : scratch.variables) {
+        text += fmt::format("\n{}={}", name, value);
+    }
+    return text;
 }
 
 ScratchDatabase::ScratchDatabase(
@@ -98,8 +120,7 @@ ScratchDatabase::ScratchDatabase(
     }
     try {
         connect_ = pg::copy_settings(server_, connect_);
-        revision::inherit_legacy_revisions(session, connect_);
-        revision::inherit_database_owner(session, connect_);
+        inherit_variables(session, connect_);
     } catch (const Error&) {
         drop(session, name_);
         throw;
@@ -111,6 +132,7 @@ ScratchDatabase::~ScratchDatabase() {
         return;
     }
     try {
+        pg::close_idle_connections(connect_);
         pg::Session session(server_);
         drop(session, name_);
     } catch (const Error& error) {

@@ -24,6 +24,10 @@ inline constexpr ScratchKind scratch_restored{"tapline_restored", std::chrono::h
 /// Clauses of CREATE DATABASE for what decides on sorting and letters in the session's database.
 [[nodiscard]] std::string read_locale(pg::Session& session);
 
+/// Describes all that a scratch_schema database takes from `server`. Revisions give the same schema
+/// in two such databases if their descriptions are equal.
+[[nodiscard]] std::string describe_scratch_origin(const pg::ConnectOptions& server);
+
 class ScratchDatabase {
   public:
     /// server: a database on that server to which the role may connect; a new database with its

@@ -13,6 +13,7 @@
 #include "central/schema/revision/user_sql.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/revision/digest.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::preflight {
@@ -51,17 +52,28 @@ std::vector<bar::StoredRules> stored_rules_at(
 }  // namespace
 
 lint::Catalog catalog_at(const revision::LineageSet& set, const revision::AppliedHeads& applied) {
-    lint::Catalog catalog;
+    std::vector<const revision::Revision*> revisions;
+    std::string key;
     for (std::size_t i = 0; i < set.size(); ++i) {
         const revision::IdSet applied_ids = set[i].lineage.with_ancestors(applied[i]);
         for (const revision::Revision& revision : set[i].lineage.revisions()) {
             if (applied_ids.contains(revision.id)) {
-                lint::apply(catalog, revision.upgrade, revision.file);
-                catalog.mark_in_use();
+                revisions.push_back(&revision);
+                key += revision.file + '\0' + revision::digest(revision);
             }
         }
     }
-    return catalog;
+    // The plan and the gates of one change ask for the same catalog eight times.
+    thread_local std::pair<std::string, lint::Catalog> last;
+    if (last.first != key) {
+        lint::Catalog catalog;
+        for (const revision::Revision* revision : revisions) {
+            lint::apply(catalog, revision->upgrade, revision->file);
+            catalog.mark_in_use();
+        }
+        last = {std::move(key), std::move(catalog)};
+    }
+    return last.second;
 }
 
 nlohmann::ordered_json lint_json(const lint::Report& report) {

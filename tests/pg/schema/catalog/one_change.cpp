@@ -4,6 +4,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "central/schema/catalog/cache.hpp"
 #include "common/error.hpp"
 
 namespace tapline::test {
@@ -46,12 +47,16 @@ void check_only(
 void check_each(std::span<const OneChange> changes) {
     for (const OneChange& one : changes) {
         const CopyOf copy(rich_database());
+        pg::Session session = copy.connect();
+        const std::string fingerprint = catalog::read_fingerprint(session);
         try {
             copy.connect().run(one.sql);
         } catch (const Error& error) {
             FAIL_CHECK(one.sql << "\n" << error.what());
             continue;
         }
+        INFO(one.sql);
+        CHECK(catalog::read_fingerprint(session) != fingerprint);
         const catalog::Catalog found = read(copy.name());
         check_only(catalog::compare(rich_catalog(), found), one, one.change);
         check_only(catalog::compare(found, rich_catalog()), one, opposite(one.change));
