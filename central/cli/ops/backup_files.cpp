@@ -97,6 +97,7 @@ std::vector<std::string> remove_expired(
 }
 
 void take(Context& context, const BackupFileOptions& options) {
+    context.reuse_connections();
     const Store store = options.common.store(context);
     backup::Work work = backup_work(context);
     work.find_sources = [&](backup::Sources& sources) {
@@ -109,9 +110,8 @@ void take(Context& context, const BackupFileOptions& options) {
     const auto missing = missing_for_rebuild(store, made.id);
     try {
         if (trial) {
-            made = backup::verify(
-                store, made, work, trial->place(), options.common.jobs(context), how.who
-            );
+            const int jobs = options.common.jobs(context);
+            made = backup::verify(store, made, work, trial->place(), jobs, how.who).manifest;
         }
     } catch (const Error&) {
         // The dump may be sound, and the server may be about to fail.
@@ -139,14 +139,11 @@ void verify(Context& context, const BackupFileOptions& options) {
     Manifest made = store.read(options.id);
     const auto missing = missing_for_rebuild(store, options.id);
     announce_copy_command(context);
-    made = backup::verify(
-        store,
-        made,
-        backup_work(context),
-        options.common.trial_server(context)->place(),
-        options.common.jobs(context),
-        revision::who()
-    );
+    const int jobs = options.common.jobs(context);
+    auto trial = options.common.trial_server(context);
+    made = backup::verify(store, made, backup_work(context), trial->place(), jobs, revision::who())
+               .manifest;
+    trial.reset();
     const Json copies = copy_backups(context, store);
     made.copied_at = store.read(made.id).copied_at;
     Json json = manifest_json(made);

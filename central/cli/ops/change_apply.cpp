@@ -92,7 +92,6 @@ void apply_and_report(Context& context, const ApplyOptions& options) {
     request.plan = options.plan;
     request.run = options.run.read();
     request.command = "apply";
-    request.open_scratch_server = options.common.scratch_server(context);
     request.on_lock_lost = [&context](const Error& error) { exit_without_lock(context, error); };
     request.on_stage = site.run.say;
     request.confirm = [&](const change::Change& planned, const std::string& summary) {

@@ -42,6 +42,7 @@ void exit_without_lock(const Context& context, const Error& error) {
 change::SharedLock ChangeOptions::lock(
     const Context& context, const std::string& verb, change::Keep keep
 ) const {
+    context.reuse_connections();
     return change::SharedLock(
         {[&context] { return context.connect_options(); },
          changes(context),
@@ -75,6 +76,7 @@ change::Record ChangeOptions::record(const Context& context, change::Record::Tru
 }
 
 change::ChangeContext ChangeOptions::site(const Context& context) const {
+    context.reuse_connections();
     const Settings& settings = context.settings();
     const pg::DatabaseUrl url = context.database();
     change::ChangeContext site;
@@ -91,11 +93,7 @@ change::ChangeContext ChangeOptions::site(const Context& context) const {
     };
     site.run.stop = site.work.stop;
     site.report_error = [](const Error& error) { std::cerr << render_error(program_name, error); };
-    return site;
-}
-
-change::OpenScratchServer ChangeOptions::scratch_server(const Context& context) const {
-    return [this, &context] {
+    site.open_scratch_server = [this, &context] {
         // The function in the result keeps a private server running.
         const std::shared_ptr<backup::TrialServer> server = backups.trial_server(context);
         const auto connect = [server](const catalog::ScratchDatabase& copy) {
@@ -103,6 +101,7 @@ change::OpenScratchServer ChangeOptions::scratch_server(const Context& context) 
         };
         return change::ScratchServer{server->place(), connect};
     };
+    return site;
 }
 
 void add_hold_options(Command& verb, change::HoldTimes& times) {

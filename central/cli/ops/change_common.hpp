@@ -36,9 +36,8 @@ struct ChangeOptions {
     [[nodiscard]] change::Record record(
         const Context& context, change::Record::Trust trust = change::Record::Trust::whole
     ) const;
-    [[nodiscard]] change::ChangeContext site(const Context& context) const;
     /// The result refers to these options and to the context.
-    [[nodiscard]] change::OpenScratchServer scratch_server(const Context& context) const;
+    [[nodiscard]] change::ChangeContext site(const Context& context) const;
 };
 
 /// Prints the error and ends the process without unwinding, because cleaning up would disturb the

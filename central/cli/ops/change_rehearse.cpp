@@ -62,8 +62,7 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
     const change::Change found = change::fold(record);
     change::refuse_finished_change(found, "rehearsed");
     const change::Plan& plan = found.planned();
-    const change::Rehearsal result =
-        change::rehearse_on_backup(options.site(context), record, options.scratch_server(context));
+    const change::Rehearsal result = change::rehearse_on_backup(options.site(context), record);
     context.exit_code = result.passed ? 0 : 1;
     Json printed = result;
     printed["change"] = record.id();

@@ -249,7 +249,6 @@ class SetupCommand {
         request.plan = *database_.change;
         request.plan.accept = options_.accept;
         request.command = "run";
-        request.open_scratch_server = options_.change.scratch_server(context_);
         request.on_stage = [](const std::string& line) { std::cerr << line << '\n'; };
         request.confirm = [&](const change::Change& planned, const std::string& summary) {
             std::cerr << fmt::format(

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/idle_connections.hpp"
 #include "central/db/pg/programs.hpp"
 #include "central/ingest/fleet/backups.hpp"
 #include "central/ops/backup/dump_script.hpp"
@@ -40,6 +41,19 @@ catalog::Snapshot schema_of(const Store& store, const Manifest& manifest) {
     constexpr std::size_t max_catalog_bytes = std::size_t{1} << 30U;
     const std::string text = read_file_if_exists(file, max_catalog_bytes).value_or("");
     return catalog::parse_snapshot(text, file.string());
+}
+
+std::vector<std::string> omitted_extensions(
+    const catalog::Snapshot& schema, const pg::ConnectOptions& copy
+) {
+    std::vector<std::string> names;
+    for (const std::string_view name : monitoring_extensions) {
+        if (schema.catalog.objects.contains(fmt::format("extension {}", name)) &&
+            pg::Session(copy).query("SELECT FROM pg_extension WHERE extname = $1", name).empty()) {
+            names.emplace_back(name);
+        }
+    }
+    return names;
 }
 
 [[noreturn]] void differs(const Manifest& manifest, const std::vector<std::string>& lines) {
@@ -79,9 +93,12 @@ Child restore_command(const pg::ConnectOptions& connect, const Manifest& manifes
 /// Adds a list of contents to pg_restore's arguments if needed. The result holds that list in
 /// memory, so that a kill leaves no file.
 FileDescriptor skip_refused_extensions(
-    const Store& store, const Manifest& manifest, const pg::ConnectOptions& copy, Child& restore
+    const std::filesystem::path& dump,
+    const catalog::Snapshot& schema,
+    const pg::ConnectOptions& copy,
+    Child& restore
 ) {
-    std::vector<std::string> refused = omitted_extensions(store, manifest, copy);
+    std::vector<std::string> refused = omitted_extensions(schema, copy);
     std::erase_if(refused, [&copy](const std::string& name) {
         pg::Session session(copy);
         const pg::Transaction never_committed(session);
@@ -91,10 +108,10 @@ FileDescriptor skip_refused_extensions(
         return {};
     }
     const auto programs = std::filesystem::path(restore.arguments.front()).parent_path();
-    const std::string contents = read_dump(programs, store.dump(manifest.id), "--list");
+    const std::string contents = read_dump(programs, dump, "--list");
     FileDescriptor list(::memfd_create("contents", MFD_CLOEXEC));
     if (!list || !write_all(list.get(), list_without(contents, refused))) {
-        throw_file_error("write_file", "list the contents of", store.dump(manifest.id));
+        throw_file_error("write_file", "list the contents of", dump);
     }
     restore.arguments.push_back(fmt::format("--use-list=/proc/{}/fd/{}", ::getpid(), list.get()));
     return list;
@@ -121,7 +138,9 @@ void load_dump(
     if (purpose == Purpose::elsewhere) {
         child.arguments.emplace_back("--no-tablespaces");
     }
-    const FileDescriptor list = skip_refused_extensions(store, manifest, work.connect, child);
+    const catalog::Snapshot schema = schema_of(store, manifest);
+    const FileDescriptor list =
+        skip_refused_extensions(store.dump(manifest.id), schema, work.connect, child);
     std::int64_t rows = 0;
     for (const auto& [name, sum] : manifest.tables) {
         rows += sum.rows;
@@ -129,7 +148,7 @@ void load_dump(
     test_stop_at("backup.restore");
     run_watched(work, child, rows, "pg_restore");
     // Every new database has one, and a dump doesn't say that it was dropped.
-    if (!schema_of(store, manifest).catalog.objects.contains("schema public")) {
+    if (!schema.catalog.objects.contains("schema public")) {
         pg::Session session(work.connect);
         session.run("DROP SCHEMA IF EXISTS public");
     }
@@ -159,12 +178,13 @@ std::vector<std::string> needs_at_home(
     const pg::ConnectOptions& copy,
     Purpose purpose
 ) {
+    const catalog::Snapshot schema = schema_of(store, manifest);
     const bool has_subscription =
-        std::ranges::any_of(schema_of(store, manifest).catalog.objects, [](const auto& object) {
+        std::ranges::any_of(schema.catalog.objects, [](const auto& object) {
             return object.first.starts_with("subscription ");
         });
     if (purpose == Purpose::trial && !has_subscription &&
-        omitted_extensions(store, manifest, copy).empty()) {
+        omitted_extensions(schema, copy).empty()) {
         return {};
     }
     try {
@@ -192,22 +212,6 @@ void analyze_copy(const Manifest& manifest, const Work& work) {
     if (const auto failure = try_statement(session, "ANALYZE"); failure && work.say) {
         work.say("ANALYZE failed, so run it by hand: " + printable_message(failure->what()));
     }
-}
-
-}  // namespace
-
-std::vector<std::string> omitted_extensions(
-    const Store& store, const Manifest& manifest, const pg::ConnectOptions& copy
-) {
-    const catalog::Snapshot schema = schema_of(store, manifest);
-    std::vector<std::string> names;
-    for (const std::string_view name : monitoring_extensions) {
-        if (schema.catalog.objects.contains(fmt::format("extension {}", name)) &&
-            pg::Session(copy).query("SELECT FROM pg_extension WHERE extname = $1", name).empty()) {
-            names.emplace_back(name);
-        }
-    }
-    return names;
 }
 
 std::unique_ptr<catalog::ScratchDatabase> make_trial_database(
@@ -242,23 +246,35 @@ std::unique_ptr<catalog::ScratchDatabase> make_trial_database(
     return make(encoding + (utf8 ? " LC_COLLATE 'C' LC_CTYPE 'C.UTF-8'" : " LOCALE 'C'"));
 }
 
-std::chrono::milliseconds restore_into(
-    const Store& store, const Manifest& manifest, const Work& work, int jobs, Purpose purpose
+}  // namespace
+
+std::vector<std::string> omitted_extensions(
+    const Store& store, const Manifest& manifest, const pg::ConnectOptions& copy
 ) {
+    return omitted_extensions(schema_of(store, manifest), copy);
+}
+
+TrialCopy restore_for_trial(
+    const Store& store, Manifest manifest, const Work& work, const TrialPlace& place, int jobs
+) {
+    auto database = make_trial_database(place, manifest);
+    Work there = work;
+    there.connect = database->connect();
     const auto begun = std::chrono::steady_clock::now();
     require_intact(store, manifest);
     try {
-        load_dump(store, manifest, work, jobs, purpose);
+        load_dump(store, manifest, there, jobs, place.purpose);
     } catch (const Error& error) {
         // pg_restore names only the first thing that is missing.
         if (error.code() == "program_failed") {
-            refuse_unmet_needs(manifest, trial_needs(store, manifest, work.connect, purpose));
+            refuse_unmet_needs(
+                manifest, trial_needs(store, manifest, there.connect, place.purpose)
+            );
         }
         throw;
     }
-    return std::chrono::duration_cast<std::chrono::milliseconds>(
-        std::chrono::steady_clock::now() - begun
-    );
+    manifest.restore_ms = (std::chrono::steady_clock::now() - begun) / std::chrono::milliseconds(1);
+    return {std::move(manifest), std::move(database)};
 }
 
 void require_equal(
@@ -276,7 +292,7 @@ void require_equal(
             object.attributes.erase("tablespace");
         }
     }
-    for (const std::string& name : omitted_extensions(store, manifest, copy)) {
+    for (const std::string& name : omitted_extensions(expected, copy)) {
         expected.catalog.objects.erase("extension " + name);
     }
     for (const catalog::Finding& finding :
@@ -328,6 +344,7 @@ std::vector<RestoreNeed> restore_database(
         target.prepare(there.connect);
     }
     test_stop_at("backup.rename");
+    pg::close_idle_connections(there.connect);
     const pg::Result rename = session.query(
         "SELECT format('ALTER DATABASE %I RENAME TO %I', $1::text, $2::text)", copy.name(), name
     );
@@ -352,26 +369,24 @@ void note_verified(
     }
 }
 
-Manifest verify(
+TrialCopy verify(
     const Store& store,
-    Manifest manifest,
+    const Manifest& manifest,
     const Work& work,
     const TrialPlace& place,
     int jobs,
     const std::string& who
 ) {
-    const auto copy = make_trial_database(place, manifest);
-    Work there = work;
-    there.connect = copy->connect();
-    manifest.restore_ms = restore_into(store, manifest, there, jobs, place.purpose).count();
+    TrialCopy copy = restore_for_trial(store, manifest, work, place, jobs);
+    const pg::ConnectOptions there = copy.database->connect();
     if (work.say) {
         work.say("comparing rows, checksums and schema");
     }
-    require_equal(store, manifest, there.connect, place.purpose);
-    manifest.restore_needs =
-        needs_at_home(store, manifest, work.connect, there.connect, place.purpose);
-    note_verified(store, manifest, work.connect, who);
-    return manifest;
+    require_equal(store, manifest, there, place.purpose);
+    copy.manifest.restore_needs =
+        needs_at_home(store, manifest, work.connect, there, place.purpose);
+    note_verified(store, copy.manifest, work.connect, who);
+    return copy;
 }
 
 pg::ConnectOptions reachable_database(const pg::ConnectOptions& connect) {

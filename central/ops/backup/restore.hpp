@@ -26,16 +26,17 @@ struct TrialPlace {
     std::string owner{};  ///< of the copy; empty: who makes it
 };
 
-/// For one backup. On another server that hasn't got its locale it sorts by bytes.
-[[nodiscard]] std::unique_ptr<catalog::ScratchDatabase> make_trial_database(
-    const TrialPlace& place, const Manifest& manifest
-);
+struct TrialCopy {
+    Manifest manifest;  ///< its restore_ms is that of this copy
+    std::unique_ptr<catalog::ScratchDatabase> database;
+};
 
-/// work.connect: an empty database. Refuses a dump whose bytes have changed: Error{data,
-/// "backup_damaged"}. It leaves out the monitoring extensions that the role can't create. Throws as
-/// refuse_unmet_needs if that explains a failure, else as run_watched.
-std::chrono::milliseconds restore_into(
-    const Store& store, const Manifest& manifest, const Work& work, int jobs, Purpose purpose
+/// Restores into a scratch database, without comparing it. On another server that lacks the
+/// backup's locale it sorts by bytes. It leaves out the monitoring extensions that the role can't
+/// create. Refuses a dump whose bytes have changed: Error{data, "backup_damaged"}. Throws as
+/// refuse_unmet_needs if that explains a failure, else as run_watched and ScratchDatabase.
+[[nodiscard]] TrialCopy restore_for_trial(
+    const Store& store, Manifest manifest, const Work& work, const TrialPlace& place, int jobs
 );
 
 /// Rows, checksums and schema. On a server of another major version than the backup's the checksums
@@ -60,18 +61,18 @@ struct RestoreTarget {
 /// Restores into a new database on the server of work.connect, which gets its name only once it is
 /// equal and analyzed. Missing roles are created without login, if the role may. Returns the needs
 /// that didn't block. Throws Error{usage, "database_exists"}, and as refuse_unmet_needs,
-/// restore_into and require_equal.
+/// restore_for_trial and require_equal.
 std::vector<RestoreNeed> restore_database(
     const Store& store, const Manifest& manifest, const Work& work, const RestoreTarget& target
 );
 
 /// Restores it into a scratch database in `place`, compares, and writes down that it
 /// is verified. work.connect: the database that devices settle into. When it is a backup of that
-/// very database, devices may then prune by it. Returns the manifest as it is then, and drops the
-/// copy. Throws as both above and ScratchDatabase.
-[[nodiscard]] Manifest verify(
+/// very database, devices may then prune by it. Returns the manifest as it is then, with the
+/// untouched copy. Throws as restore_for_trial and require_equal.
+TrialCopy verify(
     const Store& store,
-    Manifest manifest,
+    const Manifest& manifest,
     const Work& work,
     const TrialPlace& place,
     int jobs,

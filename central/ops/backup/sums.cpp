@@ -64,15 +64,15 @@ pg::Result sum_of(
 }  // namespace
 
 TableSums read_sums(
-    pg::Session& session, const std::function<void(const std::string& table)>& told
+    pg::Session& session, const std::function<bool(const std::string& table)>& wanted
 ) {
     TableSums sums;
     session.run(text_settings_sql);
     const pg::Result tables = session.run(tables_sql);
     for (const pg::Row table : tables) {
         const std::string name(table.text(0));
-        if (told) {
-            told(name);
+        if (wanted && !wanted(name)) {
+            continue;
         }
         if (table.boolean(3)) {
             sums[name] = {0, "0"};

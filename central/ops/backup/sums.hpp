@@ -13,9 +13,9 @@ namespace tapline::backup {
 /// In the session's open transaction, whose snapshot they are of. Every table that has rows of its
 /// own, but those of extensions that pg_dump leaves out. The hash is PostgreSQL's own of a row
 /// (hash_record_extended), so it means something on a server of the same major version only. Throws
-/// as pg::Session. told: before each table; may be empty.
+/// as pg::Session. Only the `wanted` tables are read, if that is given.
 [[nodiscard]] TableSums read_sums(
-    pg::Session& session, const std::function<void(const std::string& table)>& told = {}
+    pg::Session& session, const std::function<bool(const std::string& table)>& wanted = {}
 );
 
 /// Tables whose rows or, where `hashes`, whose checksums differ, one line each: "pours: 5 rows

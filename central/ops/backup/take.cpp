@@ -83,12 +83,12 @@ void check_room(const Store& store, const Manifest& last) {
 /// snapshot (pg_get_constraintdef), so it is the moment's only when nobody changed it around it.
 class Snapshot {
   public:
-    Snapshot(pg::Session& session, const pg::ConnectOptions& connect)
-        : schema_(catalog::read_catalog(connect)) {
+    Snapshot(pg::Session& session, const Work& work)
+        : schema_(catalog::read_cached_catalog(work.connect, work.catalogs.get())) {
         constexpr int most = 5;
         for (int tries = 1;; ++tries) {
             transaction_.emplace(session, snapshot_sql);
-            catalog::Catalog now = catalog::read_catalog(connect);
+            catalog::Catalog now = catalog::read_cached_catalog(work.connect, work.catalogs.get());
             if (tries == most || catalog::compare(schema_, now).empty()) {
                 return;
             }
@@ -196,7 +196,7 @@ Manifest take(const Store& store, const Work& work, const TakeOptions& options) 
     }
     manifest.id = make_id(session, options, sources);
     store_bundle(store, manifest.id, session, sources);
-    const Snapshot snapshot(session, work.connect);
+    const Snapshot snapshot(session, work);
     catalog::write_snapshot(store.catalog(manifest.id), {"", {}, snapshot.schema()});
     fs::permissions(store.catalog(manifest.id), fs::perms::owner_read | fs::perms::owner_write);
     test_stop_at("backup.dump");
@@ -206,6 +206,7 @@ Manifest take(const Store& store, const Work& work, const TakeOptions& options) 
     // The name that pg_dump has everywhere: a change doesn't begin beside one.
     Work dumper = work;
     dumper.connect.application_name = "pg_dump";
+    dumper.connect.idle.reset();  // An idle connection of that name would look like a running dump.
     Child child = pg::client_child(programs / "pg_dump", dumper.connect);
     child.arguments.insert(
         child.arguments.end(),

@@ -4,9 +4,11 @@
 #include <atomic>
 #include <functional>
 #include <future>
+#include <memory>
 #include <string>
 
 #include "central/db/pg/session.hpp"
+#include "central/schema/catalog/cache.hpp"
 #include "common/system/child.hpp"
 
 namespace tapline::backup {
@@ -19,6 +21,8 @@ struct Work {
     const std::atomic<bool>* stop = nullptr;           ///< set: end soon, leaving nothing half done
     /// Tells take() where this server's files are (collect.hpp); may be empty.
     std::function<void(Sources& sources)> find_sources{};
+    /// Shared by all copies of this struct, and so by all stages of a command.
+    std::shared_ptr<catalog::Cache> catalogs = std::make_shared<catalog::Cache>();
 };
 
 /// Ends the program if it must (PostgreSQL's own, on work.connect) and tells how far it is, from

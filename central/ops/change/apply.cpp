@@ -11,6 +11,7 @@
 #include "central/ops/change/status_text.hpp"
 #include "central/ops/plan/author.hpp"
 #include "central/ops/plan/shared_lock.hpp"
+#include "central/ops/plan/steps.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 
@@ -65,8 +66,7 @@ class ApplySequence {
         const bool needs_rehearsal =
             has_failed("rehearsal") || has_failed("growth") || has_failed("lint");
         if (needs_rehearsal || has_failed("backup")) {
-            take_verified_backup();
-            if (needs_rehearsal && !rehearse_quietly()) {
+            if (!back_up_and_rehearse(needs_rehearsal)) {
                 return {ApplyOutcome::rehearsal_failed, fold(record_), {}};
             }
             check_gates();
@@ -115,19 +115,27 @@ class ApplySequence {
         return gates;
     }
 
-    void take_verified_backup() const {
+    /// Returns false if the rehearsal failed. It runs on the copy that has verified the backup.
+    bool back_up_and_rehearse(bool needs_rehearsal) {
         request_.on_stage("taking and verifying a backup");
         const backup::Store store(context_.backups);
-        const ScratchServer server = request_.open_scratch_server();
+        const ScratchServer server = context_.open_scratch_server();
         const auto manifest =
             backup::take(store, context_.work, {who_, "", "before " + record_.id()});
-        static_cast<void>(backup::verify(
+        const backup::TrialCopy copy = backup::verify(
             store, manifest, context_.work, server.place, context_.restore_jobs, who_
-        ));
+        );
+        if (!needs_rehearsal) {
+            return true;
+        }
+        if (manifest.heads != fold(record_).planned().heads_text) {
+            refuse_other_plan(fold(record_));  // Somebody has migrated since the gates' check.
+        }
+        return rehearse_quietly(server, copy);
     }
 
     /// The rehearsal's steps would bury the summary, but its warnings belong before the prompt.
-    bool rehearse_quietly() {
+    bool rehearse_quietly(const ScratchServer& server, const backup::TrialCopy& copy) {
         request_.on_stage(fmt::format("rehearsing {} on a copy", record_.id()));
         ChangeContext quiet = context_;
         quiet.run.say = nullptr;
@@ -137,7 +145,7 @@ class ApplySequence {
                 request_.on_stage("  " + revision::to_string(notice));
             }
         };
-        return rehearse_on_backup(quiet, record_, request_.open_scratch_server).passed;
+        return rehearse_on_copy(quiet, record_, server, copy).passed;
     }
 
     [[nodiscard]] std::string earlier_run_text(const Change& change) const {

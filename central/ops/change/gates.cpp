@@ -488,6 +488,7 @@ class GateEvaluator {
                 input_.set,
                 plan_,
                 input_.context.connect,
+                *input_.context.work.catalogs,
                 untouched ? Acceptance::planned : Acceptance::written
             );
         }
@@ -517,7 +518,9 @@ class GateEvaluator {
             }
         }
         const auto last = backups_.newest_verified(plan_.cluster, plan_.database);
-        ms += last && (input_.hold_all || !plan_.backup_outside_hold) ? last->took_ms : 0;
+        if (last && (input_.hold_all || !plan_.backup_outside_hold)) {
+            ms += last->took_ms + last->restore_ms;
+        }
         const std::int64_t wanted_s = ms * 3 / 2 / 1'000;
         const bool enough = wanted_s <= input_.hold.count();
         return {

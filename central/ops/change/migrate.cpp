@@ -425,7 +425,33 @@ class Migration final : private revision::Company {
             has_recorded_revisions(record_) ? TextsByName() : with_revisions(change_.planned())
         );
         if (from_the_start) {
+            verify_backup(store, made);
             offsite_copy_.emplace(store, context_.work, made.id);
+        }
+    }
+
+    /// The gates let a change run whose role can't restore, if the rehearsal has proved its
+    /// downgrade. Only then may the run go on with a backup that couldn't be tried.
+    void verify_backup(const backup::Store& store, const backup::Manifest& made) {
+        say("verifying it");
+        try {
+            const ScratchServer server = context_.open_scratch_server();
+            backup::verify(
+                store, made, context_.work, server.place, context_.restore_jobs, revision::who()
+            );
+        } catch (const Error& error) {
+            const bool has_downgrade = change_.rehearsal && change_.rehearsal->downgrade_proven;
+            const bool is_bad =
+                error.code() == "backup_differs" || error.code() == "backup_damaged";
+            if (!has_downgrade || is_bad || error.code() == "stopped") {
+                throw;
+            }
+            std::cerr << fmt::format(
+                "warning: the backup {} is NOT verified, so only the rehearsed downgrade is known "
+                "to roll this change back: {}\n",
+                made.id,
+                strip_error_detail(error.what())
+            );
         }
     }
 
@@ -513,7 +539,7 @@ class Migration final : private revision::Company {
     }
 
     bool check() {
-        const auto drift = drift_of(set_, change_.planned(), run_.connect);
+        const auto drift = drift_of(set_, change_.planned(), run_.connect, *context_.work.catalogs);
         auto asked = settings_.smoke;
         std::erase_if(asked, [this](const std::string& statement) {
             return has_item(options_.despite, statement);

@@ -48,7 +48,8 @@ void downgrade_phases_to(
 }
 
 void require_no_drift(const ChangeContext& context, const Plan& plan) {
-    if (const auto drift = drift_of(planned_files(plan), plan, context.connect); !drift.empty()) {
+    const auto drift = drift_of(planned_files(plan), plan, context.connect, *context.work.catalogs);
+    if (!drift.empty()) {
         throw Error(
             ErrorKind::data,
             "drift",

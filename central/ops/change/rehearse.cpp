@@ -46,9 +46,8 @@ backup::TableSums bar_sums(const RehearsedCopy& copy) {
     pg::Transaction transaction(
         session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY"
     );
-    backup::TableSums sums = backup::read_sums(session);
-    std::erase_if(sums, [](const auto& table) {
-        return table.first.starts_with("tapline.") || table.first == "public.alembic_version";
+    backup::TableSums sums = backup::read_sums(session, [](const std::string& table) {
+        return !table.starts_with("tapline.") && table != "public.alembic_version";
     });
     if (position && !position->has_done(rekey::Stage::fill)) {
         leave_out_new_keys(session, position->conversion, sums);
@@ -178,7 +177,7 @@ Rehearsal rehearse(const RehearsedCopy& copy) {
         result.steps.push_back({step.id, step.duration.count()});
     }
     must_settle(copy.run.connect);
-    result.drift = drift_of(copy.set, copy.plan, copy.maker);
+    result.drift = drift_of(copy.set, copy.plan, copy.maker, copy.catalogs);
     result.smoke = smoke_failures(copy.plan.settings.smoke, copy.run.connect);
     result.downgrade_failure = brings_tapline(copy.plan) ? "the change installs tapline itself"
                                                          : verify_downgrade(copy, before);

@@ -12,6 +12,7 @@ struct RehearsedCopy {
     const revision::LineageSet& set;
     revision::RunOptions run;  ///< on the copy, with the rights that the change will have
     pg::ConnectOptions maker;  ///< who may make databases, to compare with
+    catalog::Cache& catalogs;
 };
 
 /// Throws where a step fails, as Runner.

@@ -16,6 +16,19 @@
 
 namespace tapline::change {
 
+namespace {
+
+revision::LineageSet files_to_rehearse(const Change& change) {
+    const Plan& plan = change.planned();
+    revision::LineageSet set = files_to_run(plan);
+    if (!steps_to_do(plan, set, plan.begins_at)) {
+        refuse_other_plan(change);
+    }
+    return set;
+}
+
+}  // namespace
+
 Record record_plan(
     const pg::ConnectOptions& connect,
     const Settings& settings,
@@ -43,39 +56,46 @@ Record record_plan(
     return record;
 }
 
-Rehearsal rehearse_on_backup(
-    const ChangeContext& context, Record& record, const OpenScratchServer& open_server
+Rehearsal rehearse_on_backup(const ChangeContext& context, Record& record) {
+    const Change change = fold(record);
+    static_cast<void>(files_to_rehearse(change));
+    const backup::Store store(context.backups);
+    const backup::Manifest manifest = backup_to_rehearse(store, change.planned());
+    context.work.say("restoring " + manifest.id);
+    const ScratchServer server = context.open_scratch_server();
+    const backup::TrialCopy copy = backup::restore_for_trial(
+        store, manifest, context.work, server.place, context.restore_jobs
+    );
+    return rehearse_on_copy(context, record, server, copy);
+}
+
+Rehearsal rehearse_on_copy(
+    const ChangeContext& context,
+    Record& record,
+    const ScratchServer& server,
+    const backup::TrialCopy& restored
 ) {
     const Change change = fold(record);
     const Plan& plan = change.planned();
-    const revision::LineageSet set = files_to_run(plan);
-    if (!steps_to_do(plan, set, plan.begins_at)) {
-        refuse_other_plan(change);
-    }
+    const revision::LineageSet set = files_to_rehearse(change);
     const backup::Store store(context.backups);
-    const backup::Manifest manifest = backup_to_rehearse(store, plan);
-    backup::Work work = context.work;
-    work.say("restoring " + manifest.id);
-    const ScratchServer server = open_server();
-    const auto database = backup::make_trial_database(server.place, manifest);
-    work.connect = database->connect();
-    const auto restore_time =
-        backup::restore_into(store, manifest, work, context.restore_jobs, server.place.purpose);
+    const auto& [manifest, database] = restored;
+    const pg::ConnectOptions maker = database->connect();
     // The copy can't accept a difference that it doesn't have.
     Plan rehearsed = plan;
-    for (const std::string& name : backup::omitted_extensions(store, manifest, work.connect)) {
+    for (const std::string& name : backup::omitted_extensions(store, manifest, maker)) {
         std::erase_if(rehearsed.accept, [prefix = "extension " + name + "="](const auto& entry) {
             return entry.starts_with(prefix);
         });
     }
-    RehearsedCopy copy{rehearsed, set, context.run, database->connect()};
+    RehearsedCopy copy{rehearsed, set, context.run, maker, *context.work.catalogs};
     copy.run.connect = server.connect_as_operator(*database);
     copy.maker.variables = copy.run.connect.variables;
     {
         pg::Session live(context.connect);
-        pg::Session restored(copy.maker);
-        pg::Transaction transaction(restored);
-        carry_settings_switch(live, restored);
+        pg::Session session(copy.maker);
+        pg::Transaction transaction(session);
+        carry_settings_switch(live, session);
         transaction.commit();
     }
     Rehearsal result;
@@ -98,7 +118,7 @@ Rehearsal rehearse_on_backup(
         result.rows[name] = sum.rows;
     }
     result.backup = manifest.id;
-    result.restore_ms = restore_time.count();
+    result.restore_ms = manifest.restore_ms;
     result.plan = plan.digest;
     record.add(EventKind::rehearsed, result);
     return result;

@@ -2,24 +2,11 @@
 // each, and apply.hpp runs them in sequence. The caller holds the Lock of the changes.
 #pragma once
 
-#include <functional>
-
-#include "central/ops/backup/restore.hpp"
 #include "central/ops/change/gates.hpp"
 #include "central/ops/change/migrate.hpp"
 #include "central/ops/change/planning.hpp"
 
 namespace tapline::change {
-
-/// The server on which backups are restored for verification and rehearsal.
-struct ScratchServer {
-    backup::TrialPlace place;
-    /// Connects to a copy with the privileges that the real run will have.
-    std::function<pg::ConnectOptions(const catalog::ScratchDatabase&)> connect_as_operator;
-};
-
-/// Called only when a copy is needed, because it may start a private PostgreSQL.
-using OpenScratchServer = std::function<ScratchServer()>;
 
 /// Begins the record of a new change in `directory` and announces the change.
 [[nodiscard]] Record record_plan(
@@ -31,8 +18,14 @@ using OpenScratchServer = std::function<ScratchServer()>;
 
 /// Rehearses on the newest verified backup and records the result, also a failure. Throws
 /// Error{refused, "no_backup" | "plan_changed"}.
-[[nodiscard]] Rehearsal rehearse_on_backup(
-    const ChangeContext& context, Record& record, const OpenScratchServer& open_server
+[[nodiscard]] Rehearsal rehearse_on_backup(const ChangeContext& context, Record& record);
+
+/// The same on a copy that is on `server` already. The rehearsal alters it.
+[[nodiscard]] Rehearsal rehearse_on_copy(
+    const ChangeContext& context,
+    Record& record,
+    const ScratchServer& server,
+    const backup::TrialCopy& restored
 );
 
 struct RunResult {

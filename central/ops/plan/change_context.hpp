@@ -6,6 +6,7 @@
 #include <functional>
 #include <string>
 
+#include "central/ops/backup/restore.hpp"
 #include "central/ops/backup/work.hpp"
 #include "central/ops/plan/settings.hpp"
 #include "central/schema/revision/execute.hpp"
@@ -15,6 +16,13 @@ class Error;
 }
 
 namespace tapline::change {
+
+/// The server on which backups are restored for verification and rehearsal.
+struct ScratchServer {
+    backup::TrialPlace place;
+    /// Connects to a copy with the privileges that the real run will have.
+    std::function<pg::ConnectOptions(const catalog::ScratchDatabase&)> connect_as_operator;
+};
 
 struct ChangeContext {
     pg::ConnectOptions connect;
@@ -27,6 +35,8 @@ struct ChangeContext {
     int restore_jobs = 2;
     revision::RunOptions run;  ///< of each runner; also how a stop is asked for
     backup::Work work;         ///< of each backup and restore
+    /// Called only when a copy is needed, because it may start a private PostgreSQL.
+    std::function<ScratchServer()> open_scratch_server;
     std::function<void(const Error& error)>
         report_error;  ///< what ends a run, while its rest is done
 };

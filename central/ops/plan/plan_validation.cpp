@@ -314,6 +314,7 @@ std::vector<std::string> drift_of(
     const LineageSet& set,
     const Plan& plan,
     const pg::ConnectOptions& connect,
+    catalog::Cache& catalogs,
     Acceptance acceptance
 ) {
     std::set<std::string> let_stand;
@@ -322,6 +323,7 @@ std::vector<std::string> drift_of(
     }
     catalog::CheckOptions check;
     check.connect = connect;
+    check.cache = &catalogs;
     if (!plan.files.empty()) {
         check.directory = plan.files;
     }

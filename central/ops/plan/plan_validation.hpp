@@ -8,6 +8,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/ops/plan/change.hpp"
+#include "central/schema/catalog/cache.hpp"
 #include "central/schema/revision/plan_set.hpp"
 
 namespace tapline::change {
@@ -110,6 +111,7 @@ enum class Acceptance { written, planned };
     const revision::LineageSet& set,
     const Plan& plan,
     const pg::ConnectOptions& connect,
+    catalog::Cache& catalogs,
     Acceptance acceptance = Acceptance::written
 );
 
