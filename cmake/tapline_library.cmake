@@ -2,6 +2,8 @@
 # of a target are compiled several at a time: TAPLINE_JOINED says how much source goes into one unit, in KiB. 0 (preset
 # dev) compiles each alone, which a change in one file is soonest through, and which shows a missing include.
 set(TAPLINE_JOINED 0 CACHE STRING "How much source is compiled as one unit, in KiB; 0: each file alone")
+# In a build without optimisation, the few places where most time would go get these options.
+set(TAPLINE_HOT_OPTIONS "" CACHE STRING "Compiler options for the code that is marked HOT")
 
 # tapline_join(<variable> <name> ALONE <files> SOURCES <files>): puts into <variable> what to compile for these files.
 # The units name files as the compiler's include path finds them, so another clone of the tree hits the same cache.
@@ -53,13 +55,20 @@ function(tapline_write_unit variable name number text)
     set(${variable} ${${variable}} ${file} PARENT_SCOPE)
 endfunction()
 
-# tapline_library(<name> [SMALL] SOURCES ... [ALONE ...] LINK ...): one static library per folder, so that the linker
+# tapline_library(<name> [SMALL] [HOT] SOURCES ... [ALONE ...] LINK ...): one static library per folder, so that the linker
 # agrees with the include rule of ARCHITECTURE.md. ALONE: sources that set macros for a header they include. SMALL: code
 # that a command runs once; what is shipped is a third smaller that way, and compiled sooner.
+# HOT: see TAPLINE_HOT_OPTIONS. Other options than the precompiled headers' rule those out.
 function(tapline_library name)
-    cmake_parse_arguments(ARG "SMALL" "" "SOURCES;ALONE;LINK" ${ARGN})
+    cmake_parse_arguments(ARG "SMALL;HOT" "" "SOURCES;ALONE;LINK" ${ARGN})
     tapline_join(units ${name} SOURCES ${ARG_SOURCES} ALONE ${ARG_ALONE})
     add_library(${name} STATIC ${units})
+    if(ARG_HOT)
+        target_compile_options(${name} PRIVATE ${TAPLINE_HOT_OPTIONS})
+    else()
+        list(REMOVE_ITEM units ${ARG_ALONE})
+        tapline_use_precompiled(${name} ${units})
+    endif()
     target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR})
     target_link_libraries(${name} PUBLIC ${ARG_LINK} PRIVATE tapline_warnings)
     if(ARG_SMALL)
@@ -72,6 +81,8 @@ function(tapline_program name)
     cmake_parse_arguments(ARG "" "" "SOURCES;ALONE;LINK" ${ARGN})
     tapline_join(units ${name} SOURCES ${ARG_SOURCES} ALONE ${ARG_ALONE})
     add_executable(${name} ${units})
+    list(REMOVE_ITEM units ${ARG_ALONE})
+    tapline_use_precompiled(${name} ${units})
     target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR})
     target_link_libraries(${name} PRIVATE ${ARG_LINK} tapline_warnings)
 endfunction()

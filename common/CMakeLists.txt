@@ -12,7 +12,8 @@ tapline_library(tapline_common
         system/files.cpp text_table.cpp wire/export_file.cpp wire/user_revisions.cpp wire/wire_answer.cpp
         wire/wire_batch.cpp wire/wire_enroll.cpp wire/wire_epoch.cpp wire/wire_findings.cpp wire/wire_hello.cpp
         wire/wire_json.cpp wire/wire_parts.cpp wire/wire_value.cpp wire/batch_parser.cpp
-    ALONE net/http_stream.cpp net/net_impl.cpp net/net_tls_impl.cpp row_hash.cpp sha256.cpp wire/batch_parser.cpp
+    ALONE json_text.cpp net/http_stream.cpp net/net_impl.cpp net/net_tls_impl.cpp row_hash.cpp sha256.cpp
+        wire/batch_parser.cpp
     LINK
         tapline_asio tapline_log tapline_text nlohmann_json::nlohmann_json
         tapline_test_hooks tapline_toml OpenSSL::Crypto)
@@ -24,6 +25,11 @@ target_link_libraries(tapline_common PUBLIC tapline_version)
 # An object, so that a program links it before all libraries.
 add_library(tapline_string OBJECT string_impl.cpp)
 target_include_directories(tapline_string PRIVATE ${CMAKE_SOURCE_DIR})
+if(TAPLINE_HOT_OPTIONS)
+    target_sources(tapline_string PRIVATE hot_templates.cpp)
+    set_source_files_properties(hot_templates.cpp json_text.cpp string_impl.cpp
+        PROPERTIES COMPILE_OPTIONS "${TAPLINE_HOT_OPTIONS}")
+endif()
 # Most tests link the library above and need no command line.
 tapline_library(tapline_command_line SMALL SOURCES command_line.cpp LINK tapline_common CLI11::CLI11)
 add_subdirectory(revision)

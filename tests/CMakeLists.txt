@@ -1,23 +1,21 @@
 find_package(Catch2 REQUIRED)
 include(Catch)
 set(without_tests --warn NoTests)
+set(catch_header catch2/catch.hpp)
 if(Catch2_VERSION VERSION_GREATER_EQUAL 3)
     set(without_tests "") # it fails then by itself
     include_directories(BEFORE SYSTEM ${CMAKE_CURRENT_SOURCE_DIR}/support/catch2_3)
+    set(catch_header catch2/catch_all.hpp)
 endif()
+tapline_precompile(tests ${tapline_product_headers} ${catch_header})
 
 option(TAPLINE_LONG "Campaigns at full length" OFF)
 set(TAPLINE_E2E_BIN "${CMAKE_BINARY_DIR}/bin" CACHE PATH "Where the programs are that the end-to-end tests run")
 
-# Which programs of tests this tree runs. ./test runs those of coroutines, parsers, file formats and the SQLite file
-# with sanitizers (preset asan), the others as what is shipped (preset release).
+# Which programs of tests this tree runs. Those of coroutines, parsers, file formats and the SQLite file are marked
+# SANITIZED, and CI runs them again with sanitizers (preset asan).
 set(TAPLINE_TEST_SET all CACHE STRING "Programs of tests to run: all, sanitized or plain")
 set_property(CACHE TAPLINE_TEST_SET PROPERTY STRINGS all sanitized plain)
-set(TAPLINE_MORE_TESTS "" CACHE PATH "Another build directory whose tests CTest runs, too")
-if(TAPLINE_MORE_TESTS)
-    file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/more_tests.cmake CONTENT "subdirs(\"${TAPLINE_MORE_TESTS}\")\n" @ONLY)
-    set_property(DIRECTORY ${CMAKE_SOURCE_DIR} APPEND PROPERTY TEST_INCLUDE_FILES ${CMAKE_BINARY_DIR}/more_tests.cmake)
-endif()
 
 # RESOURCE_GROUPS says how many halves of a core a test keeps busy, and ./test tells CTest how many there are. Most of
 # the end-to-end tests wait, so they ask for none. What takes long has a COST and begins first. Many tests of the suites
@@ -35,7 +33,7 @@ add_custom_target(unit_tests)
 function(tapline_test_program name)
     cmake_parse_arguments(ARG "SANITIZED" "LABEL" "" ${ARGN})
     tapline_program(${name} ${ARG_UNPARSED_ARGUMENTS})
-    target_link_libraries(${name} PRIVATE Catch2::Catch2WithMain)
+    target_link_libraries(${name} PRIVATE tapline_string Catch2::Catch2WithMain)
     # The program that is tested keeps its flags; the tests themselves needn't be fast.
     target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-Og>)
     set(kind plain)

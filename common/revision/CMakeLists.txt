@@ -1,4 +1,4 @@
-tapline_library(tapline_revision
+tapline_library(tapline_revision HOT
     SOURCES compose.cpp digest.cpp directive.cpp directory.cpp file.cpp header.cpp interleave.cpp
         lineage.cpp lineage_build.cpp name.cpp plan.cpp range.cpp resolve.cpp revision.cpp
         placed.cpp rebuild.cpp section.cpp split.cpp stamp.cpp syntax.cpp tokens.cpp user_revisions.cpp

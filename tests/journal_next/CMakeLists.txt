@@ -12,7 +12,7 @@ function(tapline_next_revisions target)
 endfunction()
 
 function(tapline_next_agent name)
-    tapline_program(${name} LINK tapline_agent_main)
+    tapline_program(${name} LINK tapline_string tapline_agent_main)
     tapline_next_revisions(${name} ${ARGN})
 endfunction()
 

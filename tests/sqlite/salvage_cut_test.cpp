@@ -73,7 +73,7 @@ TEST_CASE("what was poured since a frame broke stays, and so does what stood beh
     const TempDir dir;
     const auto file = dir / "local_journal.db";
     make_known_journal(file, {100, 0, 1});
-    const auto pour = [&file](Plain& tap, int first, int count) {
+    const auto pour = [](Plain& tap, int first, int count) {
         for (int number = first; number < first + count; ++number) {
             REQUIRE(tap.insert(release("gen8").insert, id_of(number), 100) == 0);
         }

@@ -5,6 +5,9 @@
 # shellcheck source=tests/support/progress.sh
 . "${BASH_SOURCE[0]%/*}/progress.sh"
 
+# Compilers spend much of their time on page faults and TLB misses. This makes malloc ask for huge pages.
+huge_pages=glibc.malloc.hugetlb=1
+
 say() { printf '%s\n' "$*" >&2; }
 
 # sudo may ask for a password only where somebody can answer.
@@ -148,6 +151,8 @@ use_ccache() {
     export CCACHE_BASEDIR="${CCACHE_BASEDIR:-$root}" CCACHE_NOHASHDIR=1
     # Otherwise ccache would preprocess each file that it doesn't know, and the compiler would do so again.
     export CCACHE_DEPEND=1
+    # ccache refuses units with precompiled headers otherwise. No source of ours uses __DATE__ or __TIME__.
+    export CCACHE_SLOPPINESS=pch_defines,time_macros
 }
 
 # Runs a command quietly; its output is shown only when it fails.
@@ -224,7 +229,7 @@ build_preset() {
     local preset=$1 targets=()
     shift
     [ $# = 0 ] || targets=(--target "$@")
-    NINJA_STATUS='@step %f %t ' with_progress ninja "building preset $preset" \
+    GLIBC_TUNABLES=$huge_pages NINJA_STATUS='@step %f %t ' with_progress ninja "building preset $preset" \
         cmake --build --preset "$preset" -j "$(build_jobs)" "${targets[@]}"
 }
 
