@@ -18,7 +18,6 @@ include(warnings)
 include(sanitizers)
 include(embed_sql)
 include(dependencies)
-include(precompiled_headers)
 include(tapline_library)
 include(version)
 

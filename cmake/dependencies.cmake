@@ -41,7 +41,7 @@ target_link_libraries(tapline_asio INTERFACE Boost::headers OpenSSL::SSL OpenSSL
 
 # Debian has no static library of these three, but their headers hold the code. A program that can't use the shared
 # library compiles it once: fmt in common/fmt_impl.cpp, spdlog in common/log_impl.cpp, toml++ in common/config.cpp.
-# TAPLINE_PORTABLE must not change how any other file is compiled, because ./package reuses the objects of ./test.
+# TAPLINE_PORTABLE must not change how any other file is compiled, because ./package reuses the objects of `release`.
 add_library(tapline_text INTERFACE)
 add_library(tapline_log INTERFACE)
 add_library(tapline_toml INTERFACE)

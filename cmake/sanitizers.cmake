@@ -4,7 +4,7 @@ if(TAPLINE_SANITIZE)
     add_compile_options(-fsanitize=${TAPLINE_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
     add_link_options(-fsanitize=${TAPLINE_SANITIZE})
     if(NOT TAPLINE_POINTER_CHECKS)
-        # These checks are slow to compile, so ./test leaves them to its long run. The address sanitizer still
+        # These checks are slow to compile, so CI leaves them to the long run. The address sanitizer still
         # reports an access to invalid memory.
         add_compile_options(-fno-sanitize=alignment,null,object-size,pointer-overflow,vptr)
     endif()

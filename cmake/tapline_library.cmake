@@ -1,3 +1,5 @@
+include(${CMAKE_CURRENT_LIST_DIR}/precompiled_headers.cmake)
+
 # Most of what a source file costs to compile is headers and templates that its neighbours need as well. So the files
 # of a target are compiled several at a time: TAPLINE_JOINED says how much source goes into one unit, in KiB. 0 (preset
 # dev) compiles each alone, which a change in one file is soonest through, and which shows a missing include.
