@@ -8,8 +8,8 @@ from lab import Stage, free_port, sql, unmarked, wait_until
 from lab.long_run import LONG
 
 POURS = 60_000 if LONG else 25_000
-# An agent with an empty journal takes 10.5 MiB, one that holds 60,000 pours in memory over 60.
-RSS_LIMIT_MIB = 20
+# Without the pages of its program, an agent with an empty journal takes 2 MiB, and 25,000 pours in memory over 20.
+RSS_LIMIT_MIB = 12
 PATIENCE_S = 60
 
 FILL = """
@@ -22,7 +22,8 @@ SELECT printf('%08x-0000-4000-8000-%012x', i, i), printf('%08X', i), ?, ?, 400, 
 
 def highest_mib(agent):
     with open(f"/proc/{agent.pid}/status", encoding="utf-8") as status:
-        return int(re.search(r"VmHWM:\s+(\d+) kB", status.read()).group(1)) / 1024
+        kib = dict(re.findall(r"(\w+):\s+(\d+) kB", status.read()))
+    return (int(kib["VmHWM"]) - int(kib["RssFile"])) / 1024
 
 
 class Backlog(unittest.TestCase):
