@@ -4,15 +4,19 @@ if(TAPLINE_LONG)
     foreach(release IN ITEMS bookworm trixie)
         set(scripts container lost_server compose)
         if(release STREQUAL bookworm)
-            list(APPEND scripts old_upgrade) # The old programs need this release's libraries.
+            # The old programs need this release's libraries.
+            list(APPEND scripts old_upgrade.067108c3 old_upgrade.fd73ca45)
         endif()
         foreach(script IN LISTS scripts)
+            string(REPLACE . ";" parts ${script})
+            list(POP_FRONT parts file)
+            list(TRANSFORM parts PREPEND TAPLINE_OLD_RELEASE=)
             add_test(NAME packages.${script}.${release}
-                COMMAND ${TAPLINE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/${script}.py)
+                COMMAND ${TAPLINE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/${file}.py)
             # Each removes the half-made trees that it finds, so they must not overlap.
             set_tests_properties(packages.${script}.${release} PROPERTIES
                 LABELS packages TIMEOUT 1800 RESOURCE_GROUPS halves:2 RESOURCE_LOCK booted_trees
-                ENVIRONMENT "${environment};TAPLINE_DEBIAN=${release}")
+                ENVIRONMENT "${environment};TAPLINE_DEBIAN=${release};${parts}")
         endforeach()
         # Adopts the journals of each release of the tap's program and sends their pours, and looks at the machine.
         foreach(kind IN ITEMS arm64 armhf armv6)

@@ -1,4 +1,4 @@
-"""apt upgrades the packages of commit 067108c3 while a tap pours. Needs what container.py needs."""
+"""apt upgrades the packages of an earlier release while a tap pours. Needs what container.py needs."""
 
 import glob
 import tempfile
@@ -8,6 +8,7 @@ import container
 from container import AGENT, CENTRAL, DATABASE_URL, PATIENCE_S, SETTLED, output
 from lab import report, wait_until
 from lab.existing_bar import HEAD
+from lab.old_release import OLD_RELEASE
 from lab.programs import ROOT
 
 SETTINGS = "/etc/tapline/central.toml"
@@ -19,7 +20,7 @@ class OldUpgrade(container.ServedCase):
     @classmethod
     def packages(cls):
         directory = cls.enterClassContext(tempfile.TemporaryDirectory())
-        output(f"{ROOT}/tests/packages/old_packages", directory)
+        output(f"{ROOT}/tests/packages/old_packages", OLD_RELEASE, directory)
         # The machine has no network, so the libraries that it lacks are fetched here.
         output("apt-get", "install", "-y", "--download-only", "--no-install-recommends",
                f"-oDir::State::status={container.TREE}/var/lib/dpkg/status", f"-oDir::Cache={directory}",
@@ -39,7 +40,8 @@ class OldUpgrade(container.ServedCase):
 
     def test_every_pour_settles_once_through_the_upgrade(self):
         machine, packages = self.machine, container.PACKAGES
-        old, new = "0.1.0", output("dpkg-deb", "-f", packages["tapline-central"], "Version")
+        old = {"067108c3": "0.1.0", "fd73ca45": "0.2.0"}[OLD_RELEASE]
+        new = output("dpkg-deb", "-f", packages["tapline-central"], "Version")
         # A rollback must be able to end the oracle's session, which is a superuser's.
         machine.run("psql", "--command=ALTER ROLE beer_user SUPERUSER", user="postgres")
         machine.write(SETTINGS, machine.read(SETTINGS) + '[change]\none_person = true\ncontacts = ["on call"]\n')

@@ -1,5 +1,5 @@
 """A backup holds the server's files, leaves the machine encrypted, and lets devices prune only once it has left."""
-# ctest: pg18
+# ctest: quick pg18
 
 import base64
 import fcntl
@@ -14,7 +14,7 @@ from unittest import mock
 from lab import wait_until
 from lab.change_case import MORE, WORD, ChangeCase
 from lab.long_run import only_long
-from lab.old_release import OLD_BIN, needs_old_release
+from lab.old_release import OLD_BIN, OLD_RELEASE, needs_old_release
 
 SHORT = "backup_offsite.devices_prune_only_what_rclone_has_copied_and_the_copy_restores"
 TOKEN = "hunter2-token"
@@ -249,7 +249,8 @@ class Offsite(ChangeCase):
         self.assertEqual(self.good("backup", "copy")["copied"], [theirs, ours])
         shutil.rmtree(self.backups)
         self.good("backup", "unseal", f"{self.remote}/{theirs}.sealed", "--recovery-key", self.key)
-        self.assertIn("only the database", self.good("backup", "verify", theirs)["missing"][0])
+        missing = self.good("backup", "verify", theirs)["missing"]
+        self.assertEqual(any("only the database" in line for line in missing), OLD_RELEASE == "067108c3")
 
 
 if __name__ == "__main__":

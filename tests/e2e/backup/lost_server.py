@@ -19,7 +19,7 @@ from lab.change_case import MORE, WORD, ChangeCase
 from lab.cluster import Cluster
 from lab.journals import sql
 from lab.long_run import LONG, only_long
-from lab.old_release import needs_old_release, old_program, use_old
+from lab.old_release import needs_067108c3, old_program, use_old
 from lab.programs import ROOT, Program, clean_environment, must, program, run_command
 from lab.small_disk import SmallDisk
 from lab.waiting import wait_until
@@ -348,7 +348,7 @@ class LostServer(ChangeCase):
         self.settle()
 
     @only_long(SHORT)
-    @needs_old_release
+    @needs_067108c3
     def test_ca_key_and_a_backup_of_the_old_release_are_enough(self):
         stage = self.stage
 

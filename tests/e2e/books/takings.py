@@ -9,7 +9,7 @@ from lab.carry_case import BACK
 from lab.chain import Sender, furnish
 from lab.change_case import ChangeCase
 from lab.long_run import only_long
-from lab.old_release import needs_old_release, old_program
+from lab.old_release import needs_067108c3, old_program
 from lab.programs import must, run_command
 
 EVER = ("--from", "2025-01-01", "--to", "2099-12-31", "--by", "month")
@@ -187,7 +187,7 @@ class Takings(ChangeCase):
         self.assertEqual(self.verb("takings", "--from", "2020-01-01", "--to", "2022-09-27")[1]["error"]["kind"],
                          "period_too_long")
 
-    @needs_old_release
+    @needs_067108c3
     def test_a_move_by_an_older_central_leaves_the_takings_behind(self):
         self.pour(self.a, 100, "06-01 20:00")
         for bar in ("North", "South"):

@@ -18,7 +18,7 @@ from lab import run_command, sql as journal_sql, wait_until
 from lab.change_case import WORD, ChangeCase, revision
 from lab.kept import begins_with
 from lab.long_run import LONG, only_long
-from lab.old_release import needs_old_release, use_old
+from lab.old_release import OLD_HEAD, needs_old_release, use_old
 from lab.page_case import PageCase
 from lab.programs import ROOT
 from lab.visits import AUTHORISE, DOWN, OPEN, UP
@@ -240,7 +240,7 @@ class Pause(ChangeCase):
     @needs_old_release
     def test_an_old_central_obeys_a_pause(self):
         self.stage.central.stop()
-        self.good("downgrade", "t0009_page")
+        self.good("downgrade", OLD_HEAD)
         use_old(self.stage.central).start()
         self.add_visits()
         self.commit(aaaa=revision("aaaa", "visits", REPRICE.format("* 100"), REPRICE.format("/ 100")),

@@ -16,7 +16,7 @@ from lab.change_case import WORD, ChangeCase
 from lab.cluster import USER
 from lab.kept import begins_with
 from lab.long_run import only_long
-from lab.old_release import OLD_BIN, needs_old_release
+from lab.old_release import OLD_BIN, needs_067108c3
 from lab.programs import clean_environment, program
 from lab.waiting import freeze
 
@@ -206,7 +206,7 @@ class SharedRecords(ChangeCase):
         marker.unlink()
         self.good("change", "abandon", "--reason", "alone")
 
-    @needs_old_release
+    @needs_067108c3
     @begins_with(ChangeCase.more_is_approved)
     def test_what_the_old_release_appends_is_shared_and_can_win_a_conflict(self) -> None:
         old_release = mock.patch.dict("os.environ", TAPLINE_BIN=OLD_BIN)

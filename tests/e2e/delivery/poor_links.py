@@ -7,7 +7,7 @@ from typing import Any
 
 from lab import Stage, must, wait_until
 from lab.long_run import only_long
-from lab.old_release import needs_old_release, use_old
+from lab.old_release import OLD_HEAD, needs_old_release, use_old
 from lab.poor_link import PoorLink
 from lab.programs import Agent
 
@@ -64,7 +64,7 @@ class PoorLinks(unittest.TestCase):
     def test_a_metered_agent_reaches_an_old_central_that_allows_ten_seconds(self) -> None:
         self.connect(kbit=32)
         self.stage.central.stop()
-        self.stage.verb("downgrade", "t0009_page", "--discard-rows")
+        self.stage.verb("downgrade", OLD_HEAD, "--discard-rows")
         use_old(self.stage.central).start().wait_ready()
         self.agent.env["TAPLINE_HEARTBEAT_S"] = "1800"
         self.settle_backlog()

@@ -10,7 +10,7 @@ import unittest
 from lab import Agent, Stage, free_port, must, run_command, wait_until
 from lab.long_run import only_long
 from lab.middleboxes import Tinyproxy, scripted_server
-from lab.old_release import needs_old_release, use_old
+from lab.old_release import OLD_HEAD, needs_old_release, use_old
 from lab.programs import clean_environment
 from lab.stranger import openssl
 
@@ -79,7 +79,7 @@ class Proxies(unittest.TestCase):
         with Stage(tls=True) as stage, Tinyproxy(stage.directory, stage.central.port) as proxy:
             state = stage.enroll("bar-1", 1)
             stage.central.stop()
-            stage.verb("downgrade", "t0009_page", "--discard-rows")
+            stage.verb("downgrade", OLD_HEAD, "--discard-rows")
             use_old(stage.central).start().wait_ready()
             self.settle_600_pours(stage, proxy, state)
 

@@ -10,7 +10,7 @@ from lab import Stage, sql
 from lab.cluster import server_programs
 from lab.journals import unmarked
 from lab.long_run import only_long
-from lab.old_release import needs_old_release, use_old
+from lab.old_release import needs_067108c3, use_old
 from lab.waiting import wait_until
 
 SHORT = "copied_journals.test_copies_of_a_used_card_settle_every_pour_once"
@@ -124,7 +124,7 @@ class CopiedJournals(unittest.TestCase):
         self.first.start()
         self.assert_settled_once()
 
-    @needs_old_release
+    @needs_067108c3
     @only_long(SHORT)
     def test_older_programs_refuse_a_copy_and_serve_it_once_it_has_its_id(self):
         self.make_image()

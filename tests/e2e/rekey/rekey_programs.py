@@ -1,5 +1,5 @@
 """What a key conversion leaves as it was: running programs, views, settings, and the files of earlier versions."""
-# ctest: busy pg18
+# ctest: quick busy pg18
 
 import pathlib
 import subprocess
@@ -9,7 +9,7 @@ import unittest
 from lab import must, wait_until
 from lab.change_case import revision
 from lab.long_run import only_long
-from lab.old_release import needs_old_release, old_program
+from lab.old_release import needs_067108c3, needs_old_release, old_program
 from lab.programs import ROOT, clean_environment
 from lab.rekey_case import SMALL, RekeyCase
 
@@ -176,6 +176,7 @@ class OldRelease(RekeyCase):
             self.assertEqual(self.one(PRIMARY_KEY), f"PRIMARY KEY ({key})")
             self.assertEqual(self.one(f"SELECT count(*) FROM cards JOIN guests USING ({key})"), 40)
 
+    @needs_067108c3
     def test_it_writes_no_contract_that_would_leave_a_table_without_a_primary_key(self) -> None:
         self.create(SMALL)
         self.up(self.write_phases("cards", "--to", "bigint")[-1])

@@ -9,7 +9,7 @@ import subprocess
 import unittest
 
 from lab.journals import sql
-from lab.old_release import needs_old_release, old_program
+from lab.old_release import needs_067108c3, old_program
 from lab.programs import Agent, TapSim, adopt, clean_environment, program, run_command
 from lab.waiting import wait_until, work_directory
 
@@ -135,7 +135,7 @@ class Developer(LineageCase):
         self.assertTrue(self.lint_with_agent_on_path(program("tapline-agent"))["journal"]["sql_verified"])
         self.assertEqual(self.lint_with_agent_on_path("/bin/false")["error"]["kind"], "agent_failed")
 
-    @needs_old_release
+    @needs_067108c3
     def test_an_older_agent_is_reported_as_too_old(self):
         self.write("glass", ADD, DROP)
         self.assertIn("too old", self.lint_with_agent_on_path(old_program("tapline-agent"))["journal"]["summary"])

@@ -14,7 +14,7 @@ from unittest import mock
 
 from lab import Stage, cluster
 from lab.long_run import only_long
-from lab.old_release import OLD_BIN, needs_old_release, old_program, use_old
+from lab.old_release import OLD_BIN, needs_067108c3, old_program, use_old
 from lab.programs import must, run_command
 from lab.waiting import free_port, wait_until
 
@@ -132,7 +132,7 @@ class Rotation(unittest.TestCase):
         self.pour(agent)
         self.assertTrue(self.identity(agent).startswith(f"central https://{address}\n"))
 
-    @needs_old_release
+    @needs_067108c3
     def test_the_old_release_works_with_the_new_files(self):
         stage = self.open_bar()
         old, new = use_old(self.device("old")), self.device("new")

@@ -1,5 +1,5 @@
 """`change undo` shows the losses before it asks, and names the guests who paid a price that the change had set."""
-# ctest: busy pg18
+# ctest: quick busy pg18
 
 import os
 import pathlib
@@ -15,7 +15,7 @@ from lab.carry_case import CarryCase
 from lab.change_case import WORD, revision
 from lab.kept import begins_with
 from lab.long_run import only_long
-from lab.old_release import OLD_BIN, needs_old_release
+from lab.old_release import OLD_BIN, needs_067108c3
 from lab.programs import clean_environment, program
 from lab.rekey_case import RekeyCase
 
@@ -133,7 +133,7 @@ class Undo(CarryCase):
             f"CASE WHEN pour_id = '{free}' THEN 0 WHEN created_at > '{happy_hour}' THEN 5 ELSE 10 END")
 
     @only_long(SHORT)
-    @needs_old_release
+    @needs_067108c3
     def test_the_prices_of_a_change_that_an_earlier_release_ran_are_found(self):
         self.good("downgrade", "t0009_page", "--discard-rows")
         with mock.patch.dict(os.environ, TAPLINE_BIN=OLD_BIN):

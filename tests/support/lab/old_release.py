@@ -1,6 +1,7 @@
-"""The real programs of commit 067108c3, which know no user revisions.
+"""The real programs of an earlier release.
 
-Building them takes minutes, so only `./test --long` does it. It sets TAPLINE_OLD_BIN to their directory.
+Building them takes minutes, so only `./test --long` does it. It sets TAPLINE_OLD_BIN to those of 067108c3, and
+tests/support/with_release.py runs the cases that are marked @needs_old_release again with fd73ca45.
 """
 
 import os
@@ -9,8 +10,18 @@ import unittest
 from .programs import Program, program
 
 OLD_BIN = os.environ.get("TAPLINE_OLD_BIN", "")
+OLD_RELEASE = os.environ.get("TAPLINE_OLD_RELEASE", "067108c3")
+# The newest revision of the lineage tapline that the release knows.
+OLD_HEAD = {"067108c3": "t0009_page", "fd73ca45": "t0021_bar_days"}[OLD_RELEASE]
 
-needs_old_release = unittest.skipUnless(OLD_BIN, "needs TAPLINE_OLD_BIN=$(tests/support/old_release)")
+# For a claim about something that only this release lacks.
+needs_067108c3 = unittest.skipUnless(OLD_BIN and OLD_RELEASE == "067108c3", "needs the programs of 067108c3")
+
+
+def needs_old_release(case):
+    """For a case or a class whose claims hold with every earlier release."""
+    case.runs_with_every_release = True
+    return unittest.skipUnless(OLD_BIN, "needs TAPLINE_OLD_BIN=$(tests/support/old_release 067108c3)")(case)
 
 
 def old_program(name: str) -> str:
