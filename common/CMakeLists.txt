@@ -1,4 +1,4 @@
-# The hooks are chosen when linking, so that ./package can reuse every other object that ./test has compiled.
+# The hooks are chosen when linking, so that ./package can reuse every other object that ./test --long has compiled.
 option(TAPLINE_TEST_HOOKS "Let TAPLINE_TEST_* variables kill, hang and slow the programs; off for packages" ON)
 if(TAPLINE_TEST_HOOKS)
     tapline_library(tapline_test_hooks SOURCES system/test_hook.cpp)

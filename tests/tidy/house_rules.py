@@ -62,6 +62,16 @@ def long_rule(scripts):
             yield f"tests/e2e/{name}: only_long names {short}, which no usual run has"
 
 
+def script_rule(scripts):
+    """Each feature has a script in the quick run, and each script has a name of its own. scripts: text by path."""
+    quick = {path.parent for path, text in scripts.items() if re.search(r"^# ctest:.* quick\b", text, flags=re.M)}
+    for folder in sorted({path.parent for path in scripts} - quick):
+        yield f"{folder}: no script there has the line `# ctest: quick`; scripts belong in a feature's folder"
+    for path in scripts:
+        if [other.name for other in scripts].count(path.name) > 1:
+            yield f"{path}: another script has this name"
+
+
 def path_rule(name, page):
     for path in re.findall(r"`((?:common|agent|central|tests)/[/\w]+\.\w+)`", page):
         if not (ROOT / path).exists():
@@ -83,9 +93,11 @@ def main():
                 notes.append(f"note: {path} has {lines} lines; can it be two concepts?")
     for file in sorted((ROOT / "tests").rglob("*.[ch]pp")):
         broken += co_await_rule(file.relative_to(ROOT), strip(file.read_text(encoding="utf-8")))
-    broken += long_rule({file.stem: file.read_text(encoding="utf-8") for file in (ROOT / "tests/e2e").glob("*/*.py")})
+    scripts = {file.relative_to(ROOT): file.read_text(encoding="utf-8") for file in (ROOT / "tests/e2e").rglob("*.py")}
+    broken += script_rule(scripts)
+    broken += long_rule({path.stem: text for path, text in scripts.items()})
     broken += check_modules((ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8"), includes)
-    for page in [*ROOT.glob("*.md"), *ROOT.glob("docs/*.md")]:
+    for page in [*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), ROOT / "tests/README.md"]:
         broken += path_rule(page.name, page.read_text(encoding="utf-8"))
     print("\n".join(notes + broken))
     print(f"{len(broken)} broken rules")
@@ -101,6 +113,9 @@ def self_test():
     assert list(include_rule(pathlib.PurePosixPath("agent/sync/x.cpp"), "#include <libpq-fe.h>\n"))
     test_module_rules()
     assert list(path_rule("x", "`agent/gone.cpp`"))
+    a, b = pathlib.Path("e2e/one/a.py"), pathlib.Path("e2e/two/a.py")
+    assert not list(script_rule({a: "# ctest: busy quick\n"})) and list(script_rule({a: "# ctest: busy\n"}))
+    assert list(script_rule(dict.fromkeys((a, b), "# ctest: quick\n")))
     cases = "    def test_a(self):\n\n    @only_long(\"x.{}\")\n    def test_b(self):\n"
     assert not list(long_rule({"x": cases.format("a")}))
     assert list(long_rule({"x": cases.format("b")})) and list(long_rule({"x": cases.format("c")}))

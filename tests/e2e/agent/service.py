@@ -1,4 +1,5 @@
 """The agent as a service: what systemd is told, how it ends, reloads, and starts in a storm."""
+# ctest: quick
 
 import json
 import os

@@ -1,5 +1,5 @@
 """The bar's own Alembic keeps working on the database, before and after tapline has been there."""
-# ctest: pg18
+# ctest: quick pg18
 
 import glob
 import json

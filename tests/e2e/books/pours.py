@@ -1,4 +1,5 @@
 """The `pours` commands as an operator runs them, on the bar's tables and on the manual's example of own tables."""
+# ctest: quick
 
 import json
 import os

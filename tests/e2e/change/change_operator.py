@@ -2,7 +2,7 @@
 
 The money is checked by plain SQL against what the taps printed and the till sent, without tapline's own books.
 """
-# ctest: busy pg18
+# ctest: quick busy pg18
 
 import shlex
 import threading

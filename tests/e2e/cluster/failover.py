@@ -1,5 +1,5 @@
 """The primary dies while taps pour, and its standby takes over: no pour is lost, none is there twice."""
-# ctest: serial_if_long
+# ctest: quick serial_if_long
 # Its 50 taps pour by the clock, so a slower run makes more work.
 
 import json

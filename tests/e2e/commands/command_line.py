@@ -1,4 +1,5 @@
 """What the verbs print and return: the shapes and exit codes that scripts of operators rely on."""
+# ctest: quick
 
 import json
 import os

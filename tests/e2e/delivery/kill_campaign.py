@@ -1,5 +1,5 @@
 """SIGKILL everywhere, while taps write: nothing is lost, nothing is charged twice."""
-# ctest: busy_if_long slow
+# ctest: quick busy_if_long slow
 
 import collections
 import json

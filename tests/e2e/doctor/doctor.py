@@ -1,5 +1,6 @@
 """`doctor` on healthy machines names nothing, always tells the same checks, and what doesn't answer costs its own checks
 and no others. Planted faults: doctor_faults.py; with a central: doctor_central.py."""
+# ctest: quick
 
 import glob
 import json

@@ -1,5 +1,5 @@
 """What a draft leaves to its author, and what it says when its trial fails."""
-# ctest: pg18
+# ctest: quick pg18
 
 import json
 import pathlib

@@ -1,4 +1,5 @@
 """An evening at a bar of revision 0016: models of its tap and backend, with endpoint, agent and central between."""
+# ctest: quick
 
 import contextlib
 import json

@@ -1,4 +1,5 @@
 """`fleet` and the page show one list of problems, which includes a tap that has stopped pouring."""
+# ctest: quick
 
 import datetime
 import json

@@ -1,5 +1,6 @@
 """Older images, clones and a restored centre: every pour is at the centre, once, whatever comes back in
 whatever order."""
+# ctest: quick
 
 import json
 import os

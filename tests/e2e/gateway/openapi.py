@@ -2,6 +2,7 @@
 curl examples of docs/wire.md; and that file and sources know the same codes.
 
 To add a call: its path in docs/openapi.yaml, and for each of its statuses a line that makes it."""
+# ctest: quick
 
 import http.client
 import json

@@ -1,4 +1,5 @@
 """`tapline-agent setup` takes a running tap to its first settled pour, however often it is interrupted."""
+# ctest: quick
 
 import json
 import os

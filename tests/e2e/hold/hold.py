@@ -1,4 +1,5 @@
 """A hold: central takes nothing, taps go on, and afterwards every pour is there, once, in waves."""
+# ctest: quick
 
 import json
 import time

@@ -1,4 +1,5 @@
 """Each release's own INSERT still works at the head schema, and its pours reach PostgreSQL."""
+# ctest: quick
 
 import json
 import unittest

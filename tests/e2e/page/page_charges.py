@@ -1,4 +1,5 @@
 """Finding, explaining and correcting charges on the page, and the warnings that stay until they are seen."""
+# ctest: quick
 
 import datetime
 import time

@@ -1,4 +1,5 @@
 """The commands of docs/revisions.md, "Everyday workflow", run as they stand there."""
+# ctest: quick
 
 import os
 import re

@@ -1,4 +1,5 @@
 """The commands of docs/add-a-column.md work as written, with two enrolled devices and the gateway's role."""
+# ctest: quick
 
 import os
 import pathlib

@@ -1,5 +1,6 @@
 """Damage made on purpose under a real agent and a real centre: what is whole is settled once, what is in
 doubt waits for an operator with the counts, and the tap goes on."""
+# ctest: quick
 
 import contextlib
 import json

@@ -1,4 +1,5 @@
 """Quarantine and tap numbers at the terminal. The pours have no times, so any change puts them in doubt."""
+# ctest: quick
 
 import json
 import os

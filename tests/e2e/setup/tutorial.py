@@ -3,6 +3,7 @@
 The programs and PostgreSQL are real. Paths and addresses are replaced by private ones. apt, sudo and systemd are
 imitated; tests/packages covers the real ones.
 """
+# ctest: quick
 
 import os
 import pathlib

@@ -1,4 +1,5 @@
 """Devices, certificates and codes: who gets in, who doesn't, and that no pour is lost either way."""
+# ctest: quick
 
 import json
 import os
