@@ -170,7 +170,7 @@ class Tour(PageCase):
 
     def routes(self):
         """A route exists if it is answered differently from a path that doesn't."""
-        self.sql("INSERT INTO tapline.gap (lost_from, lost_until, cause) VALUES ('2020-01-01', '2020-01-02', 'restore')")
+        self.sql("INSERT INTO tapline.gap (lost_from, lost_until) VALUES ('2020-01-01', '2020-01-02')")
         metrics = free_port()
         visitor = self.person(self.serve(top=f'metrics = "127.0.0.1:{metrics}"'), "anna", "approve")
         backend = self.enterContext(contextlib.closing(Backend()))
@@ -182,7 +182,7 @@ class Tour(PageCase):
 
         servers = {
             "gateway": ask_gateway,
-            "page": lambda method, target: (visitor.get(target) if method == "GET" else visitor.post(target, {})).status,
+            "page": lambda method, path: (visitor.get(path) if method == "GET" else visitor.post(path, {})).status,
             "metrics": lambda method, target: call(metrics, method, target)[0],
             "endpoint": lambda method, target: call(endpoint.port, method, target, {} if method == "POST" else None)[0],
         }
@@ -214,9 +214,9 @@ class Tour(PageCase):
         for name in os.listdir("keys/app"):
             if name.startswith("0001"):
                 os.remove(f"keys/app/{name}")
-        self.run_central("upgrade --dir keys --lineage app", "rekey plan --table guests", "rekey write guests --dir keys",
-                         "upgrade --dir keys --lineage app", "rekey status", "rekey verify", "rekey repair --dir keys",
-                         f"diff --from '{bar}' --to '{self.url}'")
+        self.run_central("upgrade --dir keys --lineage app", "rekey plan --table guests",
+                         "rekey write guests --dir keys", "upgrade --dir keys --lineage app", "rekey status",
+                         "rekey verify", "rekey repair --dir keys", f"diff --from '{bar}' --to '{self.url}'")
         self.url = cluster.create_database("own")
         self.run_central("rules start")
         self.url = cluster.url("restored")

@@ -1,4 +1,5 @@
-// Runs the endpoint's coroutines under the sanitizers. tests/e2e/endpoint/endpoint.py tests the process.
+// Runs the endpoint's coroutines under the sanitizers. tests/e2e/endpoint/endpoint.py tests the
+// process.
 #include "agent/endpoint/server.hpp"
 
 #include <cstdlib>
