@@ -32,6 +32,9 @@ namespace {
 constexpr std::string_view begin_sql =
     "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL statement_timeout = 0";
 constexpr std::size_t shown = 5;
+/// Parallel jobs nearly double the work of a restore that is mostly schema, and save no time.
+constexpr std::int64_t max_rows_for_one_job = 10'000;
+constexpr std::int64_t max_bytes_for_one_job = 2 << 20;
 /// A standby takes no word: its primary has to be told (`backup mark-verified`).
 constexpr std::string_view notes_backups_sql =
     "SELECT to_regclass('tapline.backup') IS NOT NULL AND NOT pg_is_in_recovery()";
@@ -124,11 +127,16 @@ void load_dump(
         pg::Session session(work.connect);
         apply_owner_early(session, manifest.properties);
     }
+    std::int64_t rows = 0;
+    for (const auto& [name, sum] : manifest.tables) {
+        rows += sum.rows;
+    }
+    const bool is_small = rows <= max_rows_for_one_job && manifest.bytes <= max_bytes_for_one_job;
     Child child = restore_command(work.connect, manifest);
     child.arguments.insert(
         child.arguments.end(),
         {"--exit-on-error",
-         fmt::format("--jobs={}", std::max(jobs, 1)),
+         fmt::format("--jobs={}", is_small ? 1 : std::max(jobs, 1)),
          store.dump(manifest.id).string()}
     );
     if (purpose != Purpose::use) {
@@ -141,10 +149,6 @@ void load_dump(
     const catalog::Snapshot schema = schema_of(store, manifest);
     const FileDescriptor list =
         skip_refused_extensions(store.dump(manifest.id), schema, work.connect, child);
-    std::int64_t rows = 0;
-    for (const auto& [name, sum] : manifest.tables) {
-        rows += sum.rows;
-    }
     test_stop_at("backup.restore");
     run_watched(work, child, rows, "pg_restore");
     // Every new database has one, and a dump doesn't say that it was dropped.
