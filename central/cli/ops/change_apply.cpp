@@ -117,6 +117,7 @@ void apply_and_report(Context& context, const ApplyOptions& options) {
          {"missing_roles", found.missing_roles()},
          {"failure", failed_on_copy ? found.rehearsal_failure : found.failure.message},
          {"backup", found.backup},
+         {"backup_unverified", found.backup_unverified},
          {"settling_paused", settling_paused_json(site.connect)},
          {"record", (std::filesystem::path(site.settings.directory) / found.id).string()}},
         report.text
@@ -156,7 +157,11 @@ void add_change_apply(Command& family, Context& context) {
     options->run.add_to(*verb);
     BackupOptions& backups = options->common.backups;
     verb->add_option("--backups", backups.directory, "the backup directory")->type_name("DIR");
-    verb->add_option("--scratch-url", backups.scratch_url, "another server on which to rehearse")
+    verb->add_option(
+            "--scratch-url",
+            backups.scratch_url,
+            "another server on which to verify backups and rehearse"
+    )
         ->type_name("URL");
     add_confirm_option(*verb, options->common.confirm);
     verb->footer(

@@ -89,6 +89,7 @@ void run_change(Context& context, const RunOptions& options) {
          {"state", change::to_string(found.state)},
          {"failure", found.failure.message},
          {"backup", found.backup},
+         {"backup_unverified", found.backup_unverified},
          {"settling_paused", settling_paused_json(site.connect)},
          {"gates", change::gates_json(final_gates)}},
         run_result_text(found, site, "tapline-central change status " + found.id)
@@ -172,7 +173,8 @@ std::string run_result_text(
     const change::Change& found, const change::ChangeContext& site, const std::string& next
 ) {
     if (found.state == change::State::closed) {
-        return fmt::format("{} is closed: every step ran, and the checks passed\n", found.id);
+        return change::unverified_backup_text(found.backup_unverified) +
+               fmt::format("{} is closed: every step ran, and the checks passed\n", found.id);
     }
     return fmt::format(
         "{} {}: {}\n{}{}{}next: {}\n",

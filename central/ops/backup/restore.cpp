@@ -384,7 +384,7 @@ TrialCopy verify(
     TrialCopy copy = restore_for_trial(store, manifest, work, place, jobs);
     const pg::ConnectOptions there = copy.database->connect();
     if (work.say) {
-        work.say("comparing rows, checksums and schema");
+        work.say("comparing the copy's rows, checksums and schema");
     }
     require_equal(store, manifest, there, place.purpose);
     copy.manifest.restore_needs =

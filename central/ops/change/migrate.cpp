@@ -18,6 +18,7 @@
 #include "central/ops/change/pause.hpp"
 #include "central/ops/change/phase_watch.hpp"
 #include "central/ops/change/sql_notices.hpp"
+#include "central/ops/change/status_text.hpp"
 #include "central/ops/change/watch.hpp"
 #include "central/ops/plan/revision_copy.hpp"
 #include "central/ops/plan/steps.hpp"
@@ -410,12 +411,14 @@ class Migration final : private revision::Company {
         const backup::Manifest made = backup::take(
             store, context_.work, {revision::who(), record_.id(), change_.planned().title}
         );
+        const std::string unverified = from_the_start ? verify_backup(store, made) : "";
         record_.add(
             EventKind::backup,
             {{"backup", made.id},
              {"sha256", made.sha256},
              {"took_ms", made.took_ms},
              {"from_the_start", from_the_start},
+             {"unverified", unverified.empty() ? Json() : Json(unverified)},
              {"columns", columns},
              {"rows", rows},
              {"prices", read_prices(run_.connect)},
@@ -425,32 +428,41 @@ class Migration final : private revision::Company {
             has_recorded_revisions(record_) ? TextsByName() : with_revisions(change_.planned())
         );
         if (from_the_start) {
-            verify_backup(store, made);
             offsite_copy_.emplace(store, context_.work, made.id);
         }
     }
 
-    /// The gates let a change run whose role can't restore, if the rehearsal has proved its
-    /// downgrade. Only then may the run go on with a backup that couldn't be tried.
-    void verify_backup(const backup::Store& store, const backup::Manifest& made) {
-        say("verifying it");
+    /// Returns why no copy could be made, or nothing if the backup is verified. The gates let a
+    /// role that can't restore run a change whose downgrade is proven, so that stops no such run.
+    std::string verify_backup(const backup::Store& store, const backup::Manifest& made) {
+        say("verifying the backup for a rollback");
+        std::optional<ScratchServer> server;
         try {
-            const ScratchServer server = context_.open_scratch_server();
+            server = context_.open_scratch_server();
             backup::verify(
-                store, made, context_.work, server.place, context_.restore_jobs, revision::who()
+                store, made, context_.work, server->place, context_.restore_jobs, revision::who()
             );
+            say("the backup is verified");
+            return {};
         } catch (const Error& error) {
-            const bool has_downgrade = change_.rehearsal && change_.rehearsal->downgrade_proven;
-            const bool is_bad =
-                error.code() == "backup_differs" || error.code() == "backup_damaged";
-            if (!has_downgrade || is_bad || error.code() == "stopped") {
+            if (error.code() == "stopped") {
                 throw;
             }
-            std::cerr << fmt::format(
-                "warning: the backup {} is NOT verified, so only the rehearsed downgrade is known "
-                "to roll this change back: {}\n",
-                made.id,
-                strip_error_detail(error.what())
+            const bool lacks_room_or_rights =
+                !server || error.kind() == ErrorKind::storage_full || error.code() == "disk_full" ||
+                error.code() == "restore_needs" || error.code() == "scratch_database";
+            if (lacks_room_or_rights && change_.rehearsal && change_.rehearsal->downgrade_proven) {
+                std::string why = strip_error_detail(error.what());
+                std::cerr << "warning: " << unverified_backup_text(why);
+                return why;
+            }
+            throw Error(
+                error.kind(),
+                error.code(),
+                fmt::format("the backup for a rollback couldn't be verified: {}", error.what()),
+                server ? "no step has run; " + error.hint()
+                       : "no step has run; check the scratch server (--scratch-url, scratch_url)",
+                error.sqlstate()
             );
         }
     }

@@ -539,6 +539,7 @@ ChangeStatus describe_status(
         {"state", to_string(change.state)},
         {"cut", interrupted},
         {"taken_back_now", taken_back},
+        {"backup_unverified", change.backup_unverified},
         {"missing_roles", change.missing_roles()}};
     const std::string way = way_text(change, record.events(), !held && status.attention);
     status.json["way"] = way;
@@ -555,6 +556,7 @@ ChangeStatus describe_status(
         way
     );
     add_recorded_details(record, change, held, status);
+    status.text += unverified_backup_text(change.backup_unverified);
     const PlanProgress place =
         status.attention ? read_plan_progress(connect, plan) : PlanProgress{};
     if (status.attention) {
@@ -587,6 +589,16 @@ ChangeStatus describe_status(
     status.json["next"] = next(Audience::script);
     status.text += fmt::format("next: {}\n", next(Audience::person));
     return status;
+}
+
+std::string unverified_backup_text(const std::string& why) {
+    if (why.empty()) {
+        return {};
+    }
+    return fmt::format(
+        "the run couldn't verify its backup, so a rollback by restore may fail: {}\n",
+        printable(why)
+    );
 }
 
 }  // namespace tapline::change

@@ -58,4 +58,7 @@ enum class Audience { person, script };
 /// One line; empty: none was planned.
 [[nodiscard]] std::string window_text(const Plan& plan);
 
+/// A line about Change::backup_unverified, or nothing if that is empty.
+[[nodiscard]] std::string unverified_backup_text(const std::string& why);
+
 }  // namespace tapline::change

@@ -157,6 +157,8 @@ bool take_run(Change& change, const Event& event) {
     } else if (kind == EventKind::backup) {
         if (event.data.value("from_the_start", false)) {
             change.backup = event.data.at("backup").get<std::string>();
+            const Json unverified = event.data.value("unverified", Json());
+            change.backup_unverified = unverified.is_string() ? unverified.get<std::string>() : "";
             change.columns = event.data.at("columns");
             change.began = event.data.value("rows", Json());
             change.others_wrote.clear();

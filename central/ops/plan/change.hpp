@@ -58,8 +58,9 @@ struct Change {
     std::map<std::string, Person, std::less<>> people;  ///< by role
     /// Of the last run that began where the change does: what a restore goes back to. Empty: none.
     std::string backup;
-    Json columns;         ///< of the bar's tables then
-    Json began;           ///< what was in them then
+    std::string backup_unverified;  ///< why no copy of it could be made; mostly empty
+    Json columns;                   ///< of the bar's tables then
+    Json began;                     ///< what was in them then
     Json left;            ///< what was in them when the last run ended; null: it was killed
     std::string left_at;  ///< the snapshot of that moment (pg::snapshot_of); may be empty
     /// What others wrote while it ran, in tables that its steps write as well.

@@ -13,10 +13,11 @@ from lab.kept import begins_with
 from lab.programs import clean_environment, program
 
 BASE = "0001_m1_baseline"
-# A restore computes the column again, and gets another value in another database.
+# A restore computes the column and the check again, and gets another value in another database.
 FICKLE = revision("fickle", BASE, """
 CREATE FUNCTION here() RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT current_database()::text';
-CREATE TABLE places (place text GENERATED ALWAYS AS (public.here()) STORED);""")
+CREATE TABLE places (place text GENERATED ALWAYS AS (public.here()) STORED);
+CREATE TABLE checked (place text CHECK (place = public.here()));""")
 NOTES = "CREATE TABLE notes (id int);"
 
 
@@ -43,24 +44,26 @@ class Work(ChangeCase):
         self.assertEqual(log.count("CREATE TABLE tapline.receipt ("), 2, "only the restores make tapline's tables")
         # The live schema before and after, two copies, the rehearsed copy and two expected schemas.
         self.assertEqual(log.count("'operator' AS _word"), 7)
-        self.assertLess(log.count("connection authorized"), 70)
+        self.assertLess(log.count("connection authorized"), log.count("SHOW idle_in_transaction_session_timeout"))
         self.assertTrue(self.is_verified(applied["backup"]))
 
-    def test_no_step_runs_if_the_backup_for_a_rollback_restores_differently(self):
+    def test_no_step_runs_if_the_backup_for_a_rollback_restores_differently_or_not_at_all(self):
         self.commit_with_snapshot(fickle=FICKLE)
         self.good("upgrade", "--dir", self.files)
         self.commit_with_snapshot(notes=revision("notes", "fickle", NOTES, "DROP TABLE notes;"))
         self.prepared()
-        self.stage.cluster.rows("INSERT INTO places DEFAULT VALUES")
-        code, said, errors = self.run_it()
-        self.assertEqual((code, self.heads()), (5, ["fickle"]), errors)
-        self.assertIn("public.places", said["failure"])
+        for table, row, cause in (("places", "DEFAULT", "public.places"), ("checked", "'bar'", "pg_restore")):
+            self.stage.cluster.rows(f"TRUNCATE places; INSERT INTO {table} VALUES ({row})")
+            code, said, errors = self.run_it()
+            self.assertEqual((code, self.heads()), (5, ["fickle"]), errors)
+            self.assertRegex(said["failure"], f"couldn't be verified.*{cause}")
 
     @begins_with(ChangeCase.more_is_approved)
     def test_a_proven_downgrade_runs_with_a_warning_if_the_backup_cannot_be_tried(self):
         code, said, errors = self.run_without_scratch_server()
         self.assertEqual((code, self.heads(), self.is_verified(said["backup"])), (0, ["aaaa"], False), errors)
-        self.assertIn("is NOT verified", errors)
+        self.assertIn("can't connect", said["backup_unverified"])
+        self.assertEqual(self.state()["backup_unverified"], said["backup_unverified"])
 
     @begins_with(ChangeCase.is_backed_up)
     def test_without_a_downgrade_the_backup_must_be_verified(self):
