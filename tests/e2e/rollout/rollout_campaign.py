@@ -13,10 +13,12 @@ from lab import Stage, free_port, report, run_command, sql, wait_until
 from lab.live_tap import LiveTap, columns_of
 from lab.long_run import LONG
 from lab.migrations import Migrations
-from lab.old_release import OLD_BIN, use_old
+from lab.old_release import OLD_BIN, OLD_RELEASE, use_old, with_every_release
 from lab.small_disk import SmallDisk
 
-FLEET = {"offline": 5 if LONG else 1, "old": 2 if OLD_BIN else 0, "full": 1, "bad": 1}
+# The agents of later releases know user revisions, so every second device runs one, whatever its kind.
+LATER_RELEASE = OLD_RELEASE != "067108c3"
+FLEET = {"offline": 5 if LONG else 1, "old": 2 if OLD_BIN and not LATER_RELEASE else 0, "full": 1, "bad": 1}
 FLEET["plain"] = 50 - sum(FLEET.values()) if LONG else 3
 POUR_PAUSE_S = 1 if LONG else 0.4
 PROBATION_S = 10 if LONG else 0
@@ -47,7 +49,7 @@ class Device:
         self.journal = stage.new_journal("card/full.db" if kind == "full" else f"{self.name}.db")
         self.agent = stage.add_agent(self.journal, self.name, state_dir=stage.enroll(self.name, number),
                                      retry_cap_ms=1000, env={"TAPLINE_REVISION_PROBATION_S": str(PROBATION_S)})
-        use_old(self.agent, kind == "old")
+        use_old(self.agent, kind == "old" or (LATER_RELEASE and number % 2 == 0))
         self.tap = LiveTap(self.journal, stage.dice.choice(list(stage.bar.cards)), number, POUR_PAUSE_S)
 
     def connect_to(self, url):
@@ -59,6 +61,7 @@ class Device:
         return sql(self.journal, "SELECT acked_through FROM tapline_journal")[0][0]
 
 
+@with_every_release
 class RolloutCampaign(unittest.TestCase):
     def test_the_rollout_stops_at_a_failure_the_contract_waits_and_no_pour_is_lost(self):
         with contextlib.ExitStack() as stack:

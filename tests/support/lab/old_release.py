@@ -18,10 +18,16 @@ OLD_HEAD = {"067108c3": "t0009_page", "fd73ca45": "t0021_bar_days"}[OLD_RELEASE]
 needs_067108c3 = unittest.skipUnless(OLD_BIN and OLD_RELEASE == "067108c3", "needs the programs of 067108c3")
 
 
-def needs_old_release(case):
-    """For a case or a class whose claims hold with every earlier release."""
+def with_every_release(case):
+    """For a case or a class that uses the old programs if there are any, and whose claims hold with every release."""
     case.runs_with_every_release = True
-    return unittest.skipUnless(OLD_BIN, "needs TAPLINE_OLD_BIN=$(tests/support/old_release 067108c3)")(case)
+    return case
+
+
+def needs_old_release(case):
+    """The same, but it is skipped without them."""
+    skip = unittest.skipUnless(OLD_BIN, "needs TAPLINE_OLD_BIN=$(tests/support/old_release 067108c3)")
+    return skip(with_every_release(case))
 
 
 def old_program(name: str) -> str:
