@@ -73,10 +73,13 @@ install_cluster_packages() {
             services+=("$service")
         fi
     done
-    [ ${#services[@]} = 0 ] || quietly as_root systemctl mask --runtime "${services[@]}" || services=()
+    # Where systemd doesn't run, a mask would create the folder by which programs tell that it does.
+    local booted=
+    [ ! -d /run/systemd/system ] || booted=1
+    [ ${#services[@]} = 0 ] || [ -z "$booted" ] || quietly as_root systemctl mask --runtime "${services[@]}" || services=()
     install_packages "$list" || ok=$?
     for service in "${services[@]}"; do
-        quietly as_root systemctl unmask --runtime "$service" || ok=$?
+        [ -z "$booted" ] || quietly as_root systemctl unmask --runtime "$service" || ok=$?
         quietly as_root systemctl disable "$service" || ok=$?
     done
     return $ok
