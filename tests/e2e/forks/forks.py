@@ -2,6 +2,7 @@
 whatever order."""
 # ctest: quick
 
+import contextlib
 import json
 import os
 import sqlite3
@@ -12,7 +13,7 @@ from lab import Stage, sql
 from lab.cluster import server_programs
 from lab.journals import unmarked
 from lab.programs import run_command
-from lab.waiting import wait_until
+from lab.waiting import TimedOut, wait_until
 
 
 class Forks(unittest.TestCase):
@@ -142,15 +143,14 @@ class Forks(unittest.TestCase):
         for tap in taps:
             tap.start()
 
-        def seen():
-            """Two are seen when one is heard after the other began and the other is heard again."""
-            if self.forks()[0] == 1:
-                return True
+        # Two are seen when one is heard after the other began and the other is heard again. Each life of the first is
+        # longer than the last, because on a busy machine a second is too short to reach central.
+        for life_s in (1, 2, 4, 8, 16, 32, 64):
+            with contextlib.suppress(TimedOut):
+                wait_until(lambda: self.forks()[0] == 1, life_s, "two devices are seen alive", 0.5)
+                break
             first.sigkill()
             first.start()
-            return False
-
-        wait_until(seen, 60, "two devices are seen alive", 1)
         wait_until(lambda: "two_alive" in second.log_text() and "two_alive" in first.log_text(), 60, "both wait")
         code, forks = self.forks()
         self.assertEqual((code, forks[0]["state"]), (1, "two_alive"))
