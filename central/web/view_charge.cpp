@@ -99,7 +99,7 @@ Html explanation_section(const View& view, const pours::Explanation& story, cons
     const bool by_hand = story.resolution && story.resolution->action == "resolve";
     const std::string basis = by_hand ? "basis.by_operator" : "basis." + story.basis;
     const bool by_card = !by_hand && story.basis != "guessed" && story.basis != "first_charge" &&
-                         !story.basis.empty();
+                         story.basis != "booking" && !story.basis.empty();
     text += paragraph(translate(translate.has(basis) ? basis : "basis.none"));
     text += paragraph(
         translate(by_card ? "explain.holder" : "explain.payer", {payer_of(view, labels, first)}) +

@@ -22,6 +22,9 @@ namespace {
 /// Without this limit, a central that knows no times at all would pass.
 constexpr std::chrono::seconds widest_interval_without_faults{5};
 
+/// From the start of a pour until the backend gets it.
+constexpr std::chrono::seconds longest_booking{11};
+
 // The ledger checks what a salvage leaves in quarantine.
 constexpr std::string_view waiting_pours_sql = R"sql(
 SELECT quarantine_id, client_tx_id, code,
@@ -121,9 +124,11 @@ std::string ChargeReport::summary() const {
         codes.push_back(fmt::format("{} {}", code, count));
     }
     return fmt::format(
-        "{} charged, {} resent; {} waited [{}]; {} flagged, {} of them wrong; {} wrong and not "
+        "{} charged, {} of them by the backend, {} resent; {} waited [{}]; {} flagged, {} of them "
+        "wrong; {} wrong and not "
         "shown",
         charged,
+        booked_by_backend,
         resent,
         share(waited),
         joined(codes, ", "),
@@ -182,6 +187,7 @@ void ChargeOracle::resolve(pg::Session& session, std::int64_t id, const PourTry&
 
 ChargeReport ChargeOracle::audit(pg::Session& session) const {
     constexpr auto doubts = settle::flag_assignment_uncertain | settle::flag_history_lost;
+    constexpr auto differences = settle::flag_booking_differs | settle::flag_price_differs;
     ChargeReport report;
     Findings findings = findings_;
     const auto listed = listed_under_gaps(session, ledger_.tries());
@@ -195,18 +201,23 @@ ChargeReport ChargeOracle::audit(pg::Session& session) const {
                 findings.add(kind, describe_charge(*pour, row));
             }
         };
-        const bool shown = (row.flags & doubts) != 0 || listed.contains(row.pour_id);
+        const bool booked = (row.flags & settle::flag_booked_by_backend) != 0;
+        const bool differs = booked && (row.flags & differences) != 0;
+        const bool shown = differs || (row.flags & doubts) != 0 || listed.contains(row.pour_id);
         // It makes no difference who gets an empty session.
         const bool wrong = pour->volume_ml > 0 && !is_true_charge(row, *pour);
         const UtcTime from = row.interval.from();
         const UtcTime until = row.interval.until();
         ++report.charged;
         report.resent += (row.flags & settle::flag_resent) != 0 ? 1 : 0;
+        report.booked_by_backend += booked ? 1 : 0;
         report.flagged += shown ? 1 : 0;
         report.wrong_flagged += wrong && shown ? 1 : 0;
         report.wrong_hidden += wrong && !shown ? 1 : 0;
         fail_if(wrong && !shown, "wrong and not shown");
-        fail_if(wrong && shown && !bar_.is_lost(pour->started), "guessed wrongly");
+        const bool overtaken =
+            differs && bar_.changed_within(*pour, pour->started, pour->started + longest_booking);
+        fail_if(wrong && shown && !overtaken && !bar_.is_lost(pour->started), "guessed wrongly");
         fail_if(pour->started < from || pour->started > until, "outside its interval");
         fail_if(!faults_ && shown, "flagged without a fault");
         fail_if(!faults_ && until - from > widest_interval_without_faults, "wide interval");

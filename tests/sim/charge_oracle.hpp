@@ -17,7 +17,9 @@ struct ChargeReport {
     std::int64_t charged = 0;
     std::int64_t waited = 0;  ///< for an operator, at any time
     std::int64_t resent = 0;
-    /// Shown as a guess or as affected by a gap. Other flags don't say that a charge may be wrong.
+    std::int64_t booked_by_backend = 0;
+    /// Shown as a guess, as affected by a gap or as a differing booking. Other flags don't say that
+    /// a charge may be wrong.
     std::int64_t flagged = 0;
     std::int64_t wrong_flagged = 0;
     std::int64_t wrong_hidden = 0;
@@ -36,7 +38,8 @@ class ChargeOracle {
     /// Resolves each waiting pour to the truth, and marks the gaps as seen.
     void resolve_waiting(pg::Session& session);
 
-    /// A wrong charge is accepted only if it is flagged and a restore has lost the pour's history.
+    /// A wrong charge is accepted only if it is flagged and a restore has lost the pour's history,
+    /// or the backend has booked it after a change.
     [[nodiscard]] ChargeReport audit(pg::Session& session) const;
 
   private:

@@ -52,6 +52,10 @@ class Ledger {
         ++promised_;
     }
 
+    [[nodiscard]] bool is_promised(const std::string& id) const {
+        return tries_.contains(id) && tries_.at(id).promised;
+    }
+
     /// Returns nullptr if nobody poured it.
     [[nodiscard]] const PourTry* find(const std::string& id) const;
 

@@ -28,6 +28,8 @@ struct StormOptions {
     BarRevision revision = BarRevision::r0001;
     bool faults = true;  ///< a device without a time server doesn't count as a fault
     bool restores = true;
+    /// The backend gets the pours that central doesn't acknowledge; only at 0016.
+    bool backend_fallback = false;
     bool guess_uncertain = false;  ///< uncertain_pours = "guess"
 };
 
@@ -101,6 +103,7 @@ class Storm {
     void plan_people();
     void start_pour(Device& device, int tries);
     void record_pour(Device& device, const PourTry& pour);
+    void offer_pour(Device& device, const PourTry& pour);
     void hand_over_card();
     void reprice(int beer);
     /// Leaves the card without a holder, or the tap without a keg, for a while first.

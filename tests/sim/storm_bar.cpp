@@ -42,6 +42,10 @@ SELECT v.guest_id, EXISTS (SELECT FROM pours p WHERE p.visit_id = v.visit_id AND
 FROM visits v WHERE v.card_uid = $1 AND v.status = 'active'
 )sql"};
 
+constexpr pg::Statement find_locked_visit{"sim_find_locked_visit", R"sql(
+SELECT visit_id FROM visits WHERE card_uid = $1 AND status = 'active' AND active_tap_id = $2::int
+)sql"};
+
 constexpr pg::Statement close_visit{"sim_close_visit", R"sql(
 WITH returned AS (UPDATE cards SET status = 'returned_to_pool' WHERE card_uid = $1::text),
 freed AS (
@@ -164,6 +168,7 @@ std::optional<PourTry> StormBar::open_valve(int tap, int card) {
             return std::nullopt;
         }
     }
+    last_authorised_[{tap, card}] = pour.started;
     holder.pouring = keg.pouring = true;
     return pour;
 }
@@ -171,6 +176,18 @@ std::optional<PourTry> StormBar::open_valve(int tap, int card) {
 void StormBar::close_valve(const PourTry& pour) {
     facts_.at({Kind::holder, pour.card}).pouring = false;
     facts_.at({Kind::keg, pour.device}).pouring = false;
+}
+
+bool StormBar::sync(const PourTry& pour, bool refuses) {
+    if (!open_ || last_authorised_.at({pour.device, pour.card}) != pour.started) {
+        return false;
+    }
+    pg::Session& session = central_.session();
+    const pg::Result visit = session.exec(find_locked_visit, sim_card_uid(pour.card), pour.device);
+    return !visit.empty() &&
+           sync_pour(
+               session, std::string(visit[0].text(0)), "now", {pour.id, pour.volume_ml, refuses}
+           );
 }
 
 bool StormBar::may_change(const BarChange& change) const {

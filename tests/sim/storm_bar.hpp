@@ -45,6 +45,9 @@ class StormBar {
     /// card or the tap can't pour. Both are in use until close_valve().
     [[nodiscard]] std::optional<PourTry> open_valve(int tap, int card);
     void close_valve(const PourTry& pour);
+    /// The backend's own sync, unless the card was authorised at that tap again. Returns whether it
+    /// stored the pour.
+    bool sync(const PourTry& pour, bool refuses);
 
     /// Returns false if the backend is down or refuses, or if the subject is in use.
     bool apply(const BarChange& change);
@@ -96,6 +99,7 @@ class StormBar {
     int next_key_ = 0;  ///< of visits and pending rows; random keys wouldn't repeat with the seed
     bool open_ = true;
     std::map<std::pair<Kind, int>, Fact> facts_;
+    std::map<std::pair<int, int>, UtcTime> last_authorised_;  ///< by tap and card
     std::deque<OpenChange> uncommitted_;
     std::vector<std::pair<UtcTime, UtcTime>> lost_;
 };

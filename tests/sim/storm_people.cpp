@@ -77,6 +77,9 @@ void Storm::start_pour(Device& device, int tries) {
         bar_.close_valve(done);
         if (device.has_power() && device.clock.boots() == boot) {
             record_pour(device, done);
+            if (options_.backend_fallback) {
+                after(up_to_ms(2'500), [this, &device, done] { offer_pour(device, done); });
+            }
         }
     });
 }
@@ -94,6 +97,18 @@ void Storm::record_pour(Device& device, const PourTry& pour) {
             device.end_pour();
             after(noticed, [&device] { device.wake(); });
         });
+    }
+}
+
+/// It offers more than the endpoint does: also during a hold, and while earlier pours wait.
+void Storm::offer_pour(Device& device, const PourTry& pour) {
+    if (device.has_power() && ledger_.is_promised(pour.id) && !device.drained()) {
+        const bool refuses = pick(50) == 1;
+        if (bar_.sync(pour, refuses)) {
+            log_.fault(
+                device.number(), refuses ? "refused by the backend" : "booked by the backend"
+            );
+        }
     }
 }
 

@@ -52,6 +52,11 @@ TEST_CASE("Storm.EveryPromisedPourIsSettledOnceWhateverClocksNetworkCardsPowerAn
     SECTION("0016") {
         options.revision = BarRevision::r0016;
     }
+    SECTION("fallback") {
+        options.revision = BarRevision::r0016;
+        options.backend_fallback = true;
+        options.pours *= is_long_run() ? 2 : 1;
+    }
     Storm storm(seed, options);
     storm.run();
     const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;
@@ -59,6 +64,7 @@ TEST_CASE("Storm.EveryPromisedPourIsSettledOnceWhateverClocksNetworkCardsPowerAn
     const auto charges = storm.charges();
     report(charges.summary());
     CHECK(charges.charged > (is_long_run() ? 250 * options.devices : options.pours / 2));
+    CHECK((charges.booked_by_backend > options.pours / 20) == options.backend_fallback);
     const auto wrong = storm.wrong();
     INFO(in_lines(wrong));
     CHECK(wrong.empty());

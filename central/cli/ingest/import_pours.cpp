@@ -43,6 +43,7 @@ Json import_json(const offline::ImportResult& result, bool dry_run) {
         {"already_there", result.known_rows},
         {dry_run ? "would_settle" : "taken", result.fresh_rows},
         {"values_completed", result.completed_rows},
+        {"receipts_added", result.added_receipts},
         {"quarantined", result.quarantined},
         {"dry_run", dry_run}};
 }
@@ -69,6 +70,13 @@ void print_import(const offline::ImportResult& result, bool dry_run) {
             "{} the missing added values of {}\n",
             dry_run ? "would store" : "stored",
             counted(result.completed_rows, "pour")
+        );
+    }
+    if (result.added_receipts > 0) {
+        std::cout << fmt::format(
+            "{} the missing receipts of {} that the bar had stored itself\n",
+            dry_run ? "would write" : "wrote",
+            counted(result.added_receipts, "pour")
         );
     }
     for (const auto& [code, rows] : result.quarantined) {

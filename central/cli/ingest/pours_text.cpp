@@ -118,8 +118,25 @@ std::string_view basis_sentence(const Explanation& explanation) {
         case settle::Basis::first_charge:
             return "The pour was resent after a restore, and was charged as it had been the first "
                    "time.";
+        case settle::Basis::booking:
+            return "That was before the tap's record arrived, and central only wrote the receipt.";
     }
     return {};
+}
+
+std::string first_charge_sentence(pg::Session& session, const Explanation& explanation) {
+    const std::string charge = charge_text(explanation.first_charge, explanation);
+    if ((explanation.pour.flags & settle::flag_booked_by_staff) != 0) {
+        return fmt::format("Staff booked by hand {}.", charge);
+    }
+    if ((explanation.pour.flags & settle::flag_booked_by_backend) != 0) {
+        return fmt::format("The backend charged {}.", charge);
+    }
+    return fmt::format(
+        "Central charged {}{}.",
+        charge,
+        explanation.settled_us ? " on " + local_time(session, *explanation.settled_us) : ""
+    );
 }
 
 std::string tenure_sentence(
@@ -143,7 +160,7 @@ std::string price_sentence(const Explanation& explanation) {
         money_text(price),
         first.volume_ml,
         money_text(computed),
-        computed == first.amount_cents ? "" : "; the tap or an operator set the amount instead"
+        computed == first.amount_cents ? "" : "; the tap or a person set the amount instead"
     );
 }
 
@@ -260,10 +277,7 @@ std::string explanation_text(pg::Session& session, const Explanation& explanatio
             fmt::format("Added column {}: {}\n", printable(value.column), printable(value.json));
     }
     text += fmt::format(
-        "\nCentral charged {}{}.\n{}\n",
-        charge_text(explanation.first_charge, explanation),
-        explanation.settled_us ? " on " + local_time(session, *explanation.settled_us) : "",
-        basis_sentence(explanation)
+        "\n{}\n{}\n", first_charge_sentence(session, explanation), basis_sentence(explanation)
     );
     text += tenure_sentence(session, "The guest had the card", explanation.card_tenure);
     text += tenure_sentence(session, "The keg was on the tap", explanation.keg_tenure);

@@ -33,7 +33,7 @@ struct Section {
     bool for_operators = false;
 };
 
-constexpr std::array<Section, 42> sections{{
+constexpr std::array<Section, 44> sections{{
     {"fits", &Rules::fits},
     {"facts", &Rules::facts, 4},
     {"spellings", &Rules::spellings, 1},
@@ -62,6 +62,8 @@ constexpr std::array<Section, 42> sections{{
     {"bookings", &Rules::bookings, 1, 1, true},
     {"claim booking", &Rules::claim_booking, 3, 3, true},
     {"correct booking", &Rules::correct_booking, 6, 6, true},
+    {"booked pours", &Rules::booked_pours, 1, 1, true},
+    {"reopen refused", &Rules::reopen_refused, 1, 1, true},
     {"reject empty", &Rules::reject_empty, 1, 1, true},
     {"backdate", &Rules::backdate, 2, 2, true},
     {"rounds price", &Rules::rounds_price, 0, 0, true},
@@ -203,6 +205,7 @@ void drop_outdated_sections(Rules& rules, const std::vector<const SqlStatement*>
     for (const auto& [replaced, dependent] :
          {std::pair{&rules.open_pours, &rules.bookings},
           {&rules.release, &rules.authorisations},
+          {&rules.pours, &rules.booked_pours},
           {&rules.pours, &rules.search},
           {&rules.pours, &rules.amend}}) {
         if (has_item(own, replaced) && !has_item(own, dependent)) {

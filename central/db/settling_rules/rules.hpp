@@ -82,6 +82,8 @@ struct Rules {
     SqlStatement bookings;       ///< details of rows that staff booked by hand
     SqlStatement claim_booking;  ///< gives a booking the id of its pour
     SqlStatement correct_booking;  ///< replaces the booked volume and amount with the pour's
+    SqlStatement booked_pours;     ///< rows of pours that somebody else has booked
+    SqlStatement reopen_refused;   ///< makes a pour that the backend refused a pending row again
     SqlStatement reject_empty;     ///< marks sessions of 0 ml as no sale
     SqlStatement backdate;         ///< moves late pours into their own shift
     SqlStatement rounds_price;  ///< asks whether the price per ml is rounded before it is charged

@@ -19,6 +19,7 @@
 #include "central/ingest/fleet/registry.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "central/ingest/settle/added_values.hpp"
+#include "central/ingest/settle/booked_pours.hpp"
 #include "central/ingest/settle/facts.hpp"
 #include "central/ingest/settle/other_epochs.hpp"
 #include "central/ingest/settle/prepare.hpp"
@@ -272,26 +273,40 @@ void add_waiting(pg::Session& session, const wire::Batch& batch, ImportResult& r
 }
 
 /// Reads the file once more, after all of it has been compared with what central has.
-std::int64_t complete_values(
-    const std::filesystem::path& file, pg::Session& session, const Place& place, bool dry_run
+void complete_known_rows(
+    const std::filesystem::path& file,
+    pg::Session& session,
+    const ImportOptions& options,
+    ImportResult& result
 ) {
-    std::int64_t completed = 0;
+    settle::DecideOptions deciding;
+    deciding.price_from_journal = options.price_from_journal;
+    deciding.guess_uncertain = options.guess_uncertain;
     ExportReader reader(file);
-    for (auto batch = reader.next(); batch && batch->first_seq <= place.cursor;
+    for (auto batch = reader.next(); batch && batch->first_seq <= result.cursor;
          batch = reader.next()) {
-        if (std::ranges::all_of(batch->rows, [](const RawPour& row) { return row.more.empty(); })) {
+        const auto has_values = [](const RawPour& row) { return !row.more.empty(); };
+        const bool lacks_receipts = settle::lacks_records(session, *batch, result.cursor);
+        if (!lacks_receipts && std::ranges::none_of(batch->rows, has_values)) {
             continue;
         }
         pg::Transaction transaction(session);
-        if (!dry_run) {
+        if (!options.dry_run) {
             pours::begin_writing(session);
         }
-        completed += settle::store_missing_values(session, *batch, place.cursor);
-        if (!dry_run) {
+        result.completed_rows += settle::store_missing_values(session, *batch, result.cursor);
+        if (lacks_receipts) {
+            const auto added =
+                settle::store_missing_receipts(session, *batch, result.cursor, deciding);
+            result.added_receipts += added.receipts;
+            if (added.unpaid > 0) {
+                result.quarantined["legacy_unpaid"] += added.unpaid;
+            }
+        }
+        if (!options.dry_run) {
             transaction.commit();
         }
     }
-    return completed;
 }
 
 /// Before the first pour, and not before all that can be compared was: a refusal leaves no trace.
@@ -369,7 +384,7 @@ ImportResult import_pours(const std::filesystem::path& file, const ImportOptions
     result.acked_through = place.cursor;
     ExportReader reader(file);
     settle_rest(reader, session, place, result, options);
-    result.completed_rows = complete_values(file, session, place, options.dry_run);
+    complete_known_rows(file, session, options, result);
     return result;
 }
 

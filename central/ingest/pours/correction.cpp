@@ -362,19 +362,14 @@ void run_amend(const Store& store, const CorrectionRequest& request, const Effec
 void rewrite_bar_row(const Store& store, const CorrectionRequest& request, const Effect& effect) {
     const bar::Rules& rules = store.rules();
     const SettledPour& pour = effect.pour;
-    const auto tell_till = [&](int sign) {
-        if (!rules.tell_amendment.empty()) {
-            store.session().query(rules.tell_amendment.sql, pour.pour_id, sign);
-        }
-    };
-    tell_till(-1);
+    settle::tell_amendment(store.session(), rules, pour.pour_id, -1);
     run_amend(store, request, effect);
     if (effect.after.guest_id != pour.charge.guest_id && !rules.amend_visit.empty()) {
         pg::ArrayBuilder time;
         time.timestamp_us(pour.time_us);
         store.session().query(rules.amend_visit.sql, pour.pour_id, time);
     }
-    tell_till(1);
+    settle::tell_amendment(store.session(), rules, pour.pour_id, 1);
     const auto row = compare_bar_row(store, pour.pour_id, effect.after);
     if (!row || !row->matches) {
         bar::refuse_text(

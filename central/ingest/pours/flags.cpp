@@ -22,7 +22,7 @@ struct FlagInfo {
     std::string_view meaning;
 };
 
-constexpr std::array<FlagInfo, 14> known_flags{{
+constexpr std::array<FlagInfo, 18> known_flags{{
     {settle::flag_inactive_card, "inactive_card", "the card was blocked or not in use"},
     {settle::flag_inactive_guest, "inactive_guest", "the guest was blocked"},
     {settle::flag_overdrawn, "overdrawn", "the charge left the balance below zero"},
@@ -31,7 +31,9 @@ constexpr std::array<FlagInfo, 14> known_flags{{
     {settle::flag_assignment_uncertain,
      "assignment_uncertain",
      "the payer, keg or price is a guess"},
-    {settle::flag_price_differs, "price_differs", "the tap showed another amount"},
+    {settle::flag_price_differs,
+     "price_differs",
+     "the tap showed another amount than was charged or booked"},
     {settle::flag_volume_unreliable,
      "volume_unreliable",
      "taps of that time recorded too little volume"},
@@ -43,6 +45,14 @@ constexpr std::array<FlagInfo, 14> known_flags{{
     {settle::flag_history_lost,
      "history_lost",
      "a restore may have lost changes of its card, keg or price, or a decision on it"},
+    {settle::flag_booked_by_backend, "booked_by_backend", "the bar's backend charged it"},
+    {settle::flag_booked_by_staff, "booked_by_staff", "staff booked it by hand"},
+    {settle::flag_booking_differs,
+     "booking_differs",
+     "it was booked to another guest or keg than that of its time"},
+    {settle::flag_booked_during_hold,
+     "booked_during_hold",
+     "it was booked during a hold, when prices or balances may have been changing"},
 }};
 
 constexpr std::string_view count_unseen_sql = R"sql(

@@ -13,9 +13,9 @@
 
 namespace tapline::pours {
 
-/// inactive_card, inactive_guest, overdrawn, assignment_uncertain, price_differs and history_lost.
-/// The index receipt_flagged_idx has the same mask.
-inline constexpr settle::Flags reported_flags = 8295;
+/// inactive_card, inactive_guest, overdrawn, assignment_uncertain, price_differs, history_lost,
+/// booking_differs and booked_during_hold. The index receipt_reported_idx has the same mask.
+inline constexpr settle::Flags reported_flags = 204903;
 
 /// Returns an SQL expression for the unseen flags of the receipt `r`.
 [[nodiscard]] std::string unseen_flags_sql();

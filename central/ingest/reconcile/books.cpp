@@ -82,7 +82,7 @@ SELECT to_char(max(p.ends_at) AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"
 // A pending row from a closed period may be booked by hand later, which sets its poured_at.
 constexpr std::string_view derived_tables_sql = R"sql(,
 charges AS NOT MATERIALIZED (
-    SELECT r.pour_id, r.journal_id, r.epoch, r.seq, r.time_quality, r.recorded_at, r.corrected_at, r.settled_at,
+    SELECT r.pour_id, r.journal_id, r.epoch, r.seq, r.time_quality, r.recorded_at, r.corrected_at, r.settled_at, r.flags,
         coalesce(c.new_guest_id::{key}, r.guest_id) AS guest_id, coalesce(c.new_keg_id::{key}, r.keg_id) AS keg_id,
         coalesce(c.new_volume_ml, r.volume_ml) AS volume_ml, coalesce(c.new_amount, r.amount) AS amount
     FROM tapline.receipt r LEFT JOIN (
@@ -196,6 +196,7 @@ std::string Books::expand(std::string_view sql) const {
         fmt::arg("key", key_),
         fmt::arg("closed", closed),
         fmt::arg("open", closed_through_ ? "r.settled_at > " + closed : "true"),
+        fmt::arg("booked_by_bar", fmt::format("r.flags & {} <> 0", settle::flags_booked_by_bar)),
         fmt::arg("erased", fmt::format("'{}'", pours::erased_guest_id))
     );
 }

@@ -13,7 +13,7 @@ WITH {bar}, shift AS (SELECT s.*, row_number() OVER (ORDER BY s.opened_at) AS or
 pour AS (
     SELECT r.pour_id, r.volume_ml, r.amount, r.settled_at, p.poured_at, p.created_at,
         CASE WHEN r.time_quality IN ('exact', 'corrected') THEN least(r.corrected_at, p.poured_at) ELSE p.poured_at END AS at
-    FROM charges r JOIN bar_pours p ON p.pour_id = r.pour_id WHERE {open} AND r.volume_ml > 0)
+    FROM charges r JOIN bar_pours p ON p.pour_id = r.pour_id WHERE {open} AND r.volume_ml > 0 AND NOT {booked_by_bar})
 SELECT p.pour_id, s.shift_id, to_char(p.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
     p.volume_ml, (p.amount * 100)::bigint,
     CASE WHEN p.poured_at > s.closed_at THEN 'outside_shift'

@@ -134,7 +134,15 @@ FROM (
     UNION ALL
     SELECT p.pour_id, 'pour', p.created_at, CASE $2::text WHEN 'guest' THEN -(p.amount * 100)::bigint ELSE -p.volume_ml END
     FROM own_pours p
-    WHERE CASE $2::text WHEN 'guest' THEN p.guest_id ELSE p.keg_id END = $1::{key}) AS d
+    WHERE CASE $2::text WHEN 'guest' THEN p.guest_id ELSE p.keg_id END = $1::{key}
+    UNION ALL
+    -- The bar's program made the update of these receipts, when it inserted or filled their rows.
+    SELECT r.pour_id, 'pour', coalesce((SELECT min(b.began_at) FROM tapline.balance_change b
+            WHERE b.subject_id = $1::{key} AND b.began_at = p.poured_at), p.created_at, r.settled_at),
+        CASE $2::text WHEN 'guest' THEN -(r.amount * 100)::bigint ELSE -r.volume_ml END
+    FROM tapline.receipt r LEFT JOIN bar_pours p ON p.pour_id = r.pour_id
+    WHERE CASE $2::text WHEN 'guest' THEN r.guest_id ELSE r.keg_id END = $1::{key} AND {booked_by_bar}
+        AND r.settled_at > $3::timestamptz) AS d
 WHERE d.at > $3::timestamptz ORDER BY d.at, d.id
 )sql";
 
@@ -144,7 +152,7 @@ SELECT r.pour_id, r.journal_id, r.epoch, r.seq,
     to_char(r.settled_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
     CASE WHEN $1::{key} IS NULL THEN r.volume_ml ELSE (r.amount * 100)::bigint END
 FROM tapline.receipt r
-WHERE (r.guest_id = $1::{key} OR r.keg_id = $2::{key}) AND r.settled_at > $3::timestamptz
+WHERE (r.guest_id = $1::{key} OR r.keg_id = $2::{key}) AND r.settled_at > $3::timestamptz AND NOT {booked_by_bar}
 ORDER BY r.settled_at, r.journal_id, r.epoch, r.seq
 )sql";
 

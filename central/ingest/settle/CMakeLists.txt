@@ -6,5 +6,5 @@ tapline_library(tapline_settle
         salvaged_twin.cpp settler.cpp shape_gate.cpp tap_owner.cpp ack_evidence.cpp evidence.cpp gaps.cpp resend.cpp
         carry_adjustments.cpp quarantine_estimate.cpp quarantine_list.cpp quarantine_row.cpp quarantine_write_off.cpp
         quarantined_twin.cpp assign_rows.cpp assignment.cpp authorised_times.cpp batch_times.cpp candidates.cpp
-        clock_offset.cpp given_parts.cpp history.cpp timeline.cpp visit_starts.cpp
+        booked_pours.cpp prior_booking.cpp clock_offset.cpp given_parts.cpp history.cpp timeline.cpp visit_starts.cpp
     LINK tapline_bar tapline_access tapline_compat tapline_pg tapline_common)

@@ -61,7 +61,9 @@ class Assigner {
         scopes_.reserve(rows.size());
         for (std::size_t i = 0; i < rows.size(); ++i) {
             const auto* pour = std::get_if<CleanPour>(rows[i].pour);
-            if (pour != nullptr && !rows[i].decision && !facts_[i].existing && facts_[i].card_uid) {
+            const auto& booking = rows[i].prior_booking;
+            const bool needs_payer = booking ? !booking->before_opening : !facts_[i].existing;
+            if (pour != nullptr && !rows[i].decision && needs_payer && facts_[i].card_uid) {
                 scopes_.push_back({*facts_[i].card_uid, pour->tap_id, start_interval(*rows[i].time)}
                 );
                 row_of_.push_back(i);
@@ -225,6 +227,7 @@ class Assigner {
 
     void take(std::size_t pour, Facts chosen, Basis basis) {
         Facts& facts = facts_[row_of_[pour]];
+        chosen.existing = facts.existing;
         chosen.card_respelled = facts.card_respelled;
         chosen.foreign_tap = facts.foreign_tap;
         chosen.basis = basis;

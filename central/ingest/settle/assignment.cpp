@@ -7,7 +7,7 @@ namespace tapline::settle {
 
 namespace {
 
-constexpr std::array<std::pair<Basis, std::string_view>, 7> basis_names{{
+constexpr std::array<std::pair<Basis, std::string_view>, 8> basis_names{{
     {Basis::unchanged, "unchanged"},
     {Basis::only_candidate, "only_candidate"},
     {Basis::tap_price, "tap_price"},
@@ -15,6 +15,7 @@ constexpr std::array<std::pair<Basis, std::string_view>, 7> basis_names{{
     {Basis::guessed, "guessed"},
     {Basis::by_operator, "by_operator"},
     {Basis::first_charge, "first_charge"},
+    {Basis::booking, "booking"},
 }};
 
 }  // namespace

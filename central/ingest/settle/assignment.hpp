@@ -17,6 +17,7 @@ enum class Basis {
     guessed,         ///< there were several candidates, and the settings ask for a guess
     by_operator,
     first_charge,  ///< the pour was resent with evidence of its first charge
+    booking,       ///< somebody else had booked the pour
 };
 
 [[nodiscard]] std::string_view to_string(Basis basis) noexcept;

@@ -4,6 +4,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/charge.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 #include "common/system/clock.hpp"
 
 namespace tapline::settle {
@@ -101,6 +102,15 @@ void correct_booking(
             "the booked volume with `quarantine resolve --volume ML`"
         );
     }
+    if (has_item(rules.denied_operator_sections, "tell amendment")) {
+        throw Error(
+            ErrorKind::refused,
+            "missing_grants",
+            "this role may not tell the till of a corrected booking",
+            "connect as the database's owner, or repeat `tapline-central grants --page-role`"
+        );
+    }
+    tell_amendment(session, rules, pour_id, -1);
     const std::string amount = money_text(charge.amount_cents);
     const std::string price = price_per_ml_text(charge.price_cents_per_liter);
     const pg::Result booked = bar::ask(
@@ -117,6 +127,7 @@ void correct_booking(
     if (booked.rows() != 1) {
         throw_booking_not_updated();
     }
+    tell_amendment(session, rules, pour_id, 1);
     const auto refund = pg::decode<Sale>(booked[0]);
     const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
     draw_kegs(session, rules, {{refund.keg_id, Draw{-refund.volume_ml, now.count()}}});

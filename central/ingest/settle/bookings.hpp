@@ -23,7 +23,7 @@ void claim_bookings(
 );
 
 /// Writes `charge` into the booking, and gives the guest and the keg back what staff had booked.
-/// The caller then charges in full.
+/// The till gets both. The caller then charges in full.
 void correct_booking(
     pg::Session& session, const bar::Rules& rules, const std::string& pour_id, const Charge& charge
 );

@@ -55,7 +55,8 @@ constexpr std::string_view missing_sql =
 
 constexpr std::string_view whole_sql = R"sql(
 SELECT json_build_object('pour', p.*, 'receipt', r.*)::text, r.pour_id, r.guest_id, r.keg_id, r.volume_ml,
-    (r.amount * 100)::bigint, (extract(epoch FROM coalesce(r.corrected_at, r.recorded_at, r.settled_at)) * 1000000)::bigint
+    (r.amount * 100)::bigint, (extract(epoch FROM coalesce(r.corrected_at, r.recorded_at, r.settled_at)) * 1000000)::bigint,
+    r.flags
 FROM unnest($1::uuid[]) AS i JOIN tapline.receipt r ON r.pour_id = i JOIN public.pours p ON p.pour_id = i
 )sql";
 
@@ -64,6 +65,7 @@ struct CarriedPourRow {
     std::string_view pour_id;
     Sale sale;
     std::int64_t poured_us = 0;
+    Flags flags = 0;
 };
 
 // $1 pour_id of those that stay behind
@@ -115,6 +117,28 @@ std::string insert_sql(pg::Session& from, pg::Session& to) {
     );
 }
 
+/// For a pour that the bar had booked before the backup, and that got its receipt afterwards. The
+/// copy has its row and its charge already. Empty if the rows can't be compared.
+std::string insert_receipt_sql(pg::Session& from, pg::Session& to) {
+    const pg::SharedTable pours = pg::shared_table(from, to, "public.pours");
+    for (const std::string_view column :
+         {"pour_id", "client_tx_id", "volume_ml", "amount_charged"}) {
+        if (!has_item(pours.columns, column) || has_item(pours.retyped, column)) {
+            return {};
+        }
+    }
+    return fmt::format(
+        R"sql(
+WITH given AS MATERIALIZED (SELECT j::json AS j FROM unnest($1::text[]) AS j),
+claimed AS (
+    UPDATE public.pours p SET client_tx_id = j -> 'pour' ->> 'client_tx_id'
+    FROM given, json_populate_record(NULL::tapline.receipt, j -> 'receipt') b
+    WHERE p.pour_id = b.pour_id AND (p.volume_ml, p.amount_charged) = (b.volume_ml, b.amount) RETURNING p.pour_id)
+{} WHERE r.pour_id IN (SELECT pour_id FROM claimed) RETURNING pour_id)sql",
+        pg::insert_sql(pg::shared_table(from, to, "tapline.receipt"), "given", "j -> 'receipt'")
+    );
+}
+
 class Carrying {
   public:
     Carrying(pg::Session& from, pg::Session& to, const TakenOver& before, Pours pours)
@@ -158,6 +182,7 @@ class Carrying {
             add(by_id.at(pour_id));
             lacking.erase(pour_id);
         }
+        take_receipts_of_bookings(by_id, lacking);
         in_vain_ = done.empty() ? in_vain_ + rows.size() : 0;
         pg::ArrayBuilder behind;
         for (const pg::Row row : page) {
@@ -233,6 +258,24 @@ class Carrying {
     }
 
   private:
+    void take_receipts_of_bookings(
+        const std::unordered_map<std::string_view, CarriedPourRow>& pours,
+        std::unordered_set<std::string>& lacking
+    ) {
+        std::vector<std::string> rows;
+        for (const auto& [pour_id, pour] : pours) {
+            if ((pour.flags & flags_booked_by_bar) != 0 && lacking.contains(std::string(pour_id))) {
+                rows.emplace_back(pour.json);
+            }
+        }
+        const std::string insert = rows.empty() ? "" : insert_receipt_sql(from_, to_);
+        if (!insert.empty()) {
+            for (const std::string& pour_id : pg::insert_what_fits(to_, insert, rows)) {
+                lacking.erase(pour_id);
+            }
+        }
+    }
+
     void add(const CarriedPourRow& pour) {
         ++carried_.pours;
         carried_.charged_cents += pour.sale.amount_cents;

@@ -12,6 +12,7 @@
 #include "central/db/pg/pipeline.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/ingest/settle/added_values.hpp"
+#include "central/ingest/settle/booked_pours.hpp"
 #include "central/ingest/settle/bookings.hpp"
 #include "central/ingest/settle/claims.hpp"
 #include "central/ingest/settle/facts.hpp"
@@ -194,9 +195,28 @@ Charged compare_left_out(pg::Session& session, const bar::Rules& rules, const Ch
             continue;
         }
         row->decision = compare_existing(pour_of(*row), found->second);
-        row->pour_id.clear();
+        row->pour_id = found->second.pour_id;
     }
     return absent;
+}
+
+/// The backend may have booked a pour after its facts were read. The next try finds that booking.
+void refuse_new_bookings(pg::Session& session, const bar::Rules& rules, const Charged& displaced) {
+    std::vector<const SettleRow*> duplicates;
+    for (const SettleRow* row : displaced) {
+        if (std::holds_alternative<Duplicate>(*row->decision)) {
+            duplicates.push_back(row);
+        }
+    }
+    if (!read_prior_bookings(session, rules, duplicates).empty()) {
+        throw Error(
+            ErrorKind::pg,
+            "booked_meanwhile",
+            "another program booked a pour while it was being settled",
+            "no action is needed: the pour is sent again",
+            "40001"
+        );
+    }
 }
 
 /// Into the rows that authorisations have made.
@@ -236,7 +256,15 @@ void insert_or_compare(pg::Session& session, const bar::Rules& rules, const Char
     }
 }
 
+bool is_before_opening(const SettleRow* row) {
+    return row->prior_booking && row->prior_booking->before_opening;
+}
+
+/// Either all of the rows are from before the opening, or none.
 void insert_receipts(pg::Session& session, const bar::Rules& rules, const Charged& charged) {
+    if (charged.empty()) {
+        return;
+    }
     pg::ArrayBuilder pour_ids, journals, epochs, seqs, revisions, hashes, guests, kegs, volumes;
     pg::ArrayBuilder amounts, prices, flags, qualities, recorded, corrected;
     pg::ArrayBuilder earliest, latest, bases;
@@ -283,7 +311,9 @@ void insert_receipts(pg::Session& session, const bar::Rules& rules, const Charge
             more...
         );
     };
-    if (rules.has_charge_records) {
+    if (is_before_opening(charged.front())) {
+        insert(sql::insert_receipts_before_opening, earliest, latest, bases);
+    } else if (rules.has_charge_records) {
         insert(sql::insert_receipts_with_interval, earliest, latest, bases);
     } else {
         insert(sql::insert_receipts);
@@ -427,6 +457,14 @@ void charge_guests(
     pg::flush(session);
 }
 
+void tell_amendment(
+    pg::Session& session, const bar::Rules& rules, const std::string& pour_id, int sign
+) {
+    if (!rules.tell_amendment.empty()) {
+        session.query(rules.tell_amendment.sql, pour_id, sign);
+    }
+}
+
 bool book_rows(pg::Session& session, const bar::Rules& rules, std::vector<SettleRow*> rows) {
     sort_by_id(rows);
     assign_pour_ids(rows);
@@ -449,6 +487,9 @@ void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<Sett
     sort_by_id(charged);
     Charged authorised, fresh;
     for (auto* row : charged) {
+        if (row->prior_booking) {
+            continue;
+        }
         if (row->claims_booking) {
             correct_booking(session, rules, row->pour_id, charge_of(*row));
         } else if (!row->booked) {
@@ -462,13 +503,19 @@ void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<Sett
         return !std::holds_alternative<Charge>(*row->decision);
     });
     stop_after_queue(session, "settle.inserted");
+    Charged before_opening;
+    std::ranges::copy_if(charged, std::back_inserter(before_opening), is_before_opening);
+    std::erase_if(charged, is_before_opening);
+    insert_receipts(session, rules, before_opening);
+    insert_receipts(session, rules, charged);
+    refuse_new_bookings(session, rules, fresh);
+    std::erase_if(charged, [](const SettleRow* row) { return row->prior_booking.has_value(); });
     if (charged.empty()) {
         return;
     }
-    insert_receipts(session, rules, charged);
     queue_draws(session, rules, draws_of(charged));
     queue_charges(session, rules, sums_cents(charged));
-    // A corrected booking keeps its date, and the backend has already reported it to the till.
+    // A corrected booking keeps its date, and correct_booking() has told the till.
     std::erase_if(charged, [](const SettleRow* row) { return row->claims_booking; });
     backdate_late_pours(session, rules, charged);
     reject_empty_sessions(session, rules, charged);

@@ -43,6 +43,12 @@ void draw_kegs(
     pg::Session& session, const bar::Rules& rules, const std::map<std::string, Draw>& draws
 );
 
+/// Sends the till a stored pour as a negative sale (`sign` -1) before its correction, and as a new
+/// sale (1) after it.
+void tell_amendment(
+    pg::Session& session, const bar::Rules& rules, const std::string& pour_id, int sign
+);
+
 /// Cents to take, by guest_id. Throws as draw_kegs.
 void charge_guests(
     pg::Session& session, const bar::Rules& rules, const std::map<std::string, std::int64_t>& cents

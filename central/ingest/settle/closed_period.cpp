@@ -57,6 +57,17 @@ RetentionLimits current_retention_limits(const pg::Pending& queued) {
     return limits.empty() ? RetentionLimits{} : pg::decode<RetentionLimits>(limits[0]);
 }
 
+bool is_closed_or_erased(
+    pg::Session& session,
+    const RetentionLimits& limits,
+    const std::string& card_uid,
+    std::int64_t time_us
+) {
+    return time_us <= limits.closed_through_us ||
+           (time_us <= limits.erased_through_us &&
+            time_us <= session.exec(find_card_erasure, card_uid)[0].optional_integer(0));
+}
+
 std::optional<Rejection> check_retention(
     pg::Session& session,
     const RetentionLimits& limits,

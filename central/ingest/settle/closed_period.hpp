@@ -33,6 +33,14 @@ struct RetentionLimits {
 [[nodiscard]] pg::Pending queue_retention_limits(pg::Session& session, const bar::Rules& rules);
 [[nodiscard]] RetentionLimits current_retention_limits(const pg::Pending& queued);
 
+/// Whether this moment lies in a closed period, or before the erasure of a holder of this card.
+[[nodiscard]] bool is_closed_or_erased(
+    pg::Session& session,
+    const RetentionLimits& limits,
+    const std::string& card_uid,
+    std::int64_t time_us
+);
+
 /// Returns why a valid pour that isn't in the bar's tables has to wait, if it does. It runs a
 /// statement only for a pour that may be older than an erasure.
 [[nodiscard]] std::optional<Rejection> check_retention(

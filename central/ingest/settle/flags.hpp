@@ -23,5 +23,13 @@ inline constexpr Flags flag_price_from_journal = 2048;  ///< price_cents was cha
 inline constexpr Flags flag_resent = 4096;  ///< sent again because the database had lost it
 /// Charged by cards, kegs and prices whose changes a gap may have lost (gaps.hpp).
 inline constexpr Flags flag_history_lost = 8192;
+/// With flag_legacy, the tap's old sync loop had sent it there.
+inline constexpr Flags flag_booked_by_backend = 16384;
+inline constexpr Flags flag_booked_by_staff = 32768;
+inline constexpr Flags flag_booking_differs = 65536;  ///< it names another guest or keg
+inline constexpr Flags flag_booked_during_hold = 131072;
+
+/// The bar's program moved the money and the beer of such a receipt (prior_booking.hpp).
+inline constexpr Flags flags_booked_by_bar = flag_booked_by_backend | flag_booked_by_staff;
 
 }  // namespace tapline::settle

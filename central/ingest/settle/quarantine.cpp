@@ -96,7 +96,9 @@ SettlingAttempt settle_item(
         const auto& name = error.sqlstate().empty() ? error.code() : error.sqlstate();
         return {Rejection{fmt::format("settle_error/{}", name), one_line(error.what())}};
     }
-    return {*rows[0].decision, rows[0].pour_id};
+    // To the operator, a booking that stands is a pour that was paid already.
+    return {
+        rows[0].prior_booking ? Duplicate{rows[0].pour_id} : *rows[0].decision, rows[0].pour_id};
 }
 
 /// Whether a failed resolve may store its own cause. A value of the operator's may be what failed,

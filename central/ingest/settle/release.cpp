@@ -93,8 +93,8 @@ void release_visits(
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const RowReview& row = review.rows[i];
         // Whoever settled or booked a pour has also ended its authorisation.
-        const bool ended =
-            std::holds_alternative<Duplicate>(*rows[i].decision) || row.match.authorisation_booked;
+        const bool ended = std::holds_alternative<Duplicate>(*rows[i].decision) ||
+                           rows[i].prior_booking || row.match.authorisation_booked;
         if (row.session && !ended) {
             last[{row.session->visit_id, row.session->tap_id}] = &row;
         }

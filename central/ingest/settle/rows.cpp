@@ -10,6 +10,7 @@
 #include "central/db/pg/pipeline.hpp"
 #include "central/ingest/settle/added_values.hpp"
 #include "central/ingest/settle/assign_rows.hpp"
+#include "central/ingest/settle/booked_pours.hpp"
 #include "central/ingest/settle/bookings.hpp"
 #include "central/ingest/settle/charge.hpp"
 #include "central/ingest/settle/claims.hpp"
@@ -161,6 +162,9 @@ class RowDecider {
         if (is_refusal_row(pour) && !facts.existing) {
             return NoSale{};
         }
+        if (row.prior_booking) {
+            return accept_booking(row, facts, review);
+        }
         if (review.match.booking && !options_.separate_from_booking) {
             return decide_booked(row, facts, review);
         }
@@ -201,7 +205,14 @@ class RowDecider {
             return booking_rejection(pour, booking, ambiguous);
         }
         Decision decision = Duplicate{booking.pour_id};
-        if (booking.volume_ml.value_or(pour.volume_ml) != pour.volume_ml) {
+        if (booking.volume_ml.value_or(pour.volume_ml) == pour.volume_ml) {
+            row.pour_id = booking.pour_id;
+            auto stored = read_prior_bookings(session_, rules_, {&row});
+            if (!stored.empty() && stored.begin()->second.volume_ml == pour.volume_ml) {
+                row.prior_booking = std::move(stored.begin()->second);
+                decision = accept_booking(row, facts, review);
+            }
+        } else {
             if (!row.best_time().assignment_us()) {
                 facts = facts_at(row, booking.authorised_us);
             }
@@ -213,6 +224,27 @@ class RowDecider {
             row.pour_id = booking.pour_id;
         }
         return decision;
+    }
+
+    /// The booking stands, and is compared with what settling would have charged.
+    Charge accept_booking(SettleRow& row, Facts facts, const RowReview& review) {
+        const auto& pour = std::get<CleanPour>(*row.pour);
+        const PriorBooking& booking = *row.prior_booking;
+        if (facts.obstacle || facts.basis == Basis::guessed) {
+            facts = facts_at(row, booking.authorised_us);
+        }
+        facts.existing.reset();
+        set_price(row, facts, review, nullptr);
+        DecideOptions despite_legacy = options_;
+        despite_legacy.operator_decided = true;
+        Running discarded;
+        const Decision own = decide(pour, row.best_time(), facts, discarded, despite_legacy);
+        const auto* expected = std::get_if<Charge>(&own);
+        row.pour_id = booking.pour_id;
+        row.narrowed = time_of_booked_pour(row.best_time(), booking);
+        return receipt_of_booking(
+            pour, booking, expected != nullptr ? std::optional(*expected) : std::nullopt
+        );
     }
 
     OpenPour* pending_row(const SettleRow& row, const RowReview& review) {
@@ -306,11 +338,13 @@ void queue_rows(
         rows[i].authorised = false;
         rows[i].claims_booking = false;
         rows[i].booked = false;
+        rows[i].prior_booking.reset();
         rows[i].authorised_us.reset();
         rows[i].narrowed.reset();
     }
     decide_quarantined_twins(session, rows, facts);
     const auto reclaimed = decide_copied_rows(session, rows, facts);
+    find_prior_bookings(session, *rules, rows, facts, options);
     const RetentionLimits limits = assign_rows(session, rows, found, options);
     add_obstacles(session, rows, found, options, limits);
     if (hooks != nullptr) {

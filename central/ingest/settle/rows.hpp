@@ -13,6 +13,7 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/decide.hpp"
 #include "central/ingest/settle/pour_time.hpp"
+#include "central/ingest/settle/prior_booking.hpp"
 #include "common/row_hash.hpp"
 
 namespace tapline::settle {
@@ -38,8 +39,10 @@ struct SettleRow {
     std::optional<Decision> decision;
     std::string pour_id;
     bool authorised = false;      ///< the bar had a row waiting for it, whose id pour_id is
-    bool claims_booking = false;  ///< pour_id is a row booked by hand; a Charge corrects that row
+    bool claims_booking = false;  ///< pour_id is a row booked by hand
     bool booked = false;          ///< book_rows() has inserted its row, under pour_id
+    /// Its Charge then only describes this booking, and nothing but the receipt is written.
+    std::optional<PriorBooking> prior_booking{};
     /// Stands in for the pour's time if the tap's clock can't be trusted.
     std::optional<std::int64_t> authorised_us{};
     std::optional<PourTime> narrowed{};  ///< set if the bar's records say more than `time`

@@ -148,6 +148,16 @@ SELECT unnest(coalesce($1, ARRAY[(NULL::tapline.receipt).pour_id])), unnest($2::
     unnest($15::timestamptz[]), unnest($16::timestamptz[]), unnest($17::timestamptz[]), unnest($18::text[])
 )sql"};
 
+// The same for pours that the opening balances already include.
+inline constexpr pg::Statement insert_receipts_before_opening{"settle_receipts_opening", R"sql(
+INSERT INTO tapline.receipt (pour_id, journal_id, epoch, seq, revision, row_hash, guest_id, keg_id, volume_ml, amount,
+    price_per_liter, flags, time_quality, recorded_at, corrected_at, earliest_at, latest_at, basis, settled_at)
+SELECT i.*, NULL FROM unnest(coalesce($1, ARRAY[(NULL::tapline.receipt).pour_id]), $2::uuid[], $3::bigint[], $4::bigint[],
+    $5::text[], $6::bytea[], coalesce($7, ARRAY[(NULL::tapline.receipt).guest_id]),
+    coalesce($8, ARRAY[(NULL::tapline.receipt).keg_id]), $9::int[], $10::numeric[], $11::numeric[], $12::int[], $13::text[],
+    $14::timestamptz[], $15::timestamptz[], $16::timestamptz[], $17::timestamptz[], $18::text[]) AS i
+)sql"};
+
 // $1 journal_id … $12 corrected_at. A row that an operator has settled since, from an older epoch,
 // doesn't come back. A test pour is no work for anybody.
 inline constexpr pg::Statement insert_quarantine{

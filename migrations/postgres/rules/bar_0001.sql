@@ -158,6 +158,15 @@ FROM taps t JOIN kegs k ON k.keg_id = t.keg_id JOIN beverages b ON b.beverage_id
 SELECT g.guest_id, g.is_active, (g.balance * 100)::bigint, NULL::text
 FROM guests g, (SELECT $2::text, $3::timestamptz[]) AS unused WHERE g.guest_id = $1
 
+-- tapline: booked pours
+-- $1 pour_id of rows that tapline may not have written -> key, payer, keg, ml, cents, cents per litre, whether staff booked
+-- it by hand, whether the backend refused it unpaid, when it was authorised and when booked (microseconds)
+-- Uses: pours SELECT (pour_id, guest_id, keg_id, volume_ml, amount_charged, price_per_ml_at_pour, created_at)
+SELECT p.pour_id, p.guest_id, p.keg_id, p.volume_ml, (p.amount_charged * 100)::bigint, (coalesce(p.price_per_ml_at_pour, 0) * 100000)::bigint,
+    false, false, (extract(epoch FROM coalesce(p.created_at, now())::timestamptz) * 1000000)::bigint,
+    (extract(epoch FROM coalesce(p.created_at, now())::timestamptz) * 1000000)::bigint
+FROM pours p WHERE p.pour_id = ANY($1)
+
 -- tapline: search
 -- for `pours list` -> key, client_tx_id, short id, card, tap, who paid. Leave the columns uncast, so that their indexes apply.
 -- Uses: pours SELECT (pour_id, client_tx_id, card_uid, tap_id, guest_id)

@@ -163,6 +163,13 @@ logged AS (
     FROM booked b)
 SELECT b.guest_id, b.keg_id, b.volume_ml, (b.amount_charged * 100)::bigint FROM booked b JOIN corrected c USING (pour_id)
 
+-- tapline: booked pours
+-- Uses: pours SELECT (pour_id, guest_id, keg_id, volume_ml, amount_charged, price_per_ml_at_pour, created_at, poured_at, is_manual_reconcile)
+SELECT p.pour_id, p.guest_id, p.keg_id, p.volume_ml, (p.amount_charged * 100)::bigint, (coalesce(p.price_per_ml_at_pour, 0) * 100000)::bigint,
+    p.is_manual_reconcile, false, (extract(epoch FROM coalesce(p.created_at, p.poured_at)::timestamptz) * 1000000)::bigint,
+    (extract(epoch FROM least(greatest(p.created_at, p.poured_at), now())::timestamptz) * 1000000)::bigint
+FROM pours p WHERE p.pour_id = ANY($1)
+
 -- tapline: shifts
 -- for `reconcile` -> each closed shift: key, when it was opened and closed, when its Z report was made or NULL
 -- Uses: shifts SELECT (id, opened_at, closed_at)

@@ -44,12 +44,13 @@ FROM unnest($1::uuid[], $2::int[], $3::timestamptz[]) AS i(keg_id, ml, last_at)
 WHERE k.keg_id = i.keg_id
 
 -- tapline: backdate
--- $1 pour_id, each booked or filled by this transaction, $2 when it was poured or NULL. Reports select by poured_at, so a pour
--- whose shift has closed gets its own time. A visit lies within one shift, and bounds a time that is unknown or slightly off.
+-- $1 pour_id, each booked or filled by this transaction, $2 when it was poured or NULL. Reports select by poured_at and the
+-- running figures by synced_at, so a pour whose shift has closed gets its own time in both.
+-- A visit lies within one shift, and bounds a time that is unknown or slightly off.
 -- Uses: shifts SELECT (closed_at)
 -- Uses: visits SELECT (visit_id, opened_at, closed_at)
 -- Uses: pours SELECT (pour_id, visit_id)
--- Uses: pours UPDATE (poured_at)
+-- Uses: pours UPDATE (poured_at, synced_at)
 -- Index: shifts (closed_at)
 WITH last_shift AS MATERIALIZED (SELECT max(s.closed_at) AS closed_at FROM shifts s),
 late AS MATERIALIZED (
@@ -58,7 +59,7 @@ late AS MATERIALIZED (
         FROM pours o LEFT JOIN visits v ON v.visit_id = o.visit_id WHERE o.pour_id = i.pour_id) AS at
     FROM unnest($1::uuid[], $2::timestamptz[]) AS i(pour_id, at)
     WHERE i.at IS NULL OR i.at <= (SELECT l.closed_at + interval '5 seconds' FROM last_shift l))
-UPDATE pours p SET poured_at = (SELECT l.at FROM late l WHERE l.pour_id = p.pour_id)
+UPDATE pours p SET (poured_at, synced_at) = (SELECT l.at, l.at FROM late l WHERE l.pour_id = p.pour_id)
 WHERE p.pour_id = ANY (ARRAY(SELECT l.pour_id FROM late l WHERE l.at <= (SELECT s.closed_at FROM last_shift s)))
 
 -- tapline: rounds price

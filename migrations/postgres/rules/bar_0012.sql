@@ -35,6 +35,23 @@ FROM pours p JOIN visits o ON o.visit_id = p.visit_id
 WHERE p.pour_id = ANY($1::uuid[]) AND p.is_manual_reconcile
 ORDER BY 8, 1
 
+-- tapline: booked pours
+-- The role of `serve` could already read these columns in earlier releases.
+-- Uses: pours SELECT (pour_id, guest_id, keg_id, volume_ml, amount_charged, price_per_ml_at_pour, created_at, synced_at, reconciled_at)
+-- Uses: pours SELECT (sync_status, is_manual_reconcile)
+SELECT p.pour_id, p.guest_id, p.keg_id, p.volume_ml, (p.amount_charged * 100)::bigint, (coalesce(p.price_per_ml_at_pour, 0) * 100000)::bigint,
+    p.is_manual_reconcile, p.sync_status = 'rejected' AND p.volume_ml > 0 AND p.amount_charged = 0,
+    (extract(epoch FROM coalesce(p.created_at, now())::timestamptz) * 1000000)::bigint,
+    (extract(epoch FROM coalesce(p.reconciled_at, p.synced_at, p.created_at, now())::timestamptz) * 1000000)::bigint
+FROM pours p WHERE p.pour_id = ANY($1)
+
+-- tapline: reopen refused
+-- $1 pour_id of pours that the backend refused, for too little money or beer. They were poured all the same.
+-- Uses: pours SELECT (pour_id, sync_status)
+-- Uses: pours UPDATE (client_tx_id, sync_status, volume_ml, short_id)
+UPDATE pours p SET client_tx_id = 'pending-sync:' || p.pour_id, sync_status = 'pending_sync', volume_ml = 0, short_id = NULL
+WHERE p.pour_id = ANY($1) AND p.sync_status = 'rejected'
+
 -- tapline: reported flow
 -- $1 tap_id, $2 since when (an array of one) -> each session whose flow a tap has reported to the backend, and whose journal
 -- row is neither in pours nor in quarantine: tap_id, card, client_tx_id, short_id, ml, its first report (microseconds),

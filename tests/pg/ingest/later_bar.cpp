@@ -101,6 +101,36 @@ UPDATE cards SET status = 'assigned_to_visit', guest_id = NULL;
     return revisions;
 }
 
+bool sync_pour(
+    pg::Session& session, const std::string& visit, const std::string& at, const SyncedPour& pour
+) {
+    const pg::Result synced = session.query(
+        R"sql(
+WITH due AS (
+    SELECT p.pour_id, v.visit_id, v.guest_id, t.tap_id, t.keg_id, CASE $2::text WHEN 'now' THEN now() ELSE $2::timestamptz END AS at,
+        CASE WHEN $5::boolean THEN 0 ELSE $4::int END AS paid_ml, p.price_per_ml_at_pour AS price
+    FROM visits v JOIN taps t ON t.tap_id = v.active_tap_id AND t.keg_id IS NOT NULL
+    JOIN pours p ON p.visit_id = v.visit_id AND p.tap_id = t.tap_id AND p.sync_status = 'pending_sync'
+    WHERE v.visit_id = $1::uuid AND NOT EXISTS (SELECT FROM pours o WHERE o.client_tx_id = $3::text)
+    ORDER BY p.created_at DESC LIMIT 1),
+charged AS (UPDATE guests g SET balance = g.balance - round(d.paid_ml * d.price, 2) FROM due d WHERE g.guest_id = d.guest_id),
+drawn AS (UPDATE kegs k SET current_volume_ml = k.current_volume_ml - d.paid_ml FROM due d WHERE k.keg_id = d.keg_id),
+freed AS (UPDATE taps t SET status = 'active' FROM due d WHERE t.tap_id = d.tap_id),
+unlocked AS (UPDATE visits v SET active_tap_id = NULL, lock_set_at = NULL FROM due d WHERE v.visit_id = d.visit_id)
+UPDATE pours p SET client_tx_id = $3::text, keg_id = d.keg_id, volume_ml = $4::int, amount_charged = round(d.paid_ml * d.price, 2),
+    poured_at = d.at, synced_at = CASE WHEN d.paid_ml > 0 THEN d.at END,
+    sync_status = CASE WHEN d.paid_ml > 0 THEN 'synced' ELSE 'rejected' END
+FROM due d WHERE p.pour_id = d.pour_id
+)sql",
+        visit,
+        at,
+        pour.client_tx_id,
+        pour.volume_ml,
+        pour.is_refused
+    );
+    return synced.affected() == 1;
+}
+
 void raise_bar(pg::Session& session, const std::string& id) {
     for (const auto& revision : later_revisions()) {
         if (revision.id <= id) {
@@ -203,6 +233,16 @@ ON CONFLICT (pour_id) DO UPDATE SET keg_id = excluded.keg_id, volume_ml = exclud
         session_.run("UPDATE pours SET reconciled_at = poured_at WHERE is_manual_reconcile");
     }
     unlock(visit);
+}
+
+void LaterBar::sync(
+    int visit,
+    const std::string& at,
+    const std::string& client_tx_id,
+    std::int64_t volume_ml,
+    bool refuses
+) {
+    REQUIRE(sync_pour(session_, visit_id(visit), at, {client_tx_id, volume_ml, refuses}));
 }
 
 void LaterBar::force_unlock(int visit, const std::string& at) {

@@ -22,6 +22,18 @@ struct LaterRevision {
 /// From the first revision to `id`.
 void raise_bar(pg::Session& session, const std::string& id);
 
+struct SyncedPour {
+    std::string client_tx_id;
+    std::int64_t volume_ml = 0;
+    bool is_refused = false;  ///< the backend then takes neither money nor beer
+};
+
+/// The backend's own sync of a pour at the tap that has locked `visit`, from 0012 on. It draws
+/// today's keg. Returns false if the id is known, or no authorisation waits. `at` may be "now".
+[[nodiscard]] bool sync_pour(
+    pg::Session& session, const std::string& visit, const std::string& at, const SyncedPour& pour
+);
+
 class LaterBar {
   public:
     explicit LaterBar(pg::Session& session) : session_(session), bar_(session) {}
@@ -48,6 +60,14 @@ class LaterBar {
         const std::string& short_id,
         std::int64_t volume_ml,
         std::int64_t amount_cents
+    );
+    /// As sync_pour(), but fails the test if the backend doesn't store the pour.
+    void sync(
+        int visit,
+        const std::string& at,
+        const std::string& client_tx_id,
+        std::int64_t volume_ml,
+        bool refuses = false
     );
     /// Clears the lock and leaves the pending row.
     void force_unlock(int visit, const std::string& at);

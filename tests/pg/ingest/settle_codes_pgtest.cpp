@@ -243,7 +243,7 @@ TEST_CASE("a legacy row that pours has is acked and charged to nobody") {
     old.add(row);
     CHECK(ack(send(room.settler, "tap-2", old.all())).quarantined.empty());
     CHECK(room.bar.balance_cents(1) == 10'000 - 450);
-    CHECK(room.bar.number("SELECT count(*) FROM tapline.receipt") == 0);
+    CHECK(room.flags() == (settle::flag_booked_by_backend | settle::flag_legacy));
 }
 
 TEST_CASE("a legacy row that is new is charged, one of gen3 from its JSON") {
