@@ -209,6 +209,9 @@ constexpr auto rows = std::to_array<ProblemType>({
      "another forwarder, which would change `status` too (journal handover --check detects that)."},
     {"old_loop_settings", warning},
     {"endpoint", critical},
+    {"backend_fallback",
+     warning,
+     "The guests have paid. Central checks these charges when it gets the pours."},
     {"second_sender",
      critical,
      "Point the tap at the local endpoint:",
@@ -325,6 +328,15 @@ constexpr auto rows = std::to_array<ProblemType>({
      "This list may be incomplete. If it stays so, check the database, and repeat `tapline-central "
      "grants` after an upgrade. Run on the server:",
      "tapline-central serve --check"},
+    {"shared_tap",
+     warning,
+     "One of them has the wrong TAP_ID, so its pours get another tap's keg and price. Correct it, "
+     "and amend those pours. To see its settings, run on each device:",
+     "tapline-agent doctor"},
+    {"outage",
+     notice,
+     "Each of these pours has a receipt now. To list those of the backend, run on the server:",
+     "tapline-central pours list --flag booked_by_backend"},
     {"shared_identity",
      warning,
      "An SD image was made after the enrolment. Get a token for another name, and run on one of "

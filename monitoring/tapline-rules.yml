@@ -11,8 +11,8 @@ groups:
           summary: No central reports current figures, so the other alerts are blind.
           description: Check tapline-central and PostgreSQL. The taps keep their pours.
       - alert: TaplineNeedsSomebody
-        # The kinds that are left out have alerts of their own below.
-        expr: max by (kind) (tapline_needs{kind!~"silent|unheard|stuck|finding|idle|shared_identity|old_.*|room|certificate|pending|fork|keg_.*|backup|clock|flagged|gap|rollout_failed"}) > 0
+        # The kinds that are left out have alerts of their own below. An outage is over when it is listed.
+        expr: max by (kind) (tapline_needs{kind!~"silent|unheard|stuck|finding|idle|shared_.*|outage|old_.*|room|certificate|pending|fork|keg_.*|backup|clock|flagged|gap|rollout_failed"}) > 0
         for: 30m
         labels: {severity: warning}
         annotations:

@@ -65,6 +65,7 @@ std::string details_address(const Problem& alert) {
         {"flags", "/pours?show=unseen&flag=" + key},
         {"gaps", "/gap?id=" + key},
         {"changes", "/change?id=" + key},
+        {"outages", "/pours?flag=booked_by_backend"},
         {"kegs", "/kegs"},
         {"rollout", "/rollout"}};
     const auto found = by_part.find(health::find_kind(alert.kind)->part);
@@ -94,11 +95,15 @@ Html alert_line(const View& view, const Problem& alert, std::int64_t more) {
     auto [detail, help] = detail_and_help(view, alert);
     const Html what = translate(
         "need." + alert.kind,
-        {alert.kind == "unread" ? translate("part." + alert.subject) : Html(alert.subject), detail}
+        {alert.kind == "unread" ? translate("part." + alert.subject) : Html(alert.subject),
+         detail,
+         translate.duration(alert.margin)}
     );
     Html where = alert.bar;
     const Html dot = where.empty() ? "" : " · ";
-    if (alert.since.known()) {
+    if (alert.kind == "outage") {
+        where += time_ago(view, alert.since);
+    } else if (alert.since.known()) {
         where += dot + html(
                            "<span data-age='{}'><span>{}</span></span>",
                            {translate.duration(view.now.utc_s - alert.since.utc_s),

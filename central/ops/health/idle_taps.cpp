@@ -4,6 +4,7 @@
 
 #include "central/db/pg/array.hpp"
 #include "central/ops/health/columns.hpp"
+#include "central/ops/health/read_pours.hpp"
 
 namespace tapline::health {
 
@@ -149,11 +150,15 @@ void IdleTapFinder::mark(pg::Session& session, When now, std::vector<Device>& de
     }
     if (now.utc_s - found_at_s_ >= idle_cache_s) {
         idle_since_ = find(session, now.utc_s);
+        shared_taps_ = read_shared_taps(session);
         found_at_s_ = now.utc_s;
     }
     for (Device& device : devices) {
         if (const auto found = idle_since_.find(device.name); found != idle_since_.end()) {
             device.idle_since = found->second;
+        }
+        if (const auto other = shared_taps_.find(device.name); other != shared_taps_.end()) {
+            device.shares_tap_with = other->second;
         }
     }
 }

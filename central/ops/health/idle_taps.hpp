@@ -17,7 +17,7 @@ namespace tapline::health {
 /// then reads only the receipts that are new.
 class IdleTapFinder {
   public:
-    /// Sets Device::idle_since. It needs the revision t0009_page.
+    /// Sets Device::idle_since and Device::shares_tap_with. It needs the revision t0009_page.
     void mark(pg::Session& session, When now, std::vector<Device>& devices);
 
     /// Reads the pours that it hasn't seen yet. An early call spares the first mark() that work.
@@ -36,6 +36,7 @@ class IdleTapFinder {
     std::int64_t pours_read_ = 0;
     std::int64_t read_until_s_ = 0;
     std::map<std::string, When> idle_since_;  ///< by device
+    std::map<std::string, std::string> shared_taps_;
     std::int64_t found_at_s_ = 0;
 };
 

@@ -24,6 +24,11 @@ constexpr auto kind_table = std::to_array<Kind>({
     {"old_issuer", "devices", "{0} still has a certificate from the old CA."},
     {"old_address", "devices", "{0} doesn't use the server's new address yet."},
     {"idle", "activity", "{0} has stopped pouring, while other taps of its bar pour."},
+    {"shared_tap", "activity", "{0} pours from the same tap and keg as {1}."},
+    {"outage",
+     "outages",
+     "Pours didn't reach central for {2}. The backend or staff booked {0} of them; {1} of those "
+     "differ from what tapline would have charged."},
     {"quarantine", "quarantine", "Pours in quarantine: {0} – {1}", "quarantined"},
     {"flagged", "flags", "Flagged pours: {0} – {1}."},
     {"gap", "gaps", "The database may have lost what was entered between {0} and {1}."},

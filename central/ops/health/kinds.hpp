@@ -11,7 +11,7 @@ namespace tapline::health {
 struct Kind {
     std::string_view name;  ///< stable: it appears in JSON, in metrics and in the page's addresses
     std::string_view part;  ///< that must be read to find it; a key of State::unread
-    std::string_view summary;      ///< {0} is a problem's subject, and {1} its detail
+    std::string_view summary;      ///< {0} is a problem's subject, {1} its detail, {2} its length
     std::string_view code = name;  ///< in the catalogue
 };
 
@@ -21,7 +21,7 @@ struct Kind {
 [[nodiscard]] const Kind* find_kind(std::string_view name) noexcept;
 
 /// The problems of a device, the gravest first. With the first five, its pours aren't charged.
-inline constexpr std::array<std::string_view, 14> device_kinds{
+inline constexpr std::array<std::string_view, 15> device_kinds{
     "fork",
     "pending",
     "stuck",
@@ -29,6 +29,7 @@ inline constexpr std::array<std::string_view, 14> device_kinds{
     "unheard",
     "finding",
     "idle",
+    "shared_tap",
     "shared_identity",
     "room",
     "certificate",

@@ -71,6 +71,16 @@ void add_pour_problems(const State& state, std::vector<Problem>& problems) {
             {"gap", std::to_string(id), from, from.local(), next_minute(until).local()}
         );
     }
+    for (const auto& [from, length_s, pours, differing] : state.outages) {
+        problems.push_back(
+            {"outage",
+             std::to_string(from.utc_s),
+             from,
+             std::to_string(pours),
+             std::to_string(differing)}
+        );
+        problems.back().margin = std::max<std::int64_t>(length_s, 60);
+    }
     for (const auto& [name, count, since] : state.flags) {
         problems.push_back({"flagged", name, since, std::to_string(count), name});
     }
@@ -140,6 +150,9 @@ std::vector<Problem> problems_of(const Device& device, When now, bool held) {
     }
     if (device.idle_since.known()) {
         add("idle", device.idle_since);
+    }
+    if (!device.shares_tap_with.empty()) {
+        add("shared_tap", {}, device.shares_tap_with);
     }
     if (device.shares_identity) {
         add("shared_identity");
@@ -218,8 +231,12 @@ ProblemSeverity severity_of(const Problem& problem) {
 }
 
 std::string summary_of(const Problem& problem) {
-    const std::string text =
-        fmt::format(fmt::runtime(kind_of(problem).summary), problem.subject, problem.detail);
+    const std::string text = fmt::format(
+        fmt::runtime(kind_of(problem).summary),
+        problem.subject,
+        problem.detail,
+        clock_error_text(problem.margin)
+    );
     return printable_message(text, max_problem_text_bytes);
 }
 

@@ -18,7 +18,8 @@ struct Problem {
     std::string detail{};   ///< {1} in its summary
     std::string bar{};
     std::string device{};
-    /// Orders those of a kind that have no time: the least is the most urgent.
+    /// Orders those of a kind that have no time: the least is the most urgent. For an outage, it is
+    /// the length in seconds.
     std::int64_t margin = 0;
     std::string advice{};        ///< the remedy of a finding, as the device sent it
     bool can_roll_back = false;  ///< `rollout rollback` would undo the failed rollout

@@ -6,6 +6,7 @@
 #include "central/ingest/pours/store.hpp"
 #include "central/ingest/settle/gaps.hpp"
 #include "central/ops/health/columns.hpp"
+#include "central/ops/health/read_pours.hpp"
 #include "central/ops/health/read_server.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -165,6 +166,7 @@ State read_state(pg::Session& session, IdleTapFinder& idle_taps) {
     });
     part("quarantine", [&] { state.quarantine = read_quarantine_kinds(session); });
     part("flags", [&] { read_flags(session, state); });
+    part("outages", [&] { state.outages = read_outages(session); });
     part("rollout", [&] { read_rollout_status(session, state); });
     return state;
 }

@@ -25,7 +25,7 @@ void read_part(
     pg::Session& session, State& state, const char* name, const std::function<void()>& read
 );
 
-/// Sorted by name, without Device::idle_since. only: one name, or nullopt for all.
+/// Sorted by name, without what IdleTapFinder sets. only: one name, or nullopt for all.
 /// Throws Error{data, "too_many_rows"} beyond max_devices.
 [[nodiscard]] std::vector<Device> read_devices(
     pg::Session& session, const std::optional<std::string>& only

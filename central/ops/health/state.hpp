@@ -45,6 +45,7 @@ struct Device {
     bool clock_accepted = false;
     std::int64_t heartbeat_s = fleet::default_heartbeat_s;  ///< longer on a metered link
     When idle_since;               ///< its last pour, if it has stopped beside its neighbours
+    std::string shares_tap_with;   ///< another device that pours from the same tap
     bool shares_identity = false;  ///< several machines report under its name
     bool lacks_root = false;       ///< it doesn't trust the newest CA yet
     bool has_old_issuer = false;   ///< its certificate is from an older CA
@@ -87,6 +88,14 @@ struct UnseenGap {
     When until;
 };
 
+/// A period in which the backend or staff booked pours, because central didn't acknowledge them.
+struct Outage {
+    When from;
+    std::int64_t length_s = 0;
+    std::int64_t pours = 0;
+    std::int64_t differing_pours = 0;
+};
+
 struct OffsiteCopy {
     When required_since;       ///< unknown if no central has a copy command
     std::string error;         ///< of the last attempt
@@ -103,6 +112,7 @@ struct State {
     std::vector<QuarantineKind> quarantine;
     std::vector<UnseenFlag> flags;
     std::vector<UnseenGap> gaps;
+    std::vector<Outage> outages;
     When backup;  ///< when the newest verified one was begun
     OffsiteCopy offsite;
     When hold_since;
