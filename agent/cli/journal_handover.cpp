@@ -131,7 +131,8 @@ void add_handover_options(Command& command, HandoverArguments& arguments) {
     auto* screens = command.add_flag(
         "--refresh-screens",
         order.refresh_screens,
-        "Make the backend update the staff's screens after each pour"
+        "Make the backend update the staff's screens after each pour (the default of a first "
+        "handover)"
     );
     command
         .add_flag(

@@ -51,6 +51,7 @@ std::optional<EndpointConfig> read_endpoint_config(const Look& look) {
     config.journals = file.texts("journals");
     config.listen = file.text("listen").value_or(config.listen);
     config.refresh_screens = file.boolean("refresh_screens").value_or(false);
+    config.backend_fallback = file.boolean("backend_fallback").value_or(true);
     return config;
 }
 
@@ -67,6 +68,7 @@ std::optional<EndpointState> query_endpoint(
         body.at("backend").get_to(state.backend);
         body.at("journals").get_to(state.journals);
         body.at("intercepted_ids").get_to(state.intercepted_ids);
+        state.booked_by_backend = body.value("booked_by_backend", std::int64_t{0});
         return state;
     } catch (const nlohmann::json::exception&) {
         return std::nullopt;  // Some other server listens there.

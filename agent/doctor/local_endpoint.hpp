@@ -18,6 +18,7 @@ struct EndpointConfig {
     std::vector<std::string> journals;
     std::string listen{endpoint::default_listen};
     bool refresh_screens = false;
+    bool backend_fallback = true;
 
     [[nodiscard]] std::string url() const { return "http://" + listen; }
 
@@ -32,6 +33,7 @@ struct EndpointState {
     std::string backend;
     std::vector<std::string> journals;
     std::vector<std::string> intercepted_ids;  ///< the last pours that the tap's sender posted
+    std::int64_t booked_by_backend = 0;        ///< since the endpoint started
 };
 
 /// Returns nullopt unless tapline's endpoint answers at `url`. Only loopback addresses are asked.

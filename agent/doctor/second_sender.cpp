@@ -7,6 +7,8 @@
 #include "agent/doctor/local_endpoint.hpp"
 #include "agent/doctor/looks.hpp"
 #include "agent/journal/file/owner.hpp"
+#include "agent/journal/pours/side_files.hpp"
+#include "agent/journal/pours/uncharged.hpp"
 #include "agent/journal/reading.hpp"
 #include "agent/service/living.hpp"
 #include "agent/service/systemd_unit.hpp"
@@ -72,9 +74,15 @@ SenderFacts inspect_sender(const Look& look, const std::string& journal) {
     auto reading = journal::open_for_reading(file);
     auto marked = reading.database.prepare(sql_marked_by_backend);
     facts.marked_pours = marked.bind(1, std::string_view(since)).step() ? marked.integer(0) : 0;
+    if (const auto booked = journal::read_booked_ids(file); !booked.empty()) {
+        for (const auto& waiting : journal::read_uncharged(reading.database)) {
+            facts.booked_waiting += booked.contains(waiting.client_tx_id) ? 1 : 0;
+        }
+    }
     if (!endpoint) {
         return facts;
     }
+    facts.booked_in_all = endpoint->booked_by_backend;
     facts.endpoint_answers = true;
     facts.backend = shown_url(endpoint->backend);
     facts.endpoint_reads_journal = std::ranges::any_of(endpoint->journals, [&](const auto& path) {
@@ -110,6 +118,32 @@ Check evaluate_endpoint(const SenderFacts& facts) {
     } else {
         check.verdict = Verdict::ok;
         check.measured = fmt::format("{} forwards to {}", facts.endpoint_url, facts.backend);
+    }
+    return check;
+}
+
+Check evaluate_backend_fallback(const SenderFacts& facts) {
+    Check check{"backend_fallback", Verdict::skip, "no pour has gone to the backend", "", ""};
+    if (!facts.stale_hold_marker.empty() && facts.endpoint_answers) {
+        check.verdict = Verdict::warn;
+        check.measured = "central was on hold when it last answered, so the backend gets no pours";
+        check.what_to_do = fmt::format(
+            "If the hold is over and central stays away, run: sudo rm {}",
+            in_shell_quotes(facts.stale_hold_marker)
+        );
+    } else if (facts.booked_waiting > 0) {
+        check.verdict = Verdict::warn;
+        check.measured = fmt::format(
+            "the backend has charged {} that central didn't acknowledge",
+            counted(facts.booked_waiting, "waiting pour")
+        );
+        check.what_to_do = problem_remedy(check.id);
+    } else if (facts.booked_in_all > 0) {
+        check.verdict = Verdict::ok;
+        check.measured = fmt::format(
+            "the backend has charged {} in central's place since the endpoint started; none waits",
+            counted(facts.booked_in_all, "pour")
+        );
     }
     return check;
 }
@@ -152,15 +186,22 @@ Group sender_group(
     const Look& look, const service::Settings& settings, const std::string& journal
 ) {
     Group group;
-    group.ids = {"endpoint", "second_sender"};
+    group.ids = {"endpoint", "backend_fallback", "second_sender"};
     group.subject = journal;
     group.limit = std::chrono::seconds(5);
     group.needs = {"journal_file", "journal_adopted"};
     group.look = [look, settings, journal](const Tell& tell) {
-        const auto facts = inspect_sender(look, journal);
-        tell(evaluate_endpoint(facts));
+        auto facts = inspect_sender(look, journal);
         const auto agents = service::living_agents(settings.status_file, process_environment());
-        if (facts.redirected() || service::served_by(agents, journal)) {
+        const auto agent = service::served_by(agents, journal);
+        const auto file = journal::real_journal_path(journal);
+        if ((!agent || agent->journal.state == sync::SyncState::away) &&
+            journal::has_hold_marker(file)) {
+            facts.stale_hold_marker = journal::hold_marker_path(file);
+        }
+        tell(evaluate_endpoint(facts));
+        tell(evaluate_backend_fallback(facts));
+        if (facts.redirected() || agent) {
             tell(evaluate_second_sender(facts));
         } else {
             tell({"second_sender", Verdict::skip, "no agent serves the journal", "", ""});

@@ -19,7 +19,10 @@ struct SenderFacts {
     bool endpoint_reads_journal = false;
     std::string backend;                          ///< where the endpoint forwards to
     std::optional<std::int64_t> intercepted_seq;  ///< a guest's pour that the endpoint intercepted
-    std::int64_t marked_pours = 0;  ///< recent pours that carry an answer of the backend
+    std::int64_t marked_pours = 0;    ///< recent pours that carry an answer of the backend
+    std::int64_t booked_waiting = 0;  ///< charged by the backend, and not yet known to central
+    std::string stale_hold_marker;    ///< its path, if central went away during a hold
+    std::int64_t booked_in_all = 0;   ///< since the endpoint started
 
     [[nodiscard]] bool redirected() const { return !endpoint_url.empty() && direct.empty(); }
 };
@@ -29,6 +32,9 @@ struct SenderFacts {
 
 /// The check `endpoint`.
 [[nodiscard]] Check evaluate_endpoint(const SenderFacts& facts);
+
+/// The check `backend_fallback`.
+[[nodiscard]] Check evaluate_backend_fallback(const SenderFacts& facts);
 
 /// The check `second_sender`. Only a pour of the tap itself makes it `ok` or `fail`.
 [[nodiscard]] Check evaluate_second_sender(const SenderFacts& facts);

@@ -134,4 +134,33 @@ std::optional<std::vector<std::string>> parse_sync_ids(std::string_view body) {
     return ids;
 }
 
+std::string sync_batch(const journal::RecentPour& pour) {
+    Json body;
+    body["pours"].push_back(
+        {{"client_tx_id", pour.client_tx_id},
+         {"short_id", pour.short_id},
+         {"card_uid", pour.card_uid},
+         {"tap_id", pour.tap_id},
+         {"duration_ms", pour.duration_ms},
+         {"volume_ml", pour.volume_ml},
+         {"tail_volume_ml", pour.tail_volume_ml},
+         {"price_cents", pour.price_cents}}
+    );
+    return json_text(body);
+}
+
+OfferOutcome parse_offer_outcome(const http::Response& response, std::string_view id) {
+    if (response.status != 200) {
+        const bool temporary =
+            response.status >= 500 || response.status == 408 || response.status == 429;
+        return temporary ? OfferOutcome::failed : OfferOutcome::declined;
+    }
+    const Json json = try_parse_json(response.body);
+    const auto results = json.find("results");
+    const bool accepted = results != json.end() && results->is_array() && results->size() == 1 &&
+                          text_member(results->front(), "client_tx_id") == id &&
+                          text_member(results->front(), "status") == "accepted";
+    return accepted ? OfferOutcome::charged : OfferOutcome::declined;
+}
+
 }  // namespace tapline::endpoint

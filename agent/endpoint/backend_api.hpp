@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "agent/endpoint/credit.hpp"
+#include "agent/journal/pours/recent_pours.hpp"
 #include "common/net/http.hpp"
 
 namespace tapline::endpoint {
@@ -38,6 +39,19 @@ enum class Call { sync_pours, authorise, endpoint_status, other };
 
 /// Returns the ids of the pours in a sync request, or nullopt if it has no list of pours.
 [[nodiscard]] std::optional<std::vector<std::string>> parse_sync_ids(std::string_view body);
+
+inline constexpr std::string_view sync_path = "/api/sync/pours";
+
+/// The body of a sync request for one pour, as the tap's own loop would send it.
+[[nodiscard]] std::string sync_batch(const journal::RecentPour& pour);
+
+enum class OfferOutcome {
+    charged,   ///< now or earlier, by the backend or by central
+    declined,  ///< refused or only audited; another offer would change nothing
+    failed,    ///< it may work later
+};
+
+[[nodiscard]] OfferOutcome parse_offer_outcome(const http::Response& response, std::string_view id);
 
 /// The tap changes no row after this answer.
 inline constexpr std::string_view empty_sync_results = R"({"results":[]})";

@@ -1,11 +1,13 @@
 #include "agent/endpoint/disk_worker.hpp"
 
+#include <algorithm>
 #include <memory>
 
 #include <boost/asio/post.hpp>
 #include <boost/asio/this_coro.hpp>
 
 #include "agent/journal/file/owner.hpp"
+#include "agent/journal/pours/side_files.hpp"
 #include "agent/journal/pours/test_pour.hpp"
 #include "agent/sync/signal.hpp"
 #include "common/spdlog.hpp"
@@ -18,6 +20,7 @@ namespace tapline::endpoint {
 namespace {
 
 using Pours = std::vector<journal::UnchargedPour>;
+using RecentPours = std::vector<journal::RecentPour>;
 
 // The tap waits 5 s for an authorisation, and the backend needs some of them.
 constexpr std::chrono::milliseconds read_limit{2'500};
@@ -45,6 +48,23 @@ journal::Database open_journal_of_tap(
         }
     }
     return open_journal(journals.back());
+}
+
+void add_recent(journal::Database& database, const std::string& file, RecentPours& pours) {
+    RecentPours recent = journal::read_recent_pours(database);
+    // The agent sets the marker before it marks rows as held, so the marker is read after them.
+    const bool on_hold = journal::has_hold_marker(file);
+    for (journal::RecentPour& pour : recent) {
+        pour.journal = file;
+        pour.central_on_hold = on_hold;
+        pours.push_back(std::move(pour));
+    }
+}
+
+void save_bookings(const std::string& file, const std::set<std::string>& ids) {
+    if (!journal::write_booked_ids(file, ids)) {
+        spdlog::warn("can't write {}.tapline.booked; after a restart its pours count twice", file);
+    }
 }
 
 bool run_logging_errors(const std::function<void()>& job) {
@@ -116,14 +136,55 @@ asio::awaitable<bool> DiskWorker::run_within(
     co_return completion->succeeded;
 }
 
-asio::awaitable<std::optional<Pours>> DiskWorker::read_uncharged() {
-    auto pours = std::make_shared<Pours>();
+Pours DiskWorker::without_bookings(const std::string& journal, Pours pours) {
+    std::set<std::string>& booked = booked_ids_[journal];
+    booked.merge(journal::read_booked_ids(journal));
+    std::set<std::string> waiting;
+    std::erase_if(pours, [&](const journal::UnchargedPour& pour) {
+        const bool is_booked = booked.contains(pour.client_tx_id);
+        if (is_booked) {
+            waiting.insert(pour.client_tx_id);
+        }
+        return is_booked;
+    });
+    if (waiting.size() < booked.size()) {
+        booked = std::move(waiting);
+        save_bookings(journal, booked);
+    }
+    return pours;
+}
+
+void DiskWorker::record_booking(const std::string& journal, const std::string& id) {
+    enqueue([this, journal, id] {
+        booked_ids_[journal].insert(id);
+        save_bookings(journal, booked_ids_[journal]);
+    });
+}
+
+asio::awaitable<std::optional<JournalPours>> DiskWorker::read_pours() {
+    auto pours = std::make_shared<JournalPours>();
     std::function<void()> job = [this, pours] {
         for (const auto& path : journals_) {
             auto database = open_journal(path);
-            Pours more = journal::read_uncharged(database);
-            std::move(pours->begin(), pours->end(), std::back_inserter(more));
-            *pours = std::move(more);
+            const std::string file = journal::real_journal_path(path);
+            Pours more = without_bookings(file, journal::read_uncharged(database));
+            std::ranges::move(more, std::back_inserter(pours->uncharged));
+            add_recent(database, file, pours->recent);
+        }
+    };
+    const bool succeeded = co_await run_within(read_limit, std::move(job));
+    if (!succeeded) {
+        co_return std::nullopt;
+    }
+    co_return std::move(*pours);
+}
+
+asio::awaitable<std::optional<RecentPours>> DiskWorker::read_recent() {
+    auto pours = std::make_shared<RecentPours>();
+    std::function<void()> job = [this, pours] {
+        for (const auto& path : journals_) {
+            auto database = open_journal(path);
+            add_recent(database, journal::real_journal_path(path), *pours);
         }
     };
     const bool succeeded = co_await run_within(read_limit, std::move(job));

@@ -6,12 +6,12 @@
 #include <unistd.h>
 
 #include <boost/asio/co_spawn.hpp>
-#include <boost/asio/this_coro.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "agent/endpoint/backend_api.hpp"
 #include "common/json_text.hpp"
+#include "common/strings.hpp"
 
 namespace asio = boost::asio;
 
@@ -26,8 +26,20 @@ constexpr int max_refresh_checks = 6;
 
 }  // namespace
 
-Routes::Routes(const Settings& settings, DiskWorker& disk, Clock& clock)
-    : settings_(settings), disk_(disk), clock_(clock), backend_(settings.backend, clock) {}
+Routes::Routes(
+    asio::any_io_executor executor, const Settings& settings, DiskWorker& disk, Clock& clock
+)
+    : executor_(std::move(executor)),
+      settings_(settings),
+      disk_(disk),
+      clock_(clock),
+      backend_(settings.backend, clock),
+      fallback_(backend_, disk, clock, [this](const std::string& id, const http::Request& request) {
+          // The tap makes no sync call for a pour that the agent was the first to see.
+          if (!has_item(intercepted_ids_, id)) {
+              start_refresh(request);
+          }
+      }) {}
 
 asio::awaitable<Reply> Routes::handle(http::Request request) {
     switch (classify(request)) {
@@ -66,19 +78,28 @@ asio::awaitable<Reply> Routes::authorise(http::Request request) {
         );
     }
     ++authorisations_;
+    AuthorisationRequest renewed = *wanted;
+    const bool finished = co_await fallback_.finish(std::move(renewed));
+    if (!finished) {
+        ++refusals_;
+        co_return error_response(
+            503, "processing_sync", "The backend is still charging this card's last pour."
+        );
+    }
     // The journal is read before the balance. A pour that is charged in between then counts twice;
     // in the other order it would not count at all.
-    const auto pours = co_await disk_.read_uncharged();
+    const auto pours = co_await disk_.read_pours();
     if (!pours) {
         ++refusals_;
         co_return error_response(
             503, "journal_unavailable", "The journal can't be read. Run tapline-agent doctor."
         );
     }
-    debts_.observe(*pours);
+    debts_.observe(pours->uncharged);
     // A compressed answer could not be checked.
     remove_header(request.headers, "Accept-Encoding");
     request.headers.push_back({"Accept-Encoding", "identity"});
+    http::Headers headers = request.headers;
     Reply reply = co_await forward(std::move(request));
     const auto grant = reply ? parse_grant(*reply) : std::nullopt;
     if (!grant) {
@@ -86,13 +107,12 @@ asio::awaitable<Reply> Routes::authorise(http::Request request) {
     }
     debts_.record_grant(*wanted, grant->payer);
     const std::chrono::microseconds now = clock_.now_utc().time_since_epoch();
-    const std::int64_t debt_cents = debts_.debt_cents(*pours, *wanted, *grant, now.count());
-    if (debt_cents == 0) {
-        co_return reply;
-    }
+    const std::int64_t debt_cents =
+        debts_.debt_cents(pours->uncharged, *wanted, *grant, now.count());
     const Credit credit = subtract_debt(grant->credit, debt_cents);
-    if (allows_pour(credit)) {
-        co_return with_credit(std::move(*reply), credit);
+    if (debt_cents == 0 || allows_pour(credit)) {
+        watch_pour(*pours, *wanted, *grant, std::move(headers));
+        co_return debt_cents == 0 ? std::move(*reply) : with_credit(std::move(*reply), credit);
     }
     ++refusals_;
     // The row comes before the answer: if this process dies in between, the tap asks again.
@@ -105,6 +125,33 @@ asio::awaitable<Reply> Routes::authorise(http::Request request) {
         debt_cents
     ));
     co_return insufficient_funds(credit);
+}
+
+void Routes::watch_pour(
+    const JournalPours& pours,
+    const AuthorisationRequest& wanted,
+    const Grant& grant,
+    http::Headers headers
+) {
+    // If an earlier pour of this guest has reached nobody, the visit's lock is all that keeps other
+    // taps from granting its money again. An offer would end that lock.
+    auto unanswered = pours.uncharged;
+    std::erase_if(unanswered, [this](const journal::UnchargedPour& pour) {
+        return pour.quarantined || fallback_.was_declined(pour.client_tx_id);
+    });
+    const std::chrono::microseconds now = clock_.now_utc().time_since_epoch();
+    const bool may_offer = settings_.backend_fallback &&
+                           debts_.debt_cents(unanswered, wanted, grant, now.count()) == 0;
+    if (may_offer || settings_.refresh_screens) {
+        PourWatch watch(wanted, pours.recent, clock_.now_mono());
+        fallback_.watch(executor_, std::move(watch), std::move(headers), may_offer);
+    }
+}
+
+void Routes::start_refresh(http::Request sync_request) {
+    if (settings_.refresh_screens && !std::exchange(refresh_pending_, true)) {
+        asio::co_spawn(executor_, refresh_screens(std::move(sync_request)), rethrow_failure);
+    }
 }
 
 asio::awaitable<Reply> Routes::intercept_sync(http::Request request) {
@@ -120,10 +167,7 @@ asio::awaitable<Reply> Routes::intercept_sync(http::Request request) {
             intercepted_ids_.erase(intercepted_ids_.begin());
         }
     }
-    if (settings_.refresh_screens && !std::exchange(refresh_pending_, true)) {
-        auto executor = co_await asio::this_coro::executor;
-        asio::co_spawn(executor, refresh_screens(std::move(request)), rethrow_failure);
-    }
+    start_refresh(std::move(request));
     co_return json_response(200, std::string(empty_sync_results));
 }
 
@@ -133,10 +177,8 @@ asio::awaitable<void> Routes::refresh_screens(http::Request sync_request) {
     bool acknowledged = false;
     for (int check = 0; check < max_refresh_checks && !acknowledged; ++check) {
         co_await clock_.sleep(first_refresh_pause * (1 << check));
-        const auto pours = co_await disk_.read_uncharged();
-        acknowledged = pours && std::all_of(pours->begin(), pours->end(), [](const auto& pour) {
-                           return pour.quarantined;
-                       });
+        const auto pours = co_await disk_.read_recent();
+        acknowledged = pours && std::ranges::all_of(*pours, &journal::RecentPour::acknowledged);
     }
     if (acknowledged) {
         co_await forward(std::move(sync_request));
@@ -155,6 +197,7 @@ asio::awaitable<Reply> Routes::status() const {
     body["intercepted_ids"] = intercepted_ids_;
     body["authorisations"] = authorisations_;
     body["refusals"] = refusals_;
+    body["booked_by_backend"] = fallback_.booked();
     co_return json_response(200, json_text(body));
 }
 

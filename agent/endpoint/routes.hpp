@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "agent/endpoint/backend_client.hpp"
+#include "agent/endpoint/backend_fallback.hpp"
 #include "agent/endpoint/credit.hpp"
 #include "agent/endpoint/disk_worker.hpp"
 #include "agent/endpoint/settings.hpp"
@@ -26,9 +27,16 @@ inline void rethrow_failure(const std::exception_ptr& failure) {
 
 class Routes {
   public:
-    Routes(const Settings& settings, DiskWorker& disk, Clock& clock);
+    Routes(
+        boost::asio::any_io_executor executor,
+        const Settings& settings,
+        DiskWorker& disk,
+        Clock& clock
+    );
 
     [[nodiscard]] boost::asio::awaitable<Reply> handle(http::Request request);
+
+    [[nodiscard]] bool idle() const { return fallback_.idle(); }
 
   private:
     [[nodiscard]] boost::asio::awaitable<Reply> forward(http::Request request);
@@ -37,10 +45,20 @@ class Routes {
     [[nodiscard]] boost::asio::awaitable<void> refresh_screens(http::Request sync_request);
     [[nodiscard]] boost::asio::awaitable<Reply> status() const;
 
+    void watch_pour(
+        const JournalPours& pours,
+        const AuthorisationRequest& wanted,
+        const Grant& grant,
+        http::Headers headers
+    );
+    void start_refresh(http::Request sync_request);
+
+    boost::asio::any_io_executor executor_;
     const Settings& settings_;
     DiskWorker& disk_;
     Clock& clock_;
     BackendClient backend_;
+    BackendFallback fallback_;
     DebtTracker debts_;
     bool backend_reachable_ = true;
     bool refresh_pending_ = false;

@@ -33,9 +33,11 @@ asio::awaitable<void> feed_watchdog(const Notifier& notifier, Clock& clock) {
 }
 
 /// Goes on accepting meanwhile, because no successor starts before this process has ended.
-asio::awaitable<void> exit_when_idle(const Server& server, const DiskWorker& disk, Clock& clock) {
+asio::awaitable<void> exit_when_idle(
+    const Server& server, const Routes& routes, const DiskWorker& disk, Clock& clock
+) {
     const MonoTime deadline = clock.now_mono() + shutdown_limit;
-    while (!(server.idle() && disk.idle()) && clock.now_mono() < deadline) {
+    while (!(server.idle() && routes.idle() && disk.idle()) && clock.now_mono() < deadline) {
         co_await clock.sleep(shutdown_poll);
     }
     // Destructors would wait for a stalled disk or name lookup.
@@ -63,11 +65,11 @@ void run(const Settings& settings, const Environment& environment) {
     SystemClock clock;
     const Notifier notifier(environment);
     DiskWorker disk(settings.journals, clock);
-    Routes routes(settings, disk, clock);
+    Routes routes(io.get_executor(), settings, disk, clock);
     Server server(std::move(listener), routes, clock);
     signals.async_wait([&](const boost::system::error_code&, int) {
         notifier.stopping();
-        asio::co_spawn(io, exit_when_idle(server, disk, clock), rethrow_failure);
+        asio::co_spawn(io, exit_when_idle(server, routes, disk, clock), rethrow_failure);
     });
     asio::co_spawn(io, server.accept_connections(), rethrow_failure);
     asio::co_spawn(io, feed_watchdog(notifier, clock), rethrow_failure);

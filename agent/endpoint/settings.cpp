@@ -75,6 +75,8 @@ Settings load_settings(const Flags& flags) {
     Settings settings;
     settings.refresh_screens =
         file.boolean("refresh_screens").value_or(false) || flags.refresh_screens;
+    settings.backend_fallback =
+        file.boolean("backend_fallback").value_or(true) && !flags.no_backend_fallback;
     file.finish();
     if (backend.empty() || journals.empty() || has_item(journals, "")) {
         throw Error(

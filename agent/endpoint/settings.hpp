@@ -32,6 +32,7 @@ struct Flags {
     std::string listen;
     std::vector<std::string> journals;
     bool refresh_screens = false;
+    bool no_backend_fallback = false;
 };
 
 struct Settings {
@@ -40,6 +41,7 @@ struct Settings {
     std::uint16_t listen_port = 0;
     std::vector<std::filesystem::path> journals;  ///< at least one
     bool refresh_screens = false;
+    bool backend_fallback = true;
 };
 
 /// Throws Error{usage} with the code config, endpoint_not_configured, backend_url or

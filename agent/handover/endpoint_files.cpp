@@ -25,12 +25,14 @@ std::string endpoint_config_text(const doctor::EndpointConfig& config) {
     auto journals = config.journals;
     std::ranges::transform(journals, journals.begin(), in_quotes);
     return fmt::format(
-        "{}backend = {}\njournals = [{}]\nlisten = {}\nrefresh_screens = {}\n",
+        "{}backend = {}\njournals = [{}]\nlisten = {}\nrefresh_screens = {}\n{}",
         generated_notice,
         in_quotes(config.backend),
         joined(journals),
         in_quotes(config.listen),
-        config.refresh_screens
+        config.refresh_screens,
+        // An earlier release refuses a key that it doesn't know.
+        config.backend_fallback ? "" : "backend_fallback = false\n"
     );
 }
 

@@ -209,7 +209,7 @@ RedirectPlan plan_redirect(const Order& order) {
         return plan;
     }
     config.backend = backend;
-    config.refresh_screens = config.refresh_screens || order.refresh_screens;
+    config.refresh_screens = config.refresh_screens || order.refresh_screens || !installed;
     if (installed) {
         require_compatible(*installed, config);
     }

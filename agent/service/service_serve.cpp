@@ -7,6 +7,7 @@
 #include <boost/asio/post.hpp>
 
 #include "agent/journal/pours/identity.hpp"
+#include "agent/journal/pours/side_files.hpp"
 #include "agent/service/mending.hpp"
 #include "agent/service/raising.hpp"
 #include "agent/service/service.hpp"
@@ -189,6 +190,12 @@ sync::SyncOptions Service::sync_options(const std::string& file) {
     options.orders = sync::OrderSettings{
         settings_.remote_revisions, settings_.revision_probation, settings_.writer_statements};
     options.mending = mending_of(file, settings_.custody, raising_.get_executor());
+    options.hold_changed = [file = options.file](bool on_hold) {
+        std::error_code missing;
+        if (!journal::set_hold_marker(std::filesystem::weakly_canonical(file, missing), on_hold)) {
+            spdlog::warn("can't update {}.tapline.hold, which the endpoint reads", file);
+        }
+    };
     if (notifier_.is_heard()) {
         options.fresh_start_wanted = [this, file] { start_anew(file); };
     }

@@ -105,6 +105,8 @@ struct SyncOptions {
     std::optional<Error> offline;
     /// Central says that this device's certificate has to be renewed first; may be empty.
     std::function<void()> renewal_wanted;
+    /// Runs on the storage thread when central begins or ends a hold, before any row is marked.
+    std::function<void(bool on_hold)> hold_changed;
     /// The journal's directory was put there anew, where the sandbox of this process doesn't let it
     /// write; that of the next one will. May be empty.
     std::function<void()> fresh_start_wanted;
@@ -222,6 +224,7 @@ class Syncer {
     boost::asio::awaitable<void> mend(Error damage);
     /// Returns the failure that remains to be handled, if any.
     [[nodiscard]] boost::asio::awaitable<std::optional<Error>> take_table_back(Error unknown);
+    void announce_hold(bool on_hold);
     void take_directives(const wire::Directives& directives);
 
     boost::asio::awaitable<void> start_orders();
@@ -314,6 +317,7 @@ class Syncer {
     Signal order_ended_{clock_};
     bool order_running_ = false;  ///< the maintenance thread is using the runner
     bool outcome_unreported_ = false;
+    std::optional<bool> announced_hold_;
     std::string reported_head_;  ///< the user revision in the last hello
 
     // The health of the file and its card.

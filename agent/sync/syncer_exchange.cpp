@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include <boost/asio/experimental/awaitable_operators.hpp>
+#include <boost/asio/post.hpp>
 #include <fmt/format.h>
 
 #include "agent/sync/quarantine_count.hpp"
@@ -63,7 +64,14 @@ Error error_of(const wire::Problem& problem) {
 
 }  // namespace
 
+void Syncer::announce_hold(bool on_hold) {
+    if (std::exchange(announced_hold_, on_hold) != on_hold && options_.hold_changed) {
+        asio::post(store_.executor(), [tell = options_.hold_changed, on_hold] { tell(on_hold); });
+    }
+}
+
 void Syncer::take_directives(const wire::Directives& directives) {
+    announce_hold(directives.hold);
     states_.on(directives.hold ? SyncEvent::told_to_hold : SyncEvent::told_to_send);
     status_.hold_reason = printable(directives.hold_reason);
     upkeep_.expect_ack(!directives.hold);
@@ -342,6 +350,7 @@ asio::awaitable<void> Syncer::follow_advice(wire::Problem problem, SyncState wai
             rest = backoff_.next(floor);
             break;
         case Step::hold:
+            announce_hold(problem.code != "pending");
             state = SyncState::held;
             rest = backoff_.next(floor);
             break;

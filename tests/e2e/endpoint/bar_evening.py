@@ -7,27 +7,13 @@ import sys
 import unittest
 
 from lab import Program, Stage, sql, unmarked, wait_until
-from lab.backend import AUTHORISE, SYNC, TOKEN, Backend, Endpoint, authorisation, write_pour
+from lab.backend import SYNC, TOKEN, Endpoint, write_pour
+from lab.bar_backend import BarBackend
 from lab.existing_bar import OPEN_VISITS, TO_0016
 from lab.pi import OLD_TAP, CardReader
 
-VISIT = """SELECT (balance * 100)::int, to_json(v) FROM visits v JOIN guests USING (guest_id)
+VISIT = """SELECT (balance * 100)::int FROM visits v JOIN guests USING (guest_id)
 WHERE card_uid = %s AND status = 'active'"""
-LOCK = """
-UPDATE visits SET active_tap_id = 1, lock_set_at = now() WHERE visit_id = %(visit_id)s;
-UPDATE taps SET status = 'processing_sync';
-INSERT INTO pours (pour_id, client_tx_id, guest_id, card_uid, visit_id, tap_id, keg_id, volume_ml, amount_charged,
-    price_per_ml_at_pour, poured_at, authorized_at, sync_status, is_manual_reconcile)
-SELECT gen_random_uuid(), 'pending-sync:' || gen_random_uuid(), %(guest_id)s, %(card_uid)s, %(visit_id)s, 1, keg_id,
-    0, 0, 0.45, now(), now(), 'pending_sync', false
-FROM taps WHERE NOT EXISTS (SELECT FROM pours WHERE visit_id = %(visit_id)s AND sync_status = 'pending_sync')"""
-BOOK_400_ML_BY_HAND = """
-UPDATE pours SET sync_status = 'reconciled', is_manual_reconcile = true, short_id = '000000', volume_ml = 400,
-    amount_charged = 180, poured_at = now(), reconciled_at = now()
-WHERE visit_id = %(visit_id)s AND sync_status = 'pending_sync';
-UPDATE guests SET balance = balance - 180 WHERE guest_id = %(guest_id)s;
-UPDATE kegs SET current_volume_ml = current_volume_ml - 400;
-UPDATE visits SET active_tap_id = NULL, lock_set_at = NULL WHERE visit_id = %(visit_id)s"""
 LEFT_OPEN = """SELECT (SELECT count(*) FROM pours WHERE sync_status = 'pending_sync'),
     (SELECT count(*) FROM visits WHERE active_tap_id IS NOT NULL),
     (SELECT count(*) FROM taps WHERE status <> 'active'), (SELECT count(*) FROM tapline.quarantine)"""
@@ -42,18 +28,10 @@ class Evening(unittest.TestCase):
         self.rows = self.stage.cluster.rows
         self.rows(TO_0016 + OPEN_VISITS)
         self.cards = list(self.stage.bar.cards)
-        self.backend = self.enterContext(contextlib.closing(Backend()))
-        self.backend.routes[AUTHORISE] = self.backend_authorises
+        self.backend = self.enterContext(contextlib.closing(BarBackend(self.stage.database_url)))
         self.journal = self.stage.new_journal()
         self.agent = self.stage.add_agent(self.journal, retry_cap_ms=500).start()
         wait_until(lambda: self.rows("SELECT 1 FROM tapline.journal"), 30, "the agent has said hello")
-
-    def backend_authorises(self, request):
-        ((balance_cents, visit),) = self.rows(VISIT, [json.loads(request.body)["card_uid"]])
-        status, body = authorisation(balance_cents, 45, visit)
-        if status == 200:
-            self.rows(LOCK, visit)
-        return status, body
 
     def start_endpoint(self, *flags):
         endpoint = Endpoint(self.stage.directory, self.journal, self.backend.url, *flags)
@@ -81,7 +59,7 @@ class Evening(unittest.TestCase):
         self.assertEqual(self.rows(LEFT_OPEN), [(0, 0, 0, 0)])
 
     def test_outage_and_hold_leave_no_overdraft_double_charge_or_lock(self):
-        endpoint = self.start_endpoint()
+        endpoint = self.start_endpoint("--no-backend-fallback")
         self.start_tap(endpoint)
         thirsty, leaving, late = self.cards
         self.pour(thirsty, 100)
@@ -90,7 +68,7 @@ class Evening(unittest.TestCase):
 
         self.assertTrue(self.stage.central.sigkill())
         self.pour(leaving, 400)
-        self.rows(BOOK_400_ML_BY_HAND, self.rows(VISIT, [leaving])[0][1])
+        self.backend.book_by_hand(leaving, 1, 400, 180)
         self.assertEqual([self.pour(thirsty, 300), self.pour(thirsty, 300)], [300, 153])
         self.assertEqual(endpoint.authorise(thirsty)[0], 403)
         self.stage.central.start().wait_ready()
@@ -105,6 +83,15 @@ class Evening(unittest.TestCase):
         self.assertGreater(endpoint.counters()["sync_calls"], 0)
         self.assertEqual(self.backend.received(SYNC), [])
         self.assertEqual(self.rows("SELECT count(*), sum(volume_ml) FROM pours"), [(6, 1506)])
+
+    def test_backend_charges_while_central_is_away(self):
+        self.start_tap(self.start_endpoint())
+        self.assertTrue(self.stage.central.sigkill())
+        self.pour(self.cards[1], 400)
+        wait_until(lambda: self.rows(LEFT_OPEN) == [(0, 0, 0, 0)], 60, "the visit is free")
+        self.stage.central.start().wait_ready()
+        self.assert_settles_to([25_000, 7_000, 25_000])
+        self.assertEqual(self.rows("SELECT basis FROM tapline.receipt"), [("booking",)])
 
     def test_quarantined_pour_counts_and_the_refusal_unlocks_the_visit(self):
         endpoint = self.start_endpoint()

@@ -38,7 +38,7 @@ class EndpointCase(unittest.TestCase):
         return str(path)
 
     def start(self, *flags, url=None, **env):
-        endpoint = Endpoint(self.directory, self.journal, url or self.backend.url, *flags)
+        endpoint = Endpoint(self.directory, self.journal, url or self.backend.url, "--no-backend-fallback", *flags)
         self.endpoint = self.enterContext(contextlib.closing(endpoint)).start(**env)
         return endpoint
 

@@ -33,7 +33,8 @@ class PostServer:
                     owner.authorisations += 1
                     self.reply(200, AUTHORISED)
                 else:
-                    owner.sync_calls += 1
+                    # Only the tap's loop counts. An endpoint refreshes screens, and offers a pour if central is slow.
+                    owner.sync_calls += bool(request["pours"]) and self.headers["User-Agent"] == "sync-loop"
                     self.reply(*owner.sync(request["pours"]))
 
             def reply(self, status, body):

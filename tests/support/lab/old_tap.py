@@ -62,8 +62,9 @@ def sql(journal, statement, parameters=()):
         connection.close()
 
 
-def post(url, body, timeout_s):
-    request = urllib.request.Request(url, json.dumps(body).encode(), {"Content-Type": "application/json"})
+def post(url, body, timeout_s, sender="tap"):
+    headers = {"Content-Type": "application/json", "User-Agent": sender}
+    request = urllib.request.Request(url, json.dumps(body).encode(), headers)
     with urllib.request.urlopen(request, timeout=timeout_s) as answer:
         return json.load(answer)
 
@@ -74,7 +75,8 @@ def one_round(journal, release, server):
     if not rows:
         return
     try:
-        results = post(server + "/api/sync/pours", {"pours": [dict(zip(columns, row)) for row in rows]}, 10)["results"]
+        pours = [dict(zip(columns, row)) for row in rows]
+        results = post(server + "/api/sync/pours", {"pours": pours}, 10, sender="sync-loop")["results"]
     except (OSError, ValueError) as error:
         print(f"sync failed: {error}", flush=True)
         return

@@ -1,1 +1,2 @@
-tapline_tests(endpoint_tests unit SANITIZED SOURCES credit_test.cpp server_test.cpp LINK tapline_endpoint)
+tapline_tests(endpoint_tests unit SANITIZED
+    SOURCES backend_fallback_test.cpp credit_test.cpp pour_watch_test.cpp server_test.cpp LINK tapline_endpoint)

@@ -64,7 +64,7 @@ TEST_CASE("The server forwards, reduces, refuses and rejects over real sockets",
     );
     SystemClock clock;
     endpoint::DiskWorker disk(settings.journals, clock);
-    endpoint::Routes routes(settings, disk, clock);
+    endpoint::Routes routes(io.get_executor(), settings, disk, clock);
     endpoint::Server server(std::move(listener), routes, clock);
     int calls = 0;
     asio::co_spawn(io, grant_everything(std::move(backend), &calls), endpoint::rethrow_failure);

@@ -80,4 +80,17 @@ TEST_CASE("An endpoint that doesn't read the journal fails its check", "[handove
     CHECK(evaluate_endpoint(facts).verdict == doctor::Verdict::ok);
 }
 
+TEST_CASE("The doctor warns while pours that the backend has charged wait", "[handover]") {
+    doctor::SenderFacts facts;
+    CHECK(evaluate_backend_fallback(facts).verdict == doctor::Verdict::skip);
+    facts.booked_in_all = 3;
+    CHECK(evaluate_backend_fallback(facts).verdict == doctor::Verdict::ok);
+    facts.booked_waiting = 2;
+    CHECK(evaluate_backend_fallback(facts).verdict == doctor::Verdict::warn);
+    CHECK_THAT(evaluate_backend_fallback(facts).measured, Catch::Contains("2 waiting pours"));
+    facts.endpoint_answers = true;
+    facts.stale_hold_marker = "/j.tapline.hold";
+    CHECK_THAT(evaluate_backend_fallback(facts).what_to_do, Catch::Contains("rm /j.tapline.hold"));
+}
+
 }  // namespace tapline::test
