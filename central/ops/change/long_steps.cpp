@@ -107,9 +107,14 @@ void place_long_steps(
     Plan& plan
 ) {
     const SettlingImpact impact = assess_settling_impact(session, app_statements(statements));
-    if (impact.updates_prices && impact.updates_balances) {
-        for (const revision::PartStep& step : steps) {
-            warn_of_unconverted_history(session, set[step.part].lineage.at(step.step.id), plan);
+    for (const revision::PartStep& step : steps) {
+        const revision::Revision& file = set[step.part].lineage.at(step.step.id);
+        if (impact.updates_prices && impact.updates_balances) {
+            warn_of_unconverted_history(session, file, plan);
+        }
+        if ((impact.updates_prices || impact.updates_balances) &&
+            plan.settings.freeze_role.empty()) {
+            warn_of_unfrozen_backend(session, file, plan);
         }
     }
     if (!impact.reason_to_hold_backup.empty()) {

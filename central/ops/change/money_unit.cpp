@@ -22,7 +22,50 @@ constexpr const char* price_history_advice =
         SET old_price_per_liter = old_price_per_liter * 100, new_price_per_liter = new_price_per_liter * 100;
     END IF; END $$;)";
 
+SettlingImpact impact_of(pg::Session& session, const revision::Section& section) {
+    std::vector<std::string> texts;
+    texts.reserve(section.statements.size());
+    for (const revision::Statement& statement : section.statements) {
+        texts.push_back(statement.text);
+    }
+    return assess_settling_impact(session, texts);
+}
+
+void add_warning(
+    const revision::Revision& file, const revision::Section& section, Json finding, Plan& plan
+) {
+    finding.update(
+        {{"file", file.file},
+         {"line", section.line},
+         {"severity", lint::to_string(lint::Severity::warn)},
+         {"lock", ""}}
+    );
+    plan.findings.push_back(std::move(finding));
+}
+
 }  // namespace
+
+void warn_of_unfrozen_backend(pg::Session& session, const revision::Revision& file, Plan& plan) {
+    const SettlingImpact impact = impact_of(session, file.upgrade);
+    if (!impact.updates_prices && !impact.updates_balances) {
+        return;
+    }
+    const std::string advice = "Set freeze_role under [change] to the backend's role.";
+    const std::string message =
+        "prices or balances change while the backend can write. A tap that is cut off from central "
+        "doesn't know of the hold, and has the backend charge its pours; they are flagged "
+        "booked_during_hold. " +
+        advice;
+    add_warning(
+        file,
+        file.upgrade,
+        {{"hazard", "unfrozen_backend"},
+         {"object", ""},
+         {"message", message},
+         {"safe_way", advice}},
+        plan
+    );
+}
 
 void warn_of_unconverted_history(pg::Session& session, const revision::Revision& file, Plan& plan) {
     if (std::ranges::any_of(file.upgrade.allowances, [](const revision::Allowance& allowance) {
@@ -31,12 +74,7 @@ void warn_of_unconverted_history(pg::Session& session, const revision::Revision&
         return;
     }
     for (const revision::Section* section : {&file.upgrade, &file.downgrade}) {
-        std::vector<std::string> texts;
-        texts.reserve(section->statements.size());
-        for (const revision::Statement& statement : section->statements) {
-            texts.push_back(statement.text);
-        }
-        const SettlingImpact impact = assess_settling_impact(session, texts);
+        const SettlingImpact impact = impact_of(session, *section);
         if (!impact.updates_prices || impact.updates_price_history) {
             continue;
         }
@@ -45,15 +83,14 @@ void warn_of_unconverted_history(pg::Session& session, const revision::Revision&
             "unit of money, pours that are still on the taps will be CHARGED IN THE WRONG UNIT. {}",
             price_history_advice
         );
-        plan.findings.push_back(
-            {{"file", file.file},
-             {"line", section->line},
-             {"hazard", lint::price_history_hazard},
-             {"severity", lint::to_string(lint::Severity::warn)},
+        add_warning(
+            file,
+            *section,
+            {{"hazard", lint::price_history_hazard},
              {"object", "tapline.price_history"},
-             {"lock", ""},
              {"message", message},
-             {"safe_way", price_history_advice}}
+             {"safe_way", price_history_advice}},
+            plan
         );
         return;
     }

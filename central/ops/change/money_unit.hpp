@@ -1,5 +1,4 @@
-// Catches a change that may convert the unit of money but leaves tapline.price_history in the old
-// one (docs/hold.md).
+// Catches a change of prices or balances under which pours may be charged wrongly (docs/hold.md).
 #pragma once
 
 #include "central/db/pg/session.hpp"
@@ -11,6 +10,9 @@ namespace tapline::change {
 /// Call it for each revision of a plan that updates both prices and balances. The finding is only
 /// a warning, because `change run` has always accepted such plans.
 void warn_of_unconverted_history(pg::Session& session, const revision::Revision& file, Plan& plan);
+
+/// Call it for each revision of a plan without freeze_role that updates prices or balances.
+void warn_of_unfrozen_backend(pg::Session& session, const revision::Revision& file, Plan& plan);
 
 /// Throws Error{refused, "price_history"} if the plan has that finding and hasn't started.
 void refuse_unconverted_history(const Change& change);

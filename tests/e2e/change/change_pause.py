@@ -267,6 +267,16 @@ class Pause(ChangeCase):
             self.write_cents("-- tapline: allow price_history: the unit stays\n" + REPRICE.format("* 100"))
             self.good("change", "apply", "--dir", self.files, "--confirm", WORD)
 
+    def test_a_plan_that_updates_prices_warns_unless_it_freezes_the_backend(self):
+        self.add_visits()
+        self.stage.cluster.rows("CREATE ROLE till LOGIN")
+        self.commit(aaaa=revision("aaaa", "visits", REPRICE.format("* 2"), REPRICE.format("/ 2")))
+        for settings, warns in (("", True), ('freeze_role = "till"\n', False)):
+            self.settings(self.SETTINGS + settings)
+            plan = self.good("change", "plan", "--title", "dearer", "--dir", self.files)
+            self.assertEqual("unfrozen_backend" in [finding["hazard"] for finding in plan["findings"]], warns)
+            self.good("change", "abandon", "--reason", "only the plan was wanted")
+
     def cents_are_approved(self):
         self.add_visits()
         self.stage.cluster.rows("UPDATE guests SET balance = 200")
