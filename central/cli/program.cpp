@@ -15,6 +15,7 @@
 #include "central/cli/ingest/takings.hpp"
 #include "central/cli/ops/rebuild.hpp"
 #include "central/cli/ops/setup.hpp"
+#include "central/cli/ops/uninstall.hpp"
 #include "central/cli/schema/rekey_commands.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/fleet_text.hpp"
@@ -59,7 +60,7 @@ constexpr VerbGroup verb_groups[] = {
     {"Commands to connect an existing database",
      " setup recognise stamp accepted rules environment maintainers grants import-alembic "
      "export-alembic "
-     "ensure-version sql-settings "},
+     "ensure-version sql-settings uninstall "},
     {"Commands to write revisions", " init revision merge edit lint snapshot verify-migrations "},
     {"Commands to inspect the schema", " current history heads bases branches show check diff "},
     {"Commands to migrate and back up", " upgrade downgrade change rekey backup rebuild audit "},
@@ -79,6 +80,7 @@ void add_commands(Command& app, Context& context, std::string_view wanted) {
         add_fleet_verbs,       add_alerts_commands,   add_rollout_commands,
         add_backup_verbs,      add_rebuild_command,   add_change_verbs,
         add_rekey_commands,    add_audit_verbs,       add_takings_command,
+        add_uninstall_command,
     };
     for (const auto add : families) {
         add(app, context);
@@ -90,7 +92,8 @@ void add_commands(Command& app, Context& context, std::string_view wanted) {
     }
 }
 
-/// A verb that no group names stays under "Subcommands", which tests/e2e/commands/manual.py reports.
+/// A verb that no group names stays under "Subcommands", which tests/e2e/commands/manual.py
+/// reports.
 void group_verbs(Command& app) {
     for (Command& verb : app.subcommands()) {
         for (const VerbGroup& group : verb_groups) {

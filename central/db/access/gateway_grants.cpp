@@ -297,6 +297,23 @@ std::vector<bar::Right> bar_rights_of_page(
     return all;
 }
 
+/// `role` is quoted. The privileges on single columns go with those on their tables.
+std::vector<std::string> revoke_all_sql(pg::Session& session, std::string_view role) {
+    std::set<std::string> schemas{"public", "tapline"};
+    for (const pg::Row row : session.query(granted_schemas_sql, role)) {
+        schemas.emplace(row.text(0));
+    }
+    std::vector<std::string> statements;
+    for (const auto& schema : schemas) {
+        for (const char* objects : {"ALL TABLES IN ", "ALL SEQUENCES IN ", ""}) {
+            statements.push_back(
+                fmt::format("REVOKE ALL ON {}SCHEMA {} FROM {}", objects, schema, role)
+            );
+        }
+    }
+    return statements;
+}
+
 GrantPlan plan_settling_grants(
     pg::Session& session,
     const std::string& role,
@@ -307,21 +324,7 @@ GrantPlan plan_settling_grants(
     const Names names = check_role(session, role, kind);
     refuse_other_kind(session, role, kind);
     GrantPlan plan{role, kind, {}};
-    auto& out = plan.statements;
-    // Of a column alone is taken with it (PostgreSQL, REVOKE, Notes).
-    std::set<std::string> schemas{"public", "tapline"};
-    for (const pg::Row row : session.query(granted_schemas_sql, names.role)) {
-        schemas.emplace(row.text(0));
-    }
-    for (const auto& schema : schemas) {
-        out.push_back(
-            fmt::format("REVOKE ALL ON ALL TABLES IN SCHEMA {} FROM {}", schema, names.role)
-        );
-        out.push_back(
-            fmt::format("REVOKE ALL ON ALL SEQUENCES IN SCHEMA {} FROM {}", schema, names.role)
-        );
-        out.push_back(fmt::format("REVOKE ALL ON SCHEMA {} FROM {}", schema, names.role));
-    }
+    auto& out = plan.statements = revoke_all_sql(session, names.role);
     if (revoke) {
         return plan;
     }
@@ -329,7 +332,7 @@ GrantPlan plan_settling_grants(
     const bool is_page = kind == page_kind;
     const auto theirs =
         is_page ? bar_rights_of_page(session, rules, role, guest_names) : rules.rights;
-    schemas = {"public", "tapline"};
+    std::set<std::string> schemas{"public", "tapline"};
     for (const auto& [table, right] : theirs) {
         schemas.insert(schema_of(table));
         if (table.find('.') == std::string::npos) {
@@ -422,6 +425,15 @@ std::vector<std::string> grant_rights_of_rules(pg::Session& session) {
     }
     transaction.commit();
     return changed;
+}
+
+std::vector<std::string> revoke_from_settling_roles_sql(pg::Session& session) {
+    std::vector<std::string> statements;
+    for (const pg::Row row : session.query(settling_roles_sql, gateway_kind, page_kind)) {
+        const auto of_role = revoke_all_sql(session, row.text(0));
+        statements.insert(statements.end(), of_role.begin(), of_role.end());
+    }
+    return statements;
 }
 
 GrantPlan plan_gateway_grants(pg::Session& session, const std::string& role, bool revoke) {

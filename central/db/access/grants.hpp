@@ -60,6 +60,9 @@ void run_grants(pg::Session& session, const GrantPlan& plan, bool revoke = false
 /// "missing_grants"} if this session's role can't grant them.
 [[nodiscard]] std::vector<std::string> grant_rights_of_rules(pg::Session& session);
 
+/// The statements that take every privilege from the recorded gateway and page roles.
+[[nodiscard]] std::vector<std::string> revoke_from_settling_roles_sql(pg::Session& session);
+
 /// Whether this session's role could change the schema: a superuser, or an owner.
 [[nodiscard]] bool may_change_schema(pg::Session& session);
 

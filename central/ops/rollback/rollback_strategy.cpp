@@ -69,7 +69,10 @@ RollbackStrategy choose(pg::Session& session, const Change& change) {
         return {RollbackMethod::restore, half + " is half done; `change run` could finish it"};
     }
     if (brings_tapline(change.planned())) {
-        return {RollbackMethod::restore, "the change installed tapline itself"};
+        return {
+            RollbackMethod::restore,
+            "the change installed tapline itself; `tapline-central uninstall` removes it without "
+            "losing any of the bar's rows"};
     }
     if (!change.rehearsal) {
         return {RollbackMethod::restore, "the last rehearsal failed, so no downgrade is proven"};

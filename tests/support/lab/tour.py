@@ -223,4 +223,5 @@ class Tour(PageCase):
         os.mkdir("etc")
         pathlib.Path("etc/central.toml").write_text(pathlib.Path(self.config).read_text().partition("[tls]")[0])
         self.run_central("setup --config etc/central.toml --name 127.0.0.1 --controller new "
-                         f"--listen 127.0.0.1:{free_port()} --no-start --confirm restored-PROD-OK")
+                         f"--listen 127.0.0.1:{free_port()} --no-start --confirm restored-PROD-OK",
+                         "uninstall --config etc/central.toml --force --confirm restored-PROD-OK")
