@@ -54,8 +54,8 @@ class OldPrograms(unittest.TestCase):
             self.assertGreaterEqual(len(endpoint.inserted), 5)
             self.assertEqual((verdict["lost"], verdict["doubled"]), (0, 0), json.dumps(verdict, indent=1))
             self.assertEqual(verdict["in_pours"], 300)
-            receipts = stage.cluster.one("SELECT count(*) FROM tapline.receipt")
-            self.assertEqual(receipts, 300 - len(endpoint.inserted), "one receipt per pour that we charged, no more")
+            receipts = stage.cluster.rows("SELECT count(*), count(*) FILTER (WHERE basis = 'booking') FROM tapline.receipt")
+            self.assertEqual(receipts, [(300, len(endpoint.inserted))], "each pour has one receipt that says who booked it")
             self.nobody_paid_twice(stage)
 
     def nobody_paid_twice(self, stage):

@@ -102,8 +102,8 @@ class Outage(unittest.TestCase):
         self.assertEqual({request.headers["X-Internal-Token"] for request in self.backend.received(SYNC)}, {TOKEN})
         self.assertEqual(unmarked(self.one.journal), 2, "only central's ack ends a pour")
         status = run_command("tapline-agent", ["status", "--json", "--status-file", self.one.agent.status_file])
-        (booked,) = [problem for problem in json.loads(status.stdout)["problems"] if problem["code"] == "backend_fallback"]
-        self.assertIn("2 waiting pours", booked["text"])
+        problems = {problem["code"]: problem["text"] for problem in json.loads(status.stdout)["problems"]}
+        self.assertIn("2 waiting pours", problems["backend_fallback"])
 
         self.central_returns()
         self.assert_books([1, 450], ["", *["booked_by_backend"] * 3])
