@@ -66,7 +66,7 @@ class Uninstall(ExistingBar):
         self.assertIn(self.cluster.one("SELECT pour_id::text FROM pours").encode(), kept.stdout)
         self.assertFalse(self.central("uninstall")["removed"])
 
-    @only_long("uninstall.test_it_names_what_is_left_and_keeps_every_row_of_the_bar")
+    @only_long("uninstall.it_names_what_is_left_and_keeps_every_row_of_the_bar")
     def test_it_drops_the_version_table_that_setup_made_and_setup_works_again(self):
         with closing(self.cluster.connect()) as connection:
             connection.cursor().execute(BASELINE)
