@@ -1,13 +1,12 @@
 #include "agent/journal/pours/recent_pours.hpp"
 
+#include "agent/journal/pours/uncharged.hpp"
 #include "common/pour.hpp"
 
 namespace tapline::journal {
 
 namespace {
 
-constexpr std::string_view sql_is_adopted =
-    "SELECT count(*) FROM pragma_table_info('pours') WHERE name = 'legacy_status'";
 constexpr std::string_view sql_recent_pours = R"sql(
 SELECT substr(client_tx_id, 1, 100), substr(short_id, 1, 8), substr(card_uid, 1, 50), tap_id, duration_ms, volume_ml,
        coalesce(tail_volume_ml, 0), price_cents,
@@ -22,7 +21,7 @@ FROM pours ORDER BY seq DESC LIMIT ?1
 
 std::vector<RecentPour> read_recent_pours(Database& database) {
     std::vector<RecentPour> pours;
-    if (database.integer(sql_is_adopted) == 0) {
+    if (!has_adopted_columns(database)) {
         return pours;
     }
     auto row = database.prepare(sql_recent_pours);

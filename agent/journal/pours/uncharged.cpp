@@ -55,8 +55,12 @@ void apply_clock_notes(
 
 }  // namespace
 
+bool has_adopted_columns(Database& database) {
+    return database.integer(sql_has_adopted_columns) != 0;
+}
+
 std::vector<UnchargedPour> read_uncharged(Database& database) {
-    const bool adopted = database.integer(sql_has_adopted_columns) != 0;
+    const bool adopted = has_adopted_columns(database);
     const auto notes = adopted ? std::make_optional(read_boots(database)) : std::nullopt;
     const std::string this_boot = boot_id();
     auto row = database.prepare(adopted ? sql_uncharged : sql_uncharged_before_adoption);

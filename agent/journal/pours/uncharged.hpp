@@ -34,4 +34,7 @@ struct UnchargedPour {
 /// Appends a refusal row (common/refusal_row.hpp). Throws if the journal isn't adopted.
 void append_refusal(Database& database, const std::string& card_uid, std::int64_t tap_id);
 
+/// False while the journal is still in the tap's own format.
+[[nodiscard]] bool has_adopted_columns(Database& database);
+
 }  // namespace tapline::journal
