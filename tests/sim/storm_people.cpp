@@ -77,9 +77,6 @@ void Storm::start_pour(Device& device, int tries) {
         bar_.close_valve(done);
         if (device.has_power() && device.clock.boots() == boot) {
             record_pour(device, done);
-            if (options_.backend_fallback) {
-                after(up_to_ms(2'500), [this, &device, done] { offer_pour(device, done); });
-            }
         }
     });
 }
@@ -97,6 +94,9 @@ void Storm::record_pour(Device& device, const PourTry& pour) {
             device.end_pour();
             after(noticed, [&device] { device.wake(); });
         });
+    }
+    if (options_.backend_fallback) {
+        after(up_to_ms(2'500), [this, &device, pour] { offer_pour(device, pour); });
     }
 }
 
