@@ -186,7 +186,7 @@ class Outage(unittest.TestCase):
     @needs_old_release
     def test_older_central_charges_no_booked_pour_again(self):
         self.central.sigkill()
-        self.stage.verb("downgrade", "--lineage", "tapline", OLD_HEAD, "--yes")
+        self.stage.verb("downgrade", "--lineage", "tapline", OLD_HEAD)
         use_old(self.central)
         self.two.pour(self.bob, 200)
         self.answered(CHARGED)
