@@ -1,4 +1,5 @@
 add_subdirectory(pg)
+add_subdirectory(level)
 add_subdirectory(sql)
 add_subdirectory(settling_rules)
 add_subdirectory(access)

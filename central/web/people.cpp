@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
@@ -132,14 +133,7 @@ Role role_of(std::string_view word) {
 
 void require_page_tables(pg::Session& session) {
     if (session.run(has_page_tables_sql).empty()) {
-        throw Error(
-            ErrorKind::refused,
-            "behind_head",
-            "the page, accounts and bar names require the revision t0009_page, which this database "
-            "lacks",
-            "run `tapline-central upgrade`, on production in a change (`tapline-central change "
-            "plan`)"
-        );
+        level::throw_missing(level::Feature::page, "the page");
     }
 }
 

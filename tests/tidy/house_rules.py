@@ -28,6 +28,10 @@ FENCES = {
                             "central/db/sql/parse_tree", "central/schema/migration/", "central/schema/alembic_import/", "bench/"),
 }
 
+# The runner creates its own tables, and the other two write scripts that psql runs later.
+MAY_PROBE_LEVEL = ("central/db/level/", "central/schema/revision/ledger.cpp", "central/db/access/environment.cpp",
+                   "central/ops/change/money_unit.cpp")
+
 
 def strip(text):
     """Comments and strings become blanks of the same length, so that line numbers stay."""
@@ -51,6 +55,12 @@ def include_rule(path, text):
     for pattern, homes in FENCES.items():
         if re.search(r"^#include " + pattern, text, flags=re.M) and not str(path).startswith(homes):
             yield f"{path}: {pattern} is included outside its fence"
+
+
+def level_rule(path, text):
+    probe = r"""to_regclass\('tapline\.\w+'\)( IS|")|has_table\(\w+, "tapline\."""
+    if re.search(probe, text) and not str(path).startswith(MAY_PROBE_LEVEL):
+        yield f"{path}: probes for one of tapline's tables; ask central/db/level"
 
 
 def long_rule(scripts):
@@ -87,6 +97,7 @@ def main():
             broken += co_await_rule(path, strip(text))
             broken += include_rule(path, text)
             if folder != "bench":
+                broken += level_rule(path, text)
                 includes[str(path)] = re.findall(r'^#include "([^"]+)"', text, flags=re.M)
             lines = text.count("\n")
             if lines > 400:
@@ -111,6 +122,8 @@ def self_test():
     assert all(list(co_await_rule("x", strip(text))) for text in bad)
     assert not any(list(co_await_rule("x", strip(text))) for text in good)
     assert list(include_rule(pathlib.PurePosixPath("agent/sync/x.cpp"), "#include <libpq-fe.h>\n"))
+    assert list(level_rule("x", "to_regclass('tapline.gap') IS NULL")) and list(level_rule("x", 'has_table(s, "tapline.gap")'))
+    assert not list(level_rule("x", "has_table_privilege(to_regclass('tapline.gap'), 'SELECT')"))
     test_module_rules()
     assert list(path_rule("x", "`agent/gone.cpp`"))
     a, b = pathlib.Path("e2e/one/a.py"), pathlib.Path("e2e/two/a.py")

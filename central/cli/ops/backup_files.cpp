@@ -9,6 +9,7 @@
 #include "central/cli/ops/backup_sources.hpp"
 #include "central/cli/ops/backup_work.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/ingest/fleet/backups.hpp"
 #include "central/ops/backup/restore.hpp"
@@ -185,7 +186,7 @@ void restore(const Context& context, const BackupFileOptions& options) {
 /// Those of other tools, which central only knows by name.
 void add_foreign(Json& json, std::string& text, const Context& context, const Store& store) {
     pg::Session session(context.connect_options());
-    if (!change::has_table(session, "tapline.backup")) {
+    if (!level::has(session, level::Feature::backups)) {
         return;
     }
     for (const auto& one : fleet::list_backups(session)) {

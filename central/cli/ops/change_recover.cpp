@@ -10,6 +10,7 @@
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/ingest/settle/decide.hpp"
 #include "central/ops/change/notice.hpp"
 #include "central/ops/change/pause.hpp"
@@ -139,7 +140,7 @@ ChargesReport report_charges(
     command += fmt::format(" --reason '{} was rolled back'", record.id());
     try {
         pg::Session session(context.connect_options());
-        if (!change::has_table(session, "tapline.price_history")) {
+        if (!level::has(session, level::Feature::price_history)) {
             return {"", nullptr};
         }
         constexpr std::int64_t max_guests = 20;

@@ -11,6 +11,7 @@
 #include "central/cli/support/duration.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/ops/change/gates.hpp"
 #include "central/ops/change/migrate.hpp"
 #include "central/ops/change/pause.hpp"
@@ -40,7 +41,7 @@ std::string hold_text(
     const bool converts_online = !plan.conversion.empty() && !options.hold_all &&
                                  plan.backup_outside_hold && !plan.outside_hold.empty() &&
                                  plan.kept_in_hold.empty();
-    return !change::has_holds(session) || converts_online
+    return !level::has(session, level::Feature::holds) || converts_online
                ? "without a hold"
                : fmt::format(
                      "with taps on hold for up to {} min (longer if the steps need it)",

@@ -10,6 +10,7 @@
 
 #include "central/db/access/grants.hpp"
 #include "central/db/access/role.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "common/error.hpp"
 
@@ -133,9 +134,6 @@ WHERE a.adrelid = to_regclass($1) ORDER BY 1
 constexpr std::string_view has_keg_size_sql =
     "SELECT FROM pg_attribute WHERE attrelid = to_regclass('public.kegs')"
     " AND attname = 'initial_volume_ml'";
-constexpr std::string_view has_page_sql = "SELECT to_regclass('tapline.page_account') IS NOT NULL";
-constexpr std::string_view has_charge_tables_sql =
-    "SELECT to_regclass('tapline.period') IS NOT NULL";
 // $1 role, $2 table, $3 quoted column. A privilege on the whole table isn't one that we gave.
 constexpr std::string_view has_column_grant_sql =
     "SELECT has_column_privilege($1::name, $2::text, (parse_ident($3))[1], 'SELECT')"
@@ -275,7 +273,7 @@ std::vector<bar::Right> bar_rights_of_page(
     if (!session.run(has_keg_size_sql).empty()) {
         all.push_back({"public.kegs", "SELECT (initial_volume_ml)"});
     }
-    if (session.run(has_charge_tables_sql)[0].boolean(0)) {
+    if (level::has(session, level::Feature::periods)) {
         all.insert(all.end(), rules.operator_rights.begin(), rules.operator_rights.end());
         add_rights_to_read(session, rules.search, all);
         add_rights_to_read(session, rules.kegs, all);
@@ -444,13 +442,8 @@ GrantPlan plan_page_grants(
     pg::Session& session, const std::string& role, bool revoke, GuestNames guest_names
 ) {
     GrantPlan plan = plan_settling_grants(session, role, revoke, page_kind, guest_names);
-    if (!revoke && !session.run(has_page_sql)[0].boolean(0)) {
-        throw Error(
-            ErrorKind::refused,
-            "behind_head",
-            "this database lacks the revision t0009_page, which has the page's tables",
-            "run `tapline-central upgrade` first"
-        );
+    if (!revoke && !level::has(session, level::Feature::page)) {
+        level::throw_missing(level::Feature::page, "the page's role");
     }
     return plan;
 }

@@ -1,3 +1,3 @@
 tapline_library(tapline_compat
     SOURCES blockers.cpp contract.cpp verdict.cpp words.cpp
-    LINK tapline_revision tapline_pg tapline_common)
+    LINK tapline_revision tapline_level tapline_common)

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
 #include "common/counted.hpp"
@@ -25,8 +26,7 @@ constexpr std::string_view sides_sql = R"sql(
         AND g.granted_at >= s.last_seen)
     ORDER BY s.journal_id, s.epoch, s.last_seen DESC
 )sql";
-// A change that brings t0007 asks first: copies aren't told apart before it.
-constexpr std::string_view has_sides_sql = "SELECT to_regclass('tapline.journal_side') IS NOT NULL";
+// Copies aren't told apart before t0007.
 constexpr std::string_view no_sides_sql =
     "SELECT NULL::uuid AS journal_id, NULL::bigint AS epoch, NULL::text AS revision, "
     "NULL::text AS oldest_unacked_revision, NULL::bigint AS depth, NULL::bigint AS max_seq, "
@@ -141,7 +141,7 @@ constexpr std::string_view reads_published_sql =
     "SELECT has_table_privilege(to_regclass('tapline.user_revision'), 'SELECT') IS TRUE";
 
 std::string streams(pg::Session& session) {
-    const bool has_sides = session.run(has_sides_sql)[0].boolean(0);
+    const bool has_sides = level::has(session, level::Feature::epochs);
     return fmt::format(fmt::runtime(streams_sql), has_sides ? sides_sql : no_sides_sql);
 }
 

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/lock.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "common/counted.hpp"
 #include "common/revision/user_revisions.hpp"
 #include "common/strings.hpp"
@@ -13,9 +14,7 @@ namespace tapline::compat {
 
 namespace {
 
-constexpr std::string_view tables_sql =
-    "SELECT to_regclass($1) IS NOT NULL,"
-    " to_regclass('tapline.controller') IS NOT NULL";
+constexpr std::string_view tables_sql = "SELECT to_regclass($1) IS NOT NULL";
 constexpr std::string_view any_controller_sql = "SELECT EXISTS (SELECT FROM tapline.controller)";
 constexpr std::string_view take_lock_sql = "SELECT pg_advisory_xact_lock($1::bigint)";
 constexpr std::string_view is_fixed_sql =
@@ -63,11 +62,11 @@ void write_minimum(pg::Session& session, const Contract& contract, const std::st
 
 /// False: there is no fleet, nor a place to write the minimum down.
 bool has_fleet(pg::Session& session, const Contract& contract) {
-    const auto tables = session.query(tables_sql, minimum_table(contract));
-    if (tables[0].boolean(0)) {
+    if (has_tables(session, contract)) {
         return true;
     }
-    if (tables[0].boolean(1) && session.run(any_controller_sql)[0].boolean(0)) {
+    if (level::has(session, level::Feature::settling) &&
+        session.run(any_controller_sql)[0].boolean(0)) {
         throw Error(
             ErrorKind::refused,
             "fleet_unknown",

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/pipeline.hpp"
 #include "central/db/settling_rules/analysis.hpp"
@@ -74,13 +75,10 @@ JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND a.attnotnull
 WHERE c.relname = $2 AND (n.nspname = $1 OR $1 = '' AND pg_table_is_visible(c.oid))
 )sql";
 
-constexpr std::string_view ours_sql =
-    "SELECT to_regclass('tapline.price_history') IS NOT NULL, "
-    "to_regclass('tapline.settling_rules') IS NOT NULL";
 // `grants` gives the rights on all these tables at once, so a few stand for the rest. A role that
 // creates cursors is that of `serve`, which needs more than to read.
 constexpr std::string_view optional_tables_sql = R"sql(
-SELECT (to_regclass('tapline.period') IS NOT NULL
+SELECT ({}
     AND has_table_privilege(to_regclass('tapline.correction'), 'SELECT')
     AND has_table_privilege(to_regclass('tapline.gap'), 'SELECT')
     AND (NOT has_table_privilege(to_regclass('tapline.cursor'), 'INSERT')
@@ -90,10 +88,6 @@ SELECT (to_regclass('tapline.period') IS NOT NULL
     AND has_table_privilege(to_regclass('tapline.pour_value'), 'SELECT')
     AND (NOT has_table_privilege(to_regclass('tapline.receipt'), 'INSERT')
         OR has_table_privilege(to_regclass('tapline.pour_value'), 'INSERT'))) IS TRUE
-)sql";
-// The runner may have made pour_value ahead of its revision.
-constexpr std::string_view rollout_tables_exist_sql = R"sql(
-SELECT to_regclass('tapline.user_journal_minimum') IS NOT NULL AND to_regclass('tapline.pour_value') IS NOT NULL
 )sql";
 constexpr std::string_view stored_sql =
     "SELECT name, body FROM tapline.settling_rules ORDER BY place LIMIT 100";
@@ -171,7 +165,11 @@ struct RuleCandidates {
 };
 
 RuleCandidates read_candidates(pg::Session& session) {
-    const pg::Result ours = session.run(ours_sql);
+    const pg::Result ours = session.run(fmt::format(
+        "SELECT {}, {}",
+        level::has_sql(level::Feature::price_history),
+        level::has_sql(level::Feature::stored_rules)
+    ));
     const auto& built_in = ours[0].boolean(0) ? built_in_rules() : built_in_rules_without_prices();
     std::vector<const Rules*> newest_first;
     std::vector<StoredRules> stored;
@@ -316,8 +314,7 @@ const Rules* adapt_to_database(
     rules.has_charge_records = tables.charge_records;
     rules.has_rollout_tables = tables.rollouts;
     rules.charge_records_denied =
-        !rules.has_charge_records &&
-        session.run("SELECT to_regclass('tapline.period') IS NOT NULL")[0].boolean(0);
+        !rules.has_charge_records && level::has(session, level::Feature::periods);
     std::string variant = fmt::format(
         "{};{};{};{};{};{};{};{};{}",
         rules.keeps_utc,
@@ -399,7 +396,8 @@ Chosen choose_by_mark(
 }  // namespace
 
 OptionalTables optional_tables(pg::Session& session) {
-    const pg::Result usable = session.run(optional_tables_sql);
+    const pg::Result usable =
+        session.run(fmt::format(optional_tables_sql, level::has_sql(level::Feature::periods)));
     return {usable[0].boolean(0), usable[0].boolean(0) && usable[0].boolean(1)};
 }
 
@@ -415,7 +413,8 @@ void require_rollout_tables(pg::Session& session) {
     if (has_rollout_tables(session)) {
         return;
     }
-    if (session.run(rollout_tables_exist_sql)[0].boolean(0)) {
+    if (level::has(session, level::Feature::rollouts) &&
+        level::has(session, level::Feature::pour_values)) {
         throw Error(
             ErrorKind::refused,
             "missing_grants",
@@ -423,12 +422,7 @@ void require_rollout_tables(pg::Session& session) {
             "as the database's owner, repeat `tapline-central grants` for this role"
         );
     }
-    throw Error(
-        ErrorKind::refused,
-        "behind_head",
-        "this command needs the revision t0017_pour_values, which this database lacks",
-        "run `tapline-central upgrade`, on production in a change (`tapline-central change apply`)"
-    );
+    level::throw_missing(level::Feature::pour_values, "this command");
 }
 
 Situation inspect_schema(pg::Session& session) {

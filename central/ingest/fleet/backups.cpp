@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -43,8 +44,6 @@ SELECT b.backup_id, to_char(b.begun_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI
     (SELECT count(*) FROM tapline.backup_cursor k WHERE k.backup_id = b.backup_id)
 FROM tapline.backup b ORDER BY b.begun_at DESC LIMIT 100
 )sql";
-constexpr std::string_view records_backups_sql =
-    "SELECT to_regclass('tapline.backup') IS NOT NULL AND NOT pg_is_in_recovery()";
 // The column exists since t0019.
 constexpr std::string_view verified_backup_sql =
     "SELECT to_jsonb(b) ? 'copied_at' FROM tapline.backup b "
@@ -77,7 +76,9 @@ std::int64_t allow_pruning(pg::Session& session, const std::string& id) {
 }  // namespace
 
 bool records_backups(pg::Session& session) {
-    return session.run(records_backups_sql)[0].boolean(0);
+    return session
+        .run("SELECT NOT pg_is_in_recovery() AND " + level::has_sql(level::Feature::backups))[0]
+        .boolean(0);
 }
 
 BegunBackup begin_backup(pg::Session& session, const std::string& note, const std::string& who) {

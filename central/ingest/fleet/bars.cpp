@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/pours/bar_days.hpp"
 #include "common/error.hpp"
@@ -96,19 +97,6 @@ UPDATE tapline.bar SET removed = true WHERE name = $1
 AND (EXISTS (SELECT FROM tapline.former_bar WHERE bar = $1) OR EXISTS (SELECT FROM tapline.archived_takings WHERE bar = $1))
 )sql";
 
-bool has_bar_days(pg::Session& session) {
-    return !session.run("SELECT to_regclass('tapline.former_bar')")[0].is_null(0);
-}
-
-[[noreturn]] void throw_needs_revision(std::string_view feature, std::string_view revision) {
-    throw Error(
-        ErrorKind::refused,
-        "behind_head",
-        fmt::format("{} needs the revision {}, which this database lacks", feature, revision),
-        "run `tapline-central upgrade`, or in production `tapline-central change apply`"
-    );
-}
-
 std::string find_time_zone(pg::Session& session, const std::string& name) {
     const pg::Result rows = session.query(find_time_zone_sql, printable(name));
     if (rows.empty()) {
@@ -173,9 +161,7 @@ void move_devices(
     const std::string& name,
     const std::string& who
 ) {
-    if (session.run("SELECT to_regclass('tapline.page_account')")[0].is_null(0)) {
-        throw_needs_revision("a device's bar", "t0009_page");
-    }
+    level::require(session, level::Feature::page, "a device's bar");
     for (const std::string& device : devices) {
         if (session.query(move_device_sql, device, name, who).affected() == 0) {
             throw Error(
@@ -259,9 +245,7 @@ void check_bar_name(const std::string& name) {
 }
 
 void require_bar_days(pg::Session& session, std::string_view feature) {
-    if (!has_bar_days(session)) {
-        throw_needs_revision(feature, "t0021_bar_days");
-    }
+    level::require(session, level::Feature::bar_days, feature);
 }
 
 std::vector<std::string> bar_names(pg::Session& session) {
@@ -317,7 +301,7 @@ Bar set_bar(
                                 ? std::nullopt
                                 : std::optional(parse_day_start(update.day_start));
         store_day_start(session, record.name, minute);
-    } else if (record.hours == OpeningHours() && record.day_start_minute != 0 && has_bar_days(session)) {
+    } else if (record.hours == OpeningHours() && record.day_start_minute != 0 && level::has(session, level::Feature::bar_days)) {
         // A bar that closes for a while must not have its past nights cut at midnight.
         store_day_start(session, record.name, record.day_start_minute);
     }
@@ -393,7 +377,7 @@ std::map<std::string, std::int64_t> assign_to_bar(
 void create_bar(pg::Session& session, const std::string& name) {
     check_bar_name(name);
     session.query(create_and_lock_bar_sql, name);
-    if (has_bar_days(session)) {
+    if (level::has(session, level::Feature::bar_days)) {
         session.query("UPDATE tapline.bar SET removed = false WHERE name = btrim($1)", name);
     }
 }
@@ -408,7 +392,8 @@ void place_device(
 }
 
 void drop_empty_bar(pg::Session& session, const std::string& name) {
-    if (!has_bar_days(session) || session.query(mark_bar_removed_sql, name).affected() == 0) {
+    if (!level::has(session, level::Feature::bar_days) ||
+        session.query(mark_bar_removed_sql, name).affected() == 0) {
         session.query("DELETE FROM tapline.bar WHERE name = $1", name);
     }
 }

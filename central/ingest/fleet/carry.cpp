@@ -6,15 +6,13 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/ingest/fleet/image_tokens.hpp"
 
 namespace tapline::fleet {
 
 namespace {
-
-constexpr std::string_view has_devices_sql =
-    "SELECT to_regclass('tapline.certificate') IS NOT NULL";
 
 // $1 journals that send again; NULL: all do
 constexpr std::string_view stays_sql =
@@ -165,7 +163,8 @@ void carry_fleet(
     }
     pg::Params journals;
     again ? journals.add(sending) : journals.add(nullptr);
-    if (!from.run(has_devices_sql)[0].boolean(0) || !to.run(has_devices_sql)[0].boolean(0)) {
+    if (!level::has(from, level::Feature::certificates) ||
+        !level::has(to, level::Feature::certificates)) {
         return;
     }
     for (const Table& table : tables) {
@@ -173,8 +172,8 @@ void carry_fleet(
             from.exec_params(fmt::format("{}{}", table.read, stays_sql), journals);
         to.query(table.write, rows[0].text(0));
     }
-    if (from.run(has_image_tokens_sql)[0].boolean(0) &&
-        to.run(has_image_tokens_sql)[0].boolean(0)) {
+    if (level::has(from, level::Feature::fleet_upkeep) &&
+        level::has(to, level::Feature::fleet_upkeep)) {
         carry_t0018_tables(from, to);
     }
     const std::int64_t last = to.run(last_event_sql)[0].integer(0);

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <openssl/crypto.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/admission.hpp"
 #include "central/ingest/fleet/code.hpp"
@@ -233,7 +234,7 @@ EnrollOutcome enroll_with_image_token(
     const pki::Request& csr,
     const std::string& from
 ) {
-    if (!session.run(has_image_tokens_sql)[0].boolean(0)) {
+    if (!level::has(session, level::Feature::fleet_upkeep)) {
         return problems::code_wrong();
     }
     const std::string id = code_id(request.code);

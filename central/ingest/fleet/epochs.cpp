@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/controller_rows.hpp"
 #include "central/ingest/fleet/problems.hpp"
@@ -154,7 +155,8 @@ Start find_start(
         hashes.bytes(settle::hash_bytes(point.hash));
     }
     Start start;
-    const std::string_view archived = settle::has_periods(session) ? archived_point_sql : "NULL";
+    const std::string_view archived =
+        level::has(session, level::Feature::periods) ? archived_point_sql : "NULL";
     const std::string sql =
         fmt::format(fmt::runtime(common_point_sql), fmt::arg("archived", archived));
     for (const auto row :

@@ -2,15 +2,14 @@
 
 #include <chrono>
 
+#include "central/db/level/schema_level.hpp"
+
 namespace tapline::fleet {
 
 namespace {
 
 constexpr std::chrono::milliseconds findings_lock_timeout{200};
 constexpr std::chrono::milliseconds findings_statement_timeout{2'000};
-
-constexpr std::string_view has_findings_sql =
-    "SELECT to_regclass('tapline.page_account') IS NOT NULL";
 
 // A check that failed last time too keeps its `since`, although its figures may have changed.
 constexpr std::string_view store_findings_sql = R"sql(
@@ -24,10 +23,6 @@ WHERE c.name = $1 RETURNING true
 
 }  // namespace
 
-bool has_page_revision(pg::Session& session) {
-    return session.run(has_findings_sql)[0].boolean(0);
-}
-
 bool store_findings(
     pg::Session& session, const std::string& controller, const wire::Findings& findings
 ) {
@@ -35,7 +30,7 @@ bool store_findings(
     pg::Transaction transaction(session, "SET LOCAL synchronous_commit = off");
     session.set_local_timeouts(findings_lock_timeout, findings_statement_timeout);
     const bool stored =
-        has_page_revision(session) &&
+        level::has(session, level::Feature::page) &&
         !session.query(store_findings_sql, controller, wire::encode(findings)).empty();
     transaction.commit();
     return stored;

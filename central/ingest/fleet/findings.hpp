@@ -8,9 +8,6 @@
 
 namespace tapline::fleet {
 
-/// Whether t0009_page is applied, which gives controllers their findings and their bar.
-[[nodiscard]] bool has_page_revision(pg::Session& session);
-
 /// Replaces the earlier ones. false: the controller is unknown, or the database lacks t0009_page.
 [[nodiscard]] bool store_findings(
     pg::Session& session, const std::string& controller, const wire::Findings& findings

@@ -2,6 +2,7 @@
 
 #include <string_view>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/bars.hpp"
 #include "central/ingest/fleet/code.hpp"
@@ -42,14 +43,7 @@ WHERE t.revoked_at IS NULL AND k.state = 'pending' AND c.status = 'pending' ORDE
 )sql";
 
 void require_image_tokens(pg::Session& session) {
-    if (!session.run(has_image_tokens_sql)[0].boolean(0)) {
-        throw Error(
-            ErrorKind::refused,
-            "behind_head",
-            "image tokens need the revision t0018_fleet",
-            "run `tapline-central upgrade`, or in production `tapline-central change apply`"
-        );
-    }
+    level::require(session, level::Feature::fleet_upkeep, "an image token");
 }
 
 }  // namespace

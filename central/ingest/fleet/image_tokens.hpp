@@ -13,9 +13,6 @@
 
 namespace tapline::fleet {
 
-inline constexpr const char* has_image_tokens_sql =
-    "SELECT to_regclass('tapline.image_token') IS NOT NULL";
-
 struct ImageToken {
     std::string id;
     std::string state;  ///< valid, used_up, expired or revoked

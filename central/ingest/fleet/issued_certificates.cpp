@@ -1,10 +1,12 @@
 #include "central/ingest/fleet/issued_certificates.hpp"
 
+#include "central/db/level/schema_level.hpp"
+
 namespace tapline::fleet {
 
 std::vector<pki::Certificate> issued_certificates(pg::Session& session) {
     std::vector<pki::Certificate> certificates;
-    if (session.run("SELECT to_regclass('tapline.certificate') IS NULL")[0].boolean(0)) {
+    if (!level::has(session, level::Feature::certificates)) {
         return certificates;
     }
     const pg::Result newest = session.run(

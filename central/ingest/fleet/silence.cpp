@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 
 namespace tapline::fleet {
@@ -18,10 +19,6 @@ constexpr pg::Statement insert_agent_change{
     "silence_note",
     "INSERT INTO tapline.controller_event (controller, action, who, detail)"
     " VALUES ($1::text, 'agent_changed', $1::text, $2::text || ' -> ' || $3::text)"};
-
-constexpr std::string_view has_heartbeat_sql =
-    "SELECT FROM pg_attribute WHERE attrelid = 'tapline.journal'::regclass AND attname = "
-    "'heartbeat_s'";
 
 // An agent that is busy with a backlog may send pours and no hello. The heartbeat, {}, is that of
 // the latest hello.
@@ -102,8 +99,7 @@ class AgentHistory {
 }  // namespace
 
 std::string heartbeat_sql(pg::Session& session) {
-    // The column comes with t0018_fleet.
-    return session.run(has_heartbeat_sql).empty()
+    return !level::has(session, level::Feature::fleet_upkeep)
                ? std::to_string(default_heartbeat_s)
                : fmt::format("greatest(j.heartbeat_s, {})", default_heartbeat_s);
 }

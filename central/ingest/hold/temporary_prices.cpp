@@ -1,12 +1,10 @@
 #include "central/ingest/hold/temporary_prices.hpp"
 
+#include "central/db/level/schema_level.hpp"
+
 namespace tapline::hold {
 
 namespace {
-
-constexpr std::string_view has_history_sql = R"sql(
-SELECT to_regclass('tapline.price_history') IS NOT NULL AND to_regclass('tapline.revision_progress') IS NOT NULL
-)sql";
 
 // Settling rules read only the old prices. The new ones stay, so that settling can recognise an
 // authorisation at a temporary price. A duration is measured before it is logged, hence the margin.
@@ -29,7 +27,8 @@ WHERE p.beverage_id = r.beverage_id AND p.changed_at >= r.since AND p.old_price_
 }  // namespace
 
 void void_temporary_prices(pg::Session& session, std::int64_t hold_id) {
-    if (session.run(has_history_sql)[0].boolean(0)) {
+    if (level::has(session, level::Feature::price_history) &&
+        level::has(session, level::Feature::revision_progress)) {
         session.query(void_prices_sql, hold_id);
     }
 }

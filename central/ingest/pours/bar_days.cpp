@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "common/error.hpp"
@@ -16,7 +17,7 @@ namespace {
 
 constexpr std::string_view readable_bar_tables_sql = R"sql(
 SELECT quote_literal(coalesce(nullif($1, ''), current_setting('TimeZone'))),
-    CASE WHEN to_regclass('tapline.page_account') IS NOT NULL THEN has_table_privilege('tapline.controller', 'SELECT') END,
+    CASE WHEN {} THEN has_table_privilege('tapline.controller', 'SELECT') END,
     has_table_privilege(to_regclass('tapline.bar'), 'SELECT'),
     has_table_privilege(to_regclass('tapline.former_bar'), 'SELECT')
         AND has_table_privilege(to_regclass('tapline.former_controller'), 'SELECT')
@@ -65,7 +66,9 @@ CROSS JOIN LATERAL (SELECT coalesce(place_device.bar, '') AS bar) place
 }  // namespace
 
 BarDays::BarDays(pg::Session& session, const std::string& zone) : session_(&session) {
-    const pg::Result found = session.query(readable_bar_tables_sql, zone);
+    const pg::Result found = session.query(
+        fmt::format(readable_bar_tables_sql, level::has_sql(level::Feature::page)), zone
+    );
     pg::decode_into(found[0], quoted_zone_, reads_names_, reads_bars_, reads_history_);
 }
 

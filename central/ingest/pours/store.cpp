@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/statements.hpp"
 #include "common/error.hpp"
@@ -82,7 +83,7 @@ void require_charge_records(pg::Session& session) {
     if (bar::has_charge_records(session)) {
         return;
     }
-    if (session.run("SELECT to_regclass('tapline.period') IS NOT NULL")[0].boolean(0)) {
+    if (level::has(session, level::Feature::periods)) {
         throw Error(
             ErrorKind::refused,
             "missing_grants",
@@ -90,12 +91,7 @@ void require_charge_records(pg::Session& session) {
             "as the database's owner, repeat `tapline-central grants` for this role"
         );
     }
-    throw Error(
-        ErrorKind::refused,
-        "behind_head",
-        "this command needs the revision t0014_periods, which this database lacks",
-        "run `tapline-central upgrade`, on production in a change (`tapline-central change apply`)"
-    );
+    level::throw_missing(level::Feature::periods, "this command");
 }
 
 Scope::Scope(pg::Session& session) {

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/settling_rules/settings.hpp"
@@ -167,7 +168,7 @@ class TakingsReader {
     }
 
     void check_archives() {
-        if (session_.run("SELECT to_regclass('tapline.period')")[0].is_null(0)) {
+        if (!level::has(session_, level::Feature::periods)) {
             return;
         }
         require_charge_records(session_);

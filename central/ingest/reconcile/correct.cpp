@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/array.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/settings.hpp"
@@ -14,8 +15,6 @@ namespace tapline::reconcile {
 
 namespace {
 
-constexpr std::string_view has_prices_sql =
-    "SELECT to_regclass('tapline.price_history') IS NOT NULL";
 constexpr std::string_view beverage_sql =
     "WITH {bar} SELECT b.beverage_id FROM bar_beers b"
     " WHERE b.name = $1 OR b.beverage_id::text = $1 LIMIT 1";
@@ -131,15 +130,7 @@ std::vector<MispricedPour> find_mispriced(
     const std::optional<KnownPrice>& price
 ) {
     books.require_accounts("prices can't be corrected");
-    if (!books.session().run(has_prices_sql)[0].boolean(0)) {
-        throw Error(
-            ErrorKind::refused,
-            "behind_head",
-            "this database keeps no price history yet: schema tapline is behind t0008",
-            "run `tapline-central upgrade`, on production in a change (`tapline-central change "
-            "plan`)"
-        );
-    }
+    level::require(books.session(), level::Feature::price_history, "correcting prices");
     std::optional<std::string> beverage_id, per_liter, from, until;
     if (price) {
         const pg::Result beverages = books.query(beverage_sql, price->beverage);

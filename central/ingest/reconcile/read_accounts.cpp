@@ -2,15 +2,13 @@
 
 #include <map>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "common/error.hpp"
 
 namespace tapline::reconcile {
 
 namespace {
-
-constexpr std::string_view has_balances_sql =
-    "SELECT to_regclass('tapline.balance_change') IS NOT NULL";
 
 // $1 the account's key or NULL, $2 'guest' or 'keg'. A pour of ours is one with a receipt; where it
 // stands now doesn't matter. No opening is older than {closed}; the tests against it are for
@@ -245,15 +243,7 @@ void add_document(Account& account, const Document& document) {
 }  // namespace
 
 void must_have_balances(pg::Session& session) {
-    if (!session.run(has_balances_sql)[0].boolean(0)) {
-        throw Error(
-            ErrorKind::refused,
-            "behind_head",
-            "this database keeps no record of balances: schema tapline is behind t0003",
-            "check which database DATABASE_URL names; if it is the right one, run "
-            "`tapline-central upgrade`"
-        );
-    }
+    level::require(session, level::Feature::balance_history, "reconciling");
 }
 
 std::vector<Account> read_accounts(

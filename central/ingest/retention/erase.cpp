@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/names.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
@@ -201,7 +202,7 @@ void remember_own_pours(const pours::Store& store, const std::string& guest_id) 
 }
 
 void erase_added_values(const pours::Store& store, const std::string& guest_id, RowsByTable& rows) {
-    if (store.session().run("SELECT to_regclass('tapline.pour_value')")[0].is_null(0)) {
+    if (!level::has(store.session(), level::Feature::pour_values)) {
         return;
     }
     const bar::SqlStatement& bar_pours = store.rules().pours;

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/pg/texts.hpp"
@@ -20,9 +21,8 @@ namespace tapline::settle {
 namespace {
 
 // A restore discards what settling wrote into a bar's own tables, and their corrections with it.
-constexpr std::string_view has_standard_corrections_sql = R"sql(
-SELECT to_regclass('tapline.correction') IS NOT NULL
-    AND NOT EXISTS (SELECT FROM tapline.setting WHERE key = 'tables' AND value = 'own')
+constexpr std::string_view no_own_tables_sql = R"sql(
+SELECT NOT EXISTS (SELECT FROM tapline.setting WHERE key = 'tables' AND value = 'own')
 )sql";
 
 constexpr std::string_view corrected_pours_sql =
@@ -120,11 +120,16 @@ bool try_draw(pg::Session& to, const std::string& keg_id, const Draw& draw) {
     }
 }
 
+bool has_standard_corrections(pg::Session& session) {
+    return level::has(session, level::Feature::corrections) &&
+           session.run(no_own_tables_sql)[0].boolean(0);
+}
+
 }  // namespace
 
 CorrectionCarrier::CorrectionCarrier(pg::Session& from, pg::Session& to)
-    : from_(from), to_(to), has_corrections_(from.run(has_standard_corrections_sql)[0].boolean(0)) {
-    if (has_corrections_ && to.run(has_standard_corrections_sql)[0].boolean(0)) {
+    : from_(from), to_(to), has_corrections_(has_standard_corrections(from)) {
+    if (has_corrections_ && has_standard_corrections(to)) {
         copy_sql_ = make_copy_corrections_sql(from, to);
     }
     if (has_corrections_ && copy_sql_.empty()) {
@@ -139,7 +144,7 @@ void CorrectionCarrier::carry(const AdjustmentHandler& handle) {
         return;
     }
     std::map<std::string, std::int64_t> last_restored;
-    if (to_.run(has_standard_corrections_sql)[0].boolean(0)) {
+    if (has_standard_corrections(to_)) {
         for (const pg::Row row : to_.run(corrected_pours_sql)) {
             last_restored.emplace(row.text(0), row.integer(1));
         }
@@ -168,10 +173,10 @@ void carry_write_offs(
     const std::vector<std::string>& resending,
     const std::set<std::string>& whole_kegs
 ) {
-    if (!has_periods(from)) {
+    if (!level::has(from, level::Feature::periods)) {
         return;
     }
-    const bool has_table = has_periods(to);
+    const bool has_table = level::has(to, level::Feature::periods);
     std::set<std::string> restored;
     for (const pg::Row row : has_table ? to.run(write_off_rows_sql) : pg::Result()) {
         restored.emplace(row.text(0));

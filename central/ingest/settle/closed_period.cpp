@@ -3,14 +3,12 @@
 #include <string>
 #include <variant>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 
 namespace tapline::settle {
 
 namespace {
-
-constexpr pg::Statement find_period_table{
-    "settle_has_periods", "SELECT to_regclass('tapline.period') IS NOT NULL"};
 
 constexpr pg::Statement find_retention_limits{"settle_retention", R"sql(
 SELECT (extract(epoch FROM l.closed_through) * 1000000)::bigint, (extract(epoch FROM l.archived_through) * 1000000)::bigint,
@@ -37,16 +35,12 @@ bool may_precede(const PourTime& time, std::optional<std::int64_t> limit_us, boo
 
 }  // namespace
 
-bool has_periods(pg::Session& session) {
-    return session.exec(find_period_table)[0].boolean(0);
-}
-
 RetentionLimits read_retention_limits(pg::Session& session, const bar::Rules& rules) {
     return current_retention_limits(queue_retention_limits(session, rules));
 }
 
 pg::Pending queue_retention_limits(pg::Session& session, const bar::Rules& rules) {
-    if (!rules.has_charge_records && !has_periods(session)) {
+    if (!rules.has_charge_records && !level::has(session, level::Feature::periods)) {
         return {};
     }
     return pg::enqueue(session, find_retention_limits);

@@ -23,9 +23,6 @@ struct RetentionLimits {
     std::optional<std::int64_t> erased_through_us;    ///< the newest erased one
 };
 
-/// Whether t0014 is applied, whatever privileges the role has.
-[[nodiscard]] bool has_periods(pg::Session& session);
-
 /// Call it after the history has been read, so that an archive that runs meanwhile is noticed.
 [[nodiscard]] RetentionLimits read_retention_limits(pg::Session& session, const bar::Rules& rules);
 

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/ingest/settle/flags.hpp"
@@ -15,8 +16,6 @@
 namespace tapline::settle {
 
 namespace {
-
-constexpr std::string_view has_gaps_sql = "SELECT to_regclass('tapline.gap_journal') IS NOT NULL";
 
 // A whole fleet reports the same gap at once.
 constexpr std::string_view lock_gaps_sql =
@@ -129,10 +128,6 @@ INSERT INTO tapline.gap_journal (gap_id, journal_id, epoch, after_seq, through_s
 SELECT a.gap_id, b.journal_id, b.epoch, b.after_seq, b.through_seq FROM added a CROSS JOIN behind b
 )sql";
 
-bool has_gap_tables(pg::Session& session) {
-    return session.run(has_gaps_sql)[0].boolean(0);
-}
-
 std::string table_as_json(pg::Session& session, std::string_view table) {
     const auto select = fmt::format("SELECT coalesce(json_agg(t), '[]') FROM {} t", table);
     return std::string(session.run(select)[0].text(0));
@@ -236,7 +231,7 @@ void log_gap(const std::string& journal_id, Seq cursor, Seq acked_through) {
 
 bool record_restore(pg::Session& restored, const std::string& backup_taken_at) {
     pg::Transaction transaction(restored, "SET LOCAL synchronous_commit = on");
-    if (!has_gap_tables(restored)) {
+    if (!level::has(restored, level::Feature::gaps)) {
         return false;
     }
     restored.run(lock_gaps_sql);
@@ -248,10 +243,10 @@ bool record_restore(pg::Session& restored, const std::string& backup_taken_at) {
 }
 
 void expect_resends(pg::Session& failed, pg::Session& restored, bool charge_again) {
-    if (!has_gap_tables(restored)) {
+    if (!level::has(restored, level::Feature::gaps)) {
         return;
     }
-    if (has_gap_tables(failed)) {
+    if (level::has(failed, level::Feature::gaps)) {
         copy_gaps(failed, restored);
     }
     const pg::SharedTable receipts = pg::shared_table(failed, restored, "tapline.receipt");

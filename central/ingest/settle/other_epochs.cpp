@@ -1,5 +1,6 @@
 #include "central/ingest/settle/other_epochs.hpp"
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/closed_period.hpp"
 #include "central/ingest/settle/statements.hpp"
@@ -62,7 +63,7 @@ std::vector<std::optional<Decision>> find_settled_before(
         }
     }
     // Receipts are read first, so one that is archived meanwhile is found in either place.
-    if (has_periods(session)) {
+    if (level::has(session, level::Feature::periods)) {
         for (const auto row : session.exec(find_archived_rows, journals, seqs, hashes)) {
             known[places[pg::decode<std::size_t>(row) - 1]] = Duplicate{};
         }
@@ -71,7 +72,7 @@ std::vector<std::optional<Decision>> find_settled_before(
 }
 
 std::optional<Seq> find_archived_mismatch(pg::Session& session, const wire::Batch& batch) {
-    if (!has_periods(session)) {
+    if (!level::has(session, level::Feature::periods)) {
         return std::nullopt;
     }
     pg::ArrayBuilder seqs, hashes;

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/quarantine.hpp"
 #include "central/ingest/settle/quarantine_row.hpp"
@@ -12,9 +13,6 @@
 namespace tapline::settle {
 
 namespace {
-
-constexpr std::string_view has_quarantine_sql =
-    "SELECT to_regclass('tapline.quarantine_decision') IS NOT NULL";
 
 // {} is the direction of the order.
 constexpr std::string_view list_items =
@@ -99,15 +97,7 @@ void throw_not_waiting(pg::Session& session, std::int64_t id) {
 }
 
 void require_quarantine(pg::Session& session) {
-    if (!session.run(has_quarantine_sql)[0].boolean(0)) {
-        throw Error(
-            ErrorKind::refused,
-            "behind_head",
-            "this database has no quarantine, because the schema tapline is missing",
-            "check which database DATABASE_URL names; if it is the right one, run "
-            "`tapline-central upgrade`"
-        );
-    }
+    level::require(session, level::Feature::settling, "the quarantine");
 }
 
 std::vector<QuarantineItem> list_quarantine(pg::Session& session, const QuarantineFilter& filter) {

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "central/db/access/environment.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/charge.hpp"
 #include "central/ingest/settle/closed_period.hpp"
@@ -36,14 +37,7 @@ bool is_salvage_report(const WaitingRow& item) {
 }
 
 void require_write_offs(pg::Session& session) {
-    if (!has_periods(session)) {
-        throw Error(
-            ErrorKind::refused,
-            "behind_head",
-            "a write-off needs the revision t0014_periods, which this database lacks",
-            "run `tapline-central upgrade`, or plan a change in production"
-        );
-    }
+    level::require(session, level::Feature::periods, "a write-off");
     if (!session.run("SELECT has_table_privilege('tapline.write_off', 'INSERT')")[0].boolean(0)) {
         throw Error(
             ErrorKind::refused,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ops/alerts/messages.hpp"
 #include "common/error.hpp"
@@ -87,12 +88,7 @@ void require_tables(pg::Session& session) {
     const pg::Result found =
         session.run("SELECT has_table_privilege(to_regclass('tapline.alert'), 'SELECT')");
     if (found[0].is_null(0)) {
-        throw Error(
-            ErrorKind::refused,
-            "behind_head",
-            "alerts need the revision t0018_fleet",
-            "run `tapline-central upgrade`, or `change apply` in production"
-        );
+        level::throw_missing(level::Feature::fleet_upkeep, "alerting");
     }
     if (!found[0].boolean(0)) {
         throw Error(

@@ -35,9 +35,6 @@ constexpr std::size_t shown = 5;
 /// Parallel jobs nearly double the work of a restore that is mostly schema, and save no time.
 constexpr std::int64_t max_rows_for_one_job = 10'000;
 constexpr std::int64_t max_bytes_for_one_job = 2 << 20;
-/// A standby takes no word: its primary has to be told (`backup mark-verified`).
-constexpr std::string_view notes_backups_sql =
-    "SELECT to_regclass('tapline.backup') IS NOT NULL AND NOT pg_is_in_recovery()";
 
 catalog::Snapshot schema_of(const Store& store, const Manifest& manifest) {
     const auto file = store.catalog(manifest.id);
@@ -366,7 +363,7 @@ void note_verified(
     store.write(manifest);
     pg::Session session(home);
     const bool known =
-        session.run(notes_backups_sql)[0].boolean(0) &&
+        fleet::records_backups(session) &&
         !session.query("SELECT 1 FROM tapline.backup WHERE backup_id = $1", manifest.id).empty();
     if (known) {
         static_cast<void>(fleet::mark_backup_verified(session, manifest.id, who));

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/db/access/environment.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/pool.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/backup/store.hpp"
@@ -535,7 +536,7 @@ class GateEvaluator {
     }
 
     Gate room() {
-        if (!has_holds(session_)) {
+        if (!level::has(session_, level::Feature::holds)) {
             return {"room", true, no_holds_yet, ""};
         }
         const auto held = hold::current_reason(session_);

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/ops/change/money_unit.hpp"
 #include "central/ops/change/settling_impact.hpp"
 #include "central/ops/plan/plan_validation.hpp"
@@ -167,7 +168,8 @@ std::vector<std::string> steps_that_pause(
     pg::Session& session, const revision::LineageSet& set, const Plan& plan
 ) {
     // Settling is right in every phase of a key conversion.
-    if (!plan.conversion.empty() || plan.steps.empty() || !has_holds(session)) {
+    if (!plan.conversion.empty() || plan.steps.empty() ||
+        !level::has(session, level::Feature::holds)) {
         return {};
     }
     std::vector<std::string> ids;

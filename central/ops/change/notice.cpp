@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/ops/webhook/webhook.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/json_text.hpp"
@@ -99,7 +100,7 @@ void notify(
 
 void announce(const pg::ConnectOptions& connect, const Record& record) {
     pg::Session session(connect);
-    if (!has_table(session, "tapline.setting")) {
+    if (!level::has(session, level::Feature::settling)) {
         return;
     }
     const Change change = fold(record);
@@ -122,7 +123,7 @@ void withdraw_window(pg::Session& session) {
         "SELECT WHERE has_table_privilege(to_regclass('tapline.planned_window'), 'DELETE')";
     if (!session.run(may_use_view_sql).empty()) {
         session.run("DELETE FROM tapline.planned_window");
-    } else if (has_table(session, "tapline.setting")) {
+    } else if (level::has(session, level::Feature::settling)) {
         session.run("DELETE FROM tapline.setting WHERE key = 'planned_window'");
     }
 }

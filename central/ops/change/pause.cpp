@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/ops/change/notice.hpp"
 #include "central/ops/plan/author.hpp"
 #include "central/ops/plan/held_taps.hpp"
@@ -20,7 +21,8 @@ constexpr const char* pause_advice =
     "`change apply` resumes the change, and `change undo` rolls it back";
 
 std::optional<hold::Summary> active_hold(pg::Session& session) {
-    const auto open = has_holds(session) ? hold::peek(session) : std::nullopt;
+    const auto open =
+        level::has(session, level::Feature::holds) ? hold::peek(session) : std::nullopt;
     return open && (open->paused || !open->overdue) ? open : std::nullopt;
 }
 
@@ -95,7 +97,8 @@ std::optional<bool> is_settling_paused(const pg::ConnectOptions& connect) {
 std::string settling_text(const pg::ConnectOptions& connect) {
     try {
         pg::Session session(connect);
-        const auto open = has_holds(session) ? hold::current(session) : std::nullopt;
+        const auto open =
+            level::has(session, level::Feature::holds) ? hold::current(session) : std::nullopt;
         if (!open) {
             return "taps are served again\n";
         }
@@ -125,7 +128,8 @@ void remind_of_pause(const Connect& connect, const Settings& settings, Record& r
         return;
     }
     pg::Session session(connect());
-    const std::string warning = has_holds(session) ? hold::enforce_deadline(session) : "";
+    const std::string warning =
+        level::has(session, level::Feature::holds) ? hold::enforce_deadline(session) : "";
     if (!warning.empty()) {
         std::cerr << warning << '\n';
     }

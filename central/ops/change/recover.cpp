@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/ingest/settle/quarantine.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/phases.hpp"
@@ -82,7 +83,7 @@ std::int64_t retry_refused_pours(
     std::int64_t settled = 0;
     try {
         pg::Session session(connect);
-        if (!has_table(session, "tapline.quarantine_decision")) {
+        if (!level::has(session, level::Feature::settling)) {
             return 0;
         }
         settle::QuarantineFilter filter;

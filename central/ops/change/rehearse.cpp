@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/offline/replay.hpp"
 #include "central/ops/backup/sums.hpp"
@@ -65,7 +66,7 @@ std::string settling_rules(const pg::ConnectOptions& connect) {
     constexpr std::string_view all_sql =
         "SELECT string_agg(name || ':' || body, ';' ORDER BY name) FROM tapline.settling_rules";
     pg::Session session(connect);
-    return has_table(session, "tapline.settling_rules")
+    return level::has(session, level::Feature::stored_rules)
                ? std::string(session.run(all_sql)[0].text(0))
                : std::string();
 }
@@ -73,7 +74,7 @@ std::string settling_rules(const pg::ConnectOptions& connect) {
 /// Throws where no rules fit the tables, or their role lacks a right.
 void must_settle(const pg::ConnectOptions& connect) {
     pg::Session session(connect);
-    if (has_table(session, "tapline.receipt")) {
+    if (level::has(session, level::Feature::settling)) {
         bar::forget_rules();
         static_cast<void>(bar::choose_rules(session));
     }

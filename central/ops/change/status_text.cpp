@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/change/approve.hpp"
 #include "central/ops/change/pause.hpp"
@@ -94,7 +95,7 @@ std::string activity_text(const Record& record) {
 std::string hold_of(const Connect& connect) {
     try {
         pg::Session session(connect());
-        if (!has_holds(session)) {
+        if (!level::has(session, level::Feature::holds)) {
             return {};
         }
         if (const auto held = hold::current_reason(session)) {

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/ingest/fleet/backups.hpp"
 #include "central/ops/backup/store.hpp"
 #include "common/error.hpp"
@@ -64,8 +65,8 @@ bool is_unrelated(pg::Session& session, const std::vector<Change>& changes) {
     }
     constexpr std::string_view known_sql =
         "SELECT FROM tapline.backup WHERE backup_id = ANY($1::text[])";
-    return !backups.empty() &&
-           (!has_table(session, "tapline.backup") || session.query(known_sql, backups).empty());
+    return !backups.empty() && (!level::has(session, level::Feature::backups) ||
+                                session.query(known_sql, backups).empty());
 }
 
 /// Returns "" if nothing speaks against the transfer.

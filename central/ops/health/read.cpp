@@ -1,5 +1,6 @@
 #include "central/ops/health/read.hpp"
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/findings.hpp"
 #include "central/ingest/pours/flags.hpp"
@@ -47,7 +48,7 @@ void read_flags(pg::Session& session, State& state) {
     const auto unseen = pours::count_unseen(session);
     if (!unseen) {
         // An older revision has nothing to show, but forgotten grants must not hide flags.
-        if (session.run("SELECT to_regclass('tapline.period') IS NOT NULL")[0].boolean(0)) {
+        if (level::has(session, level::Feature::periods)) {
             pours::require_charge_records(session);
         }
         return;
@@ -160,7 +161,7 @@ State read_state(pg::Session& session, IdleTapFinder& idle_taps) {
     };
     part("devices", [&] { state.devices = read_devices(session, std::nullopt); });
     part("activity", [&] {
-        if (!state.devices.empty() && fleet::has_page_revision(session)) {
+        if (!state.devices.empty() && level::has(session, level::Feature::page)) {
             idle_taps.mark(session, state.now, state.devices);
         }
     });

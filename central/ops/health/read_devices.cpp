@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/device_trust.hpp"
@@ -122,7 +123,7 @@ std::vector<Device> devices_of(const std::vector<DeviceRow>& rows) {
 }  // namespace
 
 std::vector<Device> read_devices(pg::Session& session, const std::optional<std::string>& only) {
-    const bool has_page = fleet::has_page_revision(session);
+    const bool has_page = level::has(session, level::Feature::page);
     const std::string heartbeat = fleet::heartbeat_sql(session);
     const std::string sql = fmt::format(devices_sql, heartbeat, has_page ? "c.bar" : "''");
     const pg::Result rows = session.query(sql, only, max_devices + 1, fleet::default_heartbeat_s);

@@ -1,14 +1,12 @@
 #include "central/ops/health/read_pours.hpp"
 
+#include "central/db/level/schema_level.hpp"
 #include "central/ingest/settle/flags.hpp"
 #include "central/ops/health/columns.hpp"
 
 namespace tapline::health {
 
 namespace {
-
-constexpr std::string_view has_outage_index_sql =
-    "SELECT to_regclass('tapline.receipt_outage_idx') IS NOT NULL";
 
 // $1 the flags of a difference. An outage lasts from a pour until its receipt, and those that are
 // less than five minutes apart count as one. The conditions on flags are those of
@@ -46,7 +44,7 @@ WHERE p.other <> p.controller AND p.other_reported_at > p.at AND NOT EXISTS (
 }  // namespace
 
 std::vector<Outage> read_outages(pg::Session& session) {
-    if (!session.run(has_outage_index_sql)[0].boolean(0)) {
+    if (!level::has(session, level::Feature::bookings)) {
         return {};
     }
     return pg::decode_all<Outage>(

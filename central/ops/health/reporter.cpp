@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/ingest/fleet/centrals.hpp"
 #include "common/error.hpp"
@@ -80,7 +81,7 @@ bool Reporter::store(bool stopped) {
     try {
         const Disk disk = fullest_of(measure_disks(directories_));
         pg::Session session = connect_for_checks(database_url_, "tapline report");
-        if (session.run("SELECT to_regclass('tapline.central') IS NULL")[0].boolean(0)) {
+        if (!level::has(session, level::Feature::centrals)) {
             return false;
         }
         session.query(

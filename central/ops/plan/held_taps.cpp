@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/plan/shared_lock.hpp"
@@ -40,7 +41,7 @@ std::optional<std::string> completed_heads(const pg::ConnectOptions& connect) {
 
 void end_hold(const pg::ConnectOptions& connect, const std::optional<std::string>& change_id) {
     pg::Session session(connect);
-    if (!has_holds(session)) {
+    if (!level::has(session, level::Feature::holds)) {
         return;
     }
     if (const auto open = hold::current(session);
@@ -66,7 +67,8 @@ bool has_hold_of_killed_run(const pg::ConnectOptions& connect, const Change& cha
     const State killed_in = change.before_recovering.first;
     const bool was_killed = killed_in == State::running || killed_in == State::verifying;
     pg::Session session(connect);
-    const auto open = has_holds(session) ? hold::current(session) : std::nullopt;
+    const auto open =
+        level::has(session, level::Feature::holds) ? hold::current(session) : std::nullopt;
     return open && open->owner.change_id == change.id && (was_killed || open->paused);
 }
 
@@ -79,7 +81,7 @@ ChangeHold::ChangeHold(
     : connect_(connect), record_(record), owner_{record.id()} {
     require_lock(record_);
     pg::Session session(connect_);
-    if (!has_holds(session)) {
+    if (!level::has(session, level::Feature::holds)) {
         record_.add(EventKind::held, {{"note", no_holds_yet}});
         return;
     }

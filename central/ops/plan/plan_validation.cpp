@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/settings.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/schema/catalog/accepted.hpp"
@@ -131,10 +132,6 @@ WHERE c.relkind IN ('r', 'p', 'f', 'v') AND n.nspname !~ '^(pg_|information_sche
     return tables;
 }
 
-bool has_holds(pg::Session& session) {
-    return session.run("SELECT to_regprocedure('tapline.hold_reason()') IS NOT NULL")[0].boolean(0);
-}
-
 void require_planned_database(pg::Session& session, const Plan& plan) {
     const DatabaseIdentity found = identify(session);
     if (found.name == plan.database && found.cluster == plan.cluster) {
@@ -176,7 +173,7 @@ bool DatabaseLock::is_held(pg::Session& session) {
 std::string half_done_step(pg::Session& session) {
     constexpr std::string_view step_sql =
         "SELECT coalesce(min(revision_id), '') FROM tapline.revision_progress";
-    return has_table(session, "tapline.revision_progress")
+    return level::has(session, level::Feature::revision_progress)
                ? std::string(session.run(step_sql)[0].text(0))
                : std::string();
 }

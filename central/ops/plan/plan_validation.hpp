@@ -41,9 +41,6 @@ using Connect = std::function<pg::ConnectOptions()>;
 
 [[nodiscard]] bool has_table(pg::Session& session, const std::string& name);
 
-/// False before t0004_holds.
-[[nodiscard]] bool has_holds(pg::Session& session);
-
 /// Throws Error{refused, "other_database"} unless it is the one that the change was planned for.
 void require_planned_database(pg::Session& session, const Plan& plan);
 

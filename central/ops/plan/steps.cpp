@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/db/access/grants.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/revision/legacy_settings.hpp"
@@ -197,7 +198,7 @@ void give_grants(const Plan& plan, const pg::ConnectOptions& connect) {
         );
     }
     // The step that brings the page's tables may still be ahead.
-    if (!plan.settings.page_role.empty() && has_table(session, "tapline.page_account")) {
+    if (!plan.settings.page_role.empty() && level::has(session, level::Feature::page)) {
         access::run_grants(session, access::plan_page_grants(session, plan.settings.page_role));
     }
 }

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/ingest/settle/gaps.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "common/counted.hpp"
@@ -56,7 +57,7 @@ Report read_report(pg::Session& session, const Progress& progress) {
         auto& admitted = row.boolean(2) ? report.returned : report.absent;
         (row.boolean(1) ? report.pending : admitted).emplace_back(row.text(0));
     }
-    if (progress.kept_database || !change::has_table(session, "tapline.gap")) {
+    if (progress.kept_database || !level::has(session, level::Feature::gaps)) {
         return report;
     }
     const pg::Result covering = session.query(

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/db/settling_rules/analysis.hpp"
@@ -428,7 +429,7 @@ settle::Carried Carrier::carry_own_tables(pg::Session& failed, pg::Session& copy
 }
 
 std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::Session& copy) {
-    if (!has_table(failed, "tapline.epoch_grant") || !has_table(copy, "tapline.epoch_grant")) {
+    if (!level::has(failed, level::Feature::epochs) || !level::has(copy, level::Feature::epochs)) {
         return std::nullopt;
     }
     std::string snapshot = pg::snapshot_of(failed);

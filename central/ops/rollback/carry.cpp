@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
@@ -39,9 +40,6 @@ constexpr std::string_view named_tables_sql = R"sql(
 SELECT format('%I.%I', n.nspname, c.relname) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 WHERE c.relkind IN ('r', 'p') AND $1::name IN ('', n.nspname) AND c.relname = $2::name
 )sql";
-constexpr std::string_view has_cursors_sql =
-    "SELECT to_regclass('tapline.cursor') IS NOT NULL AND to_regclass('tapline.backup') IS NOT "
-    "NULL";
 constexpr std::string_view cursors_sql = R"sql(
 SELECT c.journal_id, c.epoch, c.cursor, c.prunable_through,
     j.retired_at IS NOT NULL OR k.status IN ('retired', 'revoked'), j.controller,
@@ -160,7 +158,7 @@ std::string settled_join(pg::Session& session, const Account& account) {
         account.key,
         account.receipt_column,
         taken_by_receipts_sql,
-        has_table(session, "tapline.write_off") ? taken_by_adjustments_sql : ""
+        level::has(session, level::Feature::periods) ? taken_by_adjustments_sql : ""
     );
 }
 
@@ -364,10 +362,10 @@ std::vector<std::string> not_sent_again(pg::Session& failed, pg::Session& copy) 
     };
 
     std::vector<std::string> lines;
-    if (!failed.run(has_cursors_sql)[0].boolean(0)) {
+    if (!level::has(failed, level::Feature::epochs)) {
         return lines;
     }
-    const bool has_cursors = copy.run(has_cursors_sql)[0].boolean(0);
+    const bool has_cursors = level::has(copy, level::Feature::epochs);
     std::map<std::pair<std::string, std::int64_t>, std::int64_t> kept;
     if (has_cursors) {
         for (const CursorRow& row : pg::decode_all<CursorRow>(copy.run(cursors_sql))) {
@@ -425,7 +423,7 @@ std::vector<std::string> not_sent_again(pg::Session& failed, pg::Session& copy) 
 }
 
 std::string charged_otherwise(pg::Session& failed, pg::Session& copy) {
-    if (!failed.run(has_cursors_sql)[0].boolean(0) || !copy.run(has_cursors_sql)[0].boolean(0)) {
+    if (!level::has(failed, level::Feature::epochs) || !level::has(copy, level::Feature::epochs)) {
         return {};
     }
     const pg::Result all = failed.run(charged_sql);
@@ -457,7 +455,7 @@ bool has_receipts(pg::Session& session) {
 }
 
 bool has_own_tables(pg::Session& session) {
-    return session.run(has_cursors_sql)[0].boolean(0) && !has_receipts(session);
+    return level::has(session, level::Feature::epochs) && !has_receipts(session);
 }
 
 std::set<std::string> own_settled_tables(pg::Session& session) {
@@ -505,9 +503,8 @@ std::int64_t charged_cents(pg::Session& session) {
 }
 
 std::int64_t decisions_since(pg::Session& failed, pg::Session& copy) {
-    constexpr std::string_view there =
-        "SELECT to_regclass('tapline.quarantine_decision') IS NOT NULL";
-    if (!failed.run(there)[0].boolean(0) || !copy.run(there)[0].boolean(0)) {
+    if (!level::has(failed, level::Feature::settling) ||
+        !level::has(copy, level::Feature::settling)) {
         return 0;
     }
     constexpr std::string_view count = "SELECT count(*) FROM tapline.quarantine_decision";

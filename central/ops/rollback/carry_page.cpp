@@ -1,5 +1,6 @@
 #include "central/ops/rollback/carry_page.hpp"
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/ops/plan/steps.hpp"
 
@@ -19,12 +20,12 @@ constexpr std::string_view forget_people_sql =
 }  // namespace
 
 bool loses_people(pg::Session& failed, pg::Session& copy) {
-    return has_table(failed, "tapline.page_account") && !has_table(copy, "tapline.page_account") &&
+    return level::has(failed, level::Feature::page) && !level::has(copy, level::Feature::page) &&
            failed.run(has_people_sql)[0].boolean(0);
 }
 
 void carry_page(pg::Session& failed, pg::Session& copy) {
-    if (!has_table(failed, "tapline.page_account") || !has_table(copy, "tapline.page_account")) {
+    if (!level::has(failed, level::Feature::page) || !level::has(copy, level::Feature::page)) {
         return;
     }
     copy.run(forget_people_sql);

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "common/counted.hpp"
@@ -33,7 +34,8 @@ constexpr LaterTable later_tables[] = {
 }  // namespace
 
 void carry_rollouts(pg::Session& live, pg::Session& copy) {
-    if (!has_table(live, "tapline.rollout") || !has_table(copy, "tapline.rollout")) {
+    if (!level::has(live, level::Feature::rollouts) ||
+        !level::has(copy, level::Feature::rollouts)) {
         return;
     }
     for (const char* name :

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/store.hpp"
@@ -46,7 +47,8 @@ std::string pour_lookup_sql(pg::Session& copy, const std::string& relation) {
 void ValueCarrier::carry(
     pg::Session& failed, pg::Session& copy, const std::optional<std::string>& since
 ) {
-    if (!has_table(failed, "tapline.pour_value") || !has_table(copy, "tapline.pour_value") ||
+    if (!level::has(failed, level::Feature::pour_values) ||
+        !level::has(copy, level::Feature::pour_values) ||
         failed.run("SELECT FROM tapline.pour_value LIMIT 1").empty()) {
         return;
     }

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "common/error.hpp"
 
@@ -128,10 +129,10 @@ std::vector<std::string> decision_tables(pg::Session& session) {
 }
 
 void refuse_archived_pours(pg::Session& failed, pg::Session& copy) {
-    if (!has_table(failed, "tapline.archived_block")) {
+    if (!level::has(failed, level::Feature::periods)) {
         return;
     }
-    const bool has_cursors = has_table(copy, "tapline.cursor");
+    const bool has_cursors = level::has(copy, level::Feature::settling);
     for (const pg::Row row : failed.run(last_archived_sql)) {
         if (!has_cursors ||
             copy.query(cursor_reaches_sql, row.text(0), row.text(1), row.text(2)).empty()) {

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/programs.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ops/change/apply.hpp"
@@ -28,7 +29,7 @@ WHERE NOT pg_has_role(owner, 'USAGE')
 
 // The released revision t0001 names this column, although the triggers no longer need it.
 constexpr std::string_view lacks_card_guest_sql = R"sql(
-SELECT to_regclass('tapline.receipt') IS NULL AND to_regclass('public.cards') IS NOT NULL
+SELECT to_regclass('public.cards') IS NOT NULL
     AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('public.cards') AND attname = 'guest_id')
 )sql";
 
@@ -114,7 +115,8 @@ DatabaseState inspect_database(
     if (is_owner) {
         state.revisions = revision::Ledger(session).heads(LineageName::app);
         collect(problems, [&] { find_rules(session, state); });
-        if (!state.rules.empty() && session.run(lacks_card_guest_sql)[0].boolean(0)) {
+        if (!state.rules.empty() && !level::has(session, level::Feature::settling) &&
+            session.run(lacks_card_guest_sql)[0].boolean(0)) {
             problems.push_back(
                 {"missing_column",
                  "installing tapline needs the column cards.guest_id",

@@ -2,6 +2,7 @@
 
 #include <string_view>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/db/settling_rules/choose.hpp"
@@ -39,7 +40,7 @@ std::vector<std::string> find_local_time_columns(pg::Session& session, const bar
 
 SqlSettingsStatus read_sql_settings(pg::Session& session) {
     SqlSettingsStatus status;
-    if (!change::has_table(session, "tapline.revision_log")) {
+    if (!level::has(session, level::Feature::revision_log)) {
         status.switched = true;
         return status;
     }

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "central/db/access/grants.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/ingest/hold/hold.hpp"
@@ -156,7 +157,7 @@ void run_all(pg::Session& session, const std::vector<std::string>& statements) {
 }
 
 void refuse_obstacles(pg::Session& session) {
-    if (!change::has_table(session, "tapline.settling_rules")) {
+    if (!level::has(session, level::Feature::stored_rules)) {
         refuse_uninstall(
             "behind_head",
             "tapline's schema is older than t0008_rules, or was only partly installed",

@@ -1,13 +1,12 @@
 #include "central/schema/catalog/accepted.hpp"
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 
 namespace tapline::catalog {
 
 namespace {
 
-constexpr std::string_view has_table_sql =
-    "SELECT to_regclass('tapline.accepted_difference') IS NOT NULL";
 constexpr std::string_view read_sql =
     "SELECT object, digest FROM tapline.accepted_difference "
     "WHERE digest NOT LIKE 'withdrawn %' ORDER BY object, digest";
@@ -32,7 +31,7 @@ constexpr std::string_view write_sql =
 
 AcceptedDifferences read_accepted(pg::Session& session) {
     AcceptedDifferences accepted;
-    if (!session.run(has_table_sql)[0].boolean(0)) {
+    if (!level::has(session, level::Feature::accepted_drift)) {
         return accepted;
     }
     const pg::Result rows = session.run(read_sql);
@@ -51,7 +50,7 @@ void write_accepted(
 }
 
 std::vector<Kept> list_accepted(pg::Session& session) {
-    if (!session.run(has_table_sql)[0].boolean(0)) {
+    if (!level::has(session, level::Feature::accepted_drift)) {
         return {};
     }
     return pg::decode_all<Kept>(session.run(list_sql));
@@ -60,7 +59,7 @@ std::vector<Kept> list_accepted(pg::Session& session) {
 std::size_t withdraw_accepted(
     pg::Session& session, const std::string& object, const std::string& who, const std::string& why
 ) {
-    if (!session.run(has_table_sql)[0].boolean(0)) {
+    if (!level::has(session, level::Feature::accepted_drift)) {
         return 0;
     }
     return static_cast<std::size_t>(session.query(withdraw_sql, object, who, why).rows());

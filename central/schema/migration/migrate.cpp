@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/db/access/environment.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/schema/migration/version_mismatch.hpp"
 #include "central/schema/preflight/dry_run.hpp"
 #include "central/schema/preflight/hazards.hpp"
@@ -22,9 +23,8 @@ using revision::Direction;
 using revision::LineageName;
 using revision::LineageSet;
 
-constexpr std::string_view has_version_and_log_sql = R"sql(
+constexpr std::string_view has_app_version_sql = R"sql(
 SELECT to_regclass('public.alembic_version') IS NOT NULL
-    AND to_regclass('tapline.revision_log') IS NOT NULL
 )sql";
 // A version row that Alembic wrote has no entry in our log.
 constexpr std::string_view migrated_by_alembic_sql = R"sql(
@@ -43,7 +43,8 @@ void warn_about_alembic(
     const auto first = std::ranges::find_if(steps, [&set](const revision::PartStep& step) {
         return set[step.part].name == LineageName::app;
     });
-    if (first != steps.end() && session.run(has_version_and_log_sql)[0].boolean(0) &&
+    if (first != steps.end() && session.run(has_app_version_sql)[0].boolean(0) &&
+        level::has(session, level::Feature::revision_log) &&
         session.run(migrated_by_alembic_sql)[0].boolean(0)) {
         log << fmt::format(
             "the bar's own Alembic migrated this database and may not know {}. If the application "

@@ -1,13 +1,12 @@
 #include "central/schema/revision/half_done.hpp"
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 
 namespace tapline::revision {
 
 namespace {
 
-constexpr std::string_view has_table_sql =
-    "SELECT to_regclass('tapline.revision_progress') IS NOT NULL";
 constexpr std::string_view create_table_sql = R"sql(
 CREATE TABLE IF NOT EXISTS tapline.revision_progress (
     lineage text NOT NULL,
@@ -45,14 +44,14 @@ std::string_view half_done_table_sql() noexcept {
 }
 
 void HalfDoneLedger::bootstrap() {
-    if (!session_.run(has_table_sql)[0].boolean(0)) {
+    if (!level::has(session_, level::Feature::revision_progress)) {
         session_.run(create_table_sql);
     }
 }
 
 std::vector<HalfDone> HalfDoneLedger::all(LineageName lineage) {
     std::vector<HalfDone> found;
-    if (!session_.run(has_table_sql)[0].boolean(0)) {
+    if (!level::has(session_, level::Feature::revision_progress)) {
         return found;
     }
     const pg::Result rows = session_.query(read_sql, to_string(lineage));

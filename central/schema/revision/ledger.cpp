@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/db/settling_rules/settings.hpp"
@@ -99,8 +100,6 @@ constexpr std::string_view log_state_sql =
     "AND attname = 'heads_before' AND NOT attisdropped) THEN 2 ELSE 1 END";
 constexpr std::string_view add_heads_before_sql =
     "ALTER TABLE tapline.revision_log ADD COLUMN IF NOT EXISTS heads_before text[]";
-constexpr std::string_view has_accepted_sql =
-    "SELECT to_regclass('tapline.accepted_difference') IS NOT NULL";
 constexpr std::string_view create_accepted_sql = R"sql(
 CREATE TABLE IF NOT EXISTS tapline.accepted_difference (
     object text NOT NULL,
@@ -181,7 +180,7 @@ void Ledger::bootstrap(LineageName lineage) {
     if (log_state == 0) {
         session_.run(bar::new_installation_sql());
     }
-    if (!session_.run(has_accepted_sql)[0].boolean(0)) {
+    if (!level::has(session_, level::Feature::accepted_drift)) {
         session_.run(create_accepted_sql);
     }
     if (!has_table(lineage)) {

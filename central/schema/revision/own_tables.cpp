@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/schema/revision/embedded_files.hpp"
 #include "central/schema/revision/execute.hpp"
@@ -27,8 +28,6 @@ constexpr std::string_view leave_alembic_sql = "DELETE FROM tapline.setting WHER
 constexpr std::string_view tables_are_sql =
     "SELECT EXISTS (SELECT FROM tapline.setting WHERE key = 'tables' AND value = $1)";
 constexpr std::string_view has_settled_sql = "SELECT EXISTS (SELECT FROM tapline.receipt)";
-constexpr std::string_view has_archive_table_sql =
-    "SELECT to_regclass('tapline.archived_block') IS NOT NULL";
 constexpr std::string_view has_archived_sql = "SELECT EXISTS (SELECT FROM tapline.archived_block)";
 constexpr std::string_view has_bar_tables_sql =
     "SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('public.pours')"
@@ -90,7 +89,7 @@ bool has_own_tables(pg::Session& session) {
 bool is_being_connected(pg::Session& session) {
     const auto holds = [&session](std::string_view sql) { return session.run(sql)[0].boolean(0); };
     return has_own_tables(session) && !holds(has_settled_sql) &&
-           !(holds(has_archive_table_sql) && holds(has_archived_sql));
+           !(level::has(session, level::Feature::periods) && holds(has_archived_sql));
 }
 
 bool has_standard_tables(pg::Session& session) {

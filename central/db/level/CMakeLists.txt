@@ -1,0 +1,1 @@
+tapline_library(tapline_level SOURCES schema_level.cpp LINK tapline_pg)
