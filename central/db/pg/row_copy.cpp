@@ -262,6 +262,25 @@ std::vector<std::string> insert_what_fits(
     return done;
 }
 
+void copy_rows(
+    Session& from,
+    Session& to,
+    const SharedTable& table,
+    std::string_view rows,
+    const Params& params
+) {
+    const std::string insert = insert_sql(table, "unnest($1::text[]) AS j", "j::json");
+    read_pages(
+        from,
+        fmt::format("SELECT to_json(t.*)::text {}", rows),
+        params,
+        [&](const Result& page) {
+            ArrayBuilder given = array_of_texts(first_column(page));
+            to.query(insert, given);
+        }
+    );
+}
+
 NewRows add_new_rows(
     Session& from, Session& to, const SharedTable& table, const std::optional<std::string>& since
 ) {

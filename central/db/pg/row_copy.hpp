@@ -59,6 +59,15 @@ void read_pages(
     Session& to, const std::string& sql, const std::vector<std::string>& rows
 );
 
+/// Inserts the rows `t` of `rows`, which is "FROM … AS t WHERE …". Throws if one doesn't fit.
+void copy_rows(
+    Session& from,
+    Session& to,
+    const SharedTable& table,
+    std::string_view rows,
+    const Params& params
+);
+
 struct NewRows {
     std::vector<std::string> added;  ///< their keys, each as a JSON array
     std::int64_t left = 0;           ///< so many break a rule of the other database

@@ -18,6 +18,7 @@
 #include "central/ops/rollback/carry_flows.hpp"
 #include "central/ops/rollback/carry_own_tables.hpp"
 #include "central/ops/rollback/external_write_tracker.hpp"
+#include "central/ops/rollback/table_policy.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/strings.hpp"
@@ -35,16 +36,6 @@ constexpr std::string_view edited_tables[] = {"public.shifts", flows_table};
 constexpr std::string_view paid_in_sql =
     "SELECT t.guest_id, (sum(t.amount) * 100)::bigint FROM unnest($1::uuid[]) AS i "
     "JOIN public.transactions t ON t.transaction_id = i GROUP BY t.guest_id";
-
-/// Who had a card or a keg when, and how balances became what they are: pours that come late and
-/// `reconcile` go by them. Cards come first, because a new card ends the erasure of its guest.
-/// Marks of seen flags are copied in the same way.
-constexpr const char* histories[] = {
-    "tapline.card_guest_history",
-    "tapline.balance_change",
-    "tapline.flag_seen",
-    "tapline.price_history",
-    "tapline.tap_keg_history"};
 
 // $1 a table as somebody wrote it
 constexpr std::string_view fit_sql =
@@ -167,7 +158,11 @@ void carry_histories(
     const ChangeEffects& effects,
     const std::optional<std::string>& since
 ) {
-    for (const char* name : histories) {
+    for (const TablePolicy& policy : table_policies()) {
+        if (policy.action != OnRestore::history) {
+            continue;
+        }
+        const char* name = policy.table;
         // If the change converted a history, its newer entries are in the new unit.
         const auto converts = [name](const sql::Write& write) {
             return write.kind == sql::Write::Kind::update && write.table.text() == name;

@@ -406,9 +406,11 @@ std::vector<std::string> not_sent_again(pg::Session& failed, pg::Session& copy) 
                 row.prunable_seq
             ));
         } else if (row.is_retired) {
-            lines.push_back(
-                fmt::format("{} is retired: {} won't be sent again", row.controller, pours)
-            );
+            lines.push_back(fmt::format(
+                "{} is retired: {} won't be sent again, or else will wait in quarantine",
+                row.controller,
+                pours
+            ));
         } else if (row.is_silent) {
             lines.push_back(fmt::format(
                 "{} has a journal that was last heard at {}: {} come back only if that journal "

@@ -8,8 +8,7 @@
 #include "central/db/compat/blockers.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/ops/backup/take.hpp"
-#include "central/ops/rollback/carry_page.hpp"
-#include "central/ops/rollback/carry_rollouts.hpp"
+#include "central/ops/rollback/carry_access.hpp"
 #include "central/ops/rollback/change_effects.hpp"
 #include "central/ops/rollback/edited_pours.hpp"
 #include "central/ops/rollback/external_write_tracker.hpp"
@@ -241,7 +240,8 @@ void Losses::check_restored(
     }
     // A key conversion's maps only follow the bar's rows, which are listed themselves.
     std::erase_if(lost, [](const std::string& name) { return name.starts_with("tapline_rekey"); });
-    const auto decisions = find_lost_decisions(failed, copy);
+    const auto decisions =
+        find_lost_decisions(failed, copy, change_.planned(), read_effects(copy, record_));
     auto edited = edited_pours(failed, copy, base, others_since(pours_table), most_lost_rows + 1);
     for (const LostDecisions& kind : decisions) {
         // Saved SQL would rewrite the row of a corrected pour without moving its money.
@@ -324,13 +324,11 @@ void Losses::add_lost_records(pg::Session& failed, pg::Session& copy, std::vecto
              )}
         );
     }
+    if (const auto roles = find_revoked_roles(failed, copy); !roles.empty()) {
+        all.push_back({"revocations", "repeat `grants --revoke` for " + joined(roles)});
+    }
     for (const LostTable& table : find_lost_tables(failed, copy)) {
         all.push_back({table.name, table.description});
-    }
-    if (loses_people(failed, copy)) {
-        all.push_back(
-            {"page", "its accounts and their history, because the backup is older than t0009_page"}
-        );
     }
 }
 

@@ -1,5 +1,6 @@
 #include "central/ops/rollback/lost_decisions.hpp"
 
+#include <algorithm>
 #include <set>
 #include <string_view>
 
@@ -7,71 +8,18 @@
 
 #include "central/db/level/schema_level.hpp"
 #include "central/ops/plan/plan_validation.hpp"
+#include "central/ops/rollback/table_policy.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 
 namespace tapline::change {
 
 namespace {
 
-/// The string_views are SQL about a row of `table`.
-struct DecisionKind {
-    const char* name;
-    const char* table;
-    std::string_view key;
-    std::string_view made_at;
-    std::string_view description;
-    std::string_view pour_id = "NULL";
-    bool alters_receipts = false;
-};
-
-constexpr DecisionKind decision_kinds[] = {
-    {"corrections",
-     "tapline.correction",
-     "journal_id, epoch, seq, number",
-     "created_at",
-     "format('%s of pour %s to %s ml for %s, guest %s, keg %s (%s)', kind, pour_id, new_volume_ml, "
-     "new_amount, new_guest_id, new_keg_id, reason)",
-     "pour_id"},
-    {"write-offs",
-     "tapline.write_off",
-     "journal_id, encode(row_hash, 'hex')",
-     "written_off_at",
-     "format('write-off of %s ml from keg %s (%s)', volume_ml, coalesce(keg_id, 'none'), reason)"},
-    {"accepted-balances",
-     "tapline.accepted_balance",
-     "subject, subject_id",
-     "accepted_at",
-     "format('accepted a difference of %s %s (%s)', subject, subject_id, reason)"},
-    {"accepted-pours",
-     "tapline.accepted_pour",
-     "journal_id, epoch, seq, code",
-     "accepted_at",
-     "format('accepted %s of journal %s, seq %s (%s)', code, journal_id, seq, reason)"},
-    {"periods",
-     "tapline.period",
-     "period_id",
-     "closed_at",
-     "format('closed the period before %s (%s)', ends_at, reason)"},
-    {"archives",
-     "tapline.archive_file",
-     "file_id, row_count",
-     "created_at",
-     "format('archived %s rows into %s', row_count, path)",
-     "NULL",
-     true},
-    {"erasures",
-     "tapline.erasure",
-     "erasure_id",
-     "erased_at",
-     "format('erased a guest (%s)', reason)",
-     "NULL",
-     true},
-};
-
 constexpr std::string_view decision_rows_sql = R"sql(
 SELECT ROW({0}, extract(epoch FROM {1}))::text,
-    format('%s, %s: %s', to_char({1} AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), who, {2}), {3}
-FROM {4} ORDER BY {1}
+    concat_ws(', ', to_char({1} AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), {2}) || ': ' || {3}, {4}
+FROM {5} WHERE $1::text[] IS NOT NULL AND {6} ORDER BY {1}
 )sql";
 
 constexpr std::string_view last_archived_sql = R"sql(
@@ -82,27 +30,61 @@ constexpr std::string_view cursor_reaches_sql =
     "SELECT FROM tapline.cursor WHERE journal_id = $1::uuid AND epoch = $2::bigint AND cursor >= "
     "$3::bigint";
 
-pg::Result read_decisions(pg::Session& session, const DecisionKind& kind) {
-    if (!has_table(session, kind.table)) {
+pg::Result read_decisions(pg::Session& session, const TablePolicy& policy, pg::ArrayBuilder steps) {
+    if (!has_table(session, policy.table)) {
         return {};
     }
-    return session.run(fmt::format(
-        decision_rows_sql, kind.key, kind.made_at, kind.description, kind.pour_id, kind.table
-    ));
+    const LossPolicy& loss = policy.loss;
+    const std::string select = fmt::format(
+        decision_rows_sql,
+        loss.key,
+        loss.made_at,
+        loss.who,
+        loss.description,
+        loss.pour_id,
+        policy.table,
+        loss.filter
+    );
+    return session.query(select, steps);
+}
+
+/// What the change itself has stored is meant to be undone.
+pg::ArrayBuilder steps_that_may_write(
+    const char* table, const Plan& plan, const ChangeEffects& effects
+) {
+    const auto writes_table = [table](const sql::Write& write) {
+        return write.table.text() == table;
+    };
+    pg::ArrayBuilder steps;
+    if (effects.may_write_anything || std::ranges::any_of(effects.writes, writes_table)) {
+        for (const PlannedStep& step : plan.steps) {
+            steps.text(step.id);
+        }
+    }
+    return steps;
 }
 
 }  // namespace
 
-std::vector<LostDecisions> find_lost_decisions(pg::Session& failed, pg::Session& copy) {
+std::vector<LostDecisions> find_lost_decisions(
+    pg::Session& failed, pg::Session& copy, const Plan& plan, const ChangeEffects& effects
+) {
+    const bool is_set_up = level::has(copy, level::Feature::settling);
     std::vector<LostDecisions> losses;
-    for (const DecisionKind& kind : decision_kinds) {
+    for (const TablePolicy& policy : table_policies()) {
+        if (policy.loss.name.empty() || (policy.loss.is_setting && !is_set_up)) {
+            continue;
+        }
         std::set<std::string, std::less<>> restored;
-        for (const pg::Row row : read_decisions(copy, kind)) {
+        for (const pg::Row row : read_decisions(copy, policy, {})) {
             restored.emplace(row.text(0));
         }
         LostDecisions lost{
-            .name = kind.name, .table = kind.table, .altered_receipts = kind.alters_receipts};
-        for (const pg::Row row : read_decisions(failed, kind)) {
+            .name = std::string(policy.loss.name),
+            .table = policy.table,
+            .altered_receipts = policy.loss.alters_receipts};
+        const pg::ArrayBuilder steps = steps_that_may_write(policy.table, plan, effects);
+        for (const pg::Row row : read_decisions(failed, policy, steps)) {
             if (restored.contains(row.text(0))) {
                 continue;
             }
@@ -118,11 +100,37 @@ std::vector<LostDecisions> find_lost_decisions(pg::Session& failed, pg::Session&
     return losses;
 }
 
+std::vector<LostTable> find_lost_tables(pg::Session& live, pg::Session& copy) {
+    std::vector<LostTable> lost;
+    for (const auto& [name, feature, table, filter] : feature_losses()) {
+        if (level::has(copy, feature) || !level::has(live, feature) ||
+            (!lost.empty() && lost.back().name == name)) {
+            continue;
+        }
+        const pg::Result count =
+            live.run(fmt::format("SELECT count(*) FROM {} WHERE {}", table, filter));
+        if (const std::int64_t rows = count[0].integer(0); rows > 0) {
+            lost.push_back(
+                {name,
+                 fmt::format(
+                     "{} of {}, because the backup is older than {}",
+                     counted(rows, "row"),
+                     table,
+                     level::revision_of(feature)
+                 )}
+            );
+        }
+    }
+    return lost;
+}
+
 std::vector<std::string> decision_tables(pg::Session& session) {
     std::vector<std::string> tables;
-    for (const DecisionKind& kind : decision_kinds) {
-        if (has_table(session, kind.table)) {
-            tables.emplace_back(kind.table);
+    for (const TablePolicy& policy : table_policies()) {
+        const bool is_compared =
+            !policy.loss.name.empty() || policy.action == OnRestore::with_grants;
+        if (is_compared && has_table(session, policy.table)) {
+            tables.emplace_back(policy.table);
         }
     }
     return tables;

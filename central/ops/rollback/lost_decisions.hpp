@@ -1,11 +1,11 @@
-// Finds what people have decided about charges since a backup and its restored copy lacks:
-// corrections, write-offs, accepted differences, closed periods, archives and erasures.
+// Finds the rows of tapline's tables that a restored copy lacks (table_policy.hpp).
 #pragma once
 
 #include <string>
 #include <vector>
 
 #include "central/db/pg/session.hpp"
+#include "central/ops/rollback/change_effects.hpp"
 
 namespace tapline::change {
 
@@ -19,10 +19,18 @@ struct LostDecisions {
 };
 
 [[nodiscard]] std::vector<LostDecisions> find_lost_decisions(
-    pg::Session& failed, pg::Session& copy
+    pg::Session& failed, pg::Session& copy, const Plan& plan, const ChangeEffects& effects
 );
 
-/// The tables of such decisions that this database has.
+struct LostTable {
+    std::string name;  ///< for --lose
+    std::string description;
+};
+
+/// The data for which `copy` has no tables.
+[[nodiscard]] std::vector<LostTable> find_lost_tables(pg::Session& live, pg::Session& copy);
+
+/// The tables of decisions and of access that this database has. A restore locks them.
 [[nodiscard]] std::vector<std::string> decision_tables(pg::Session& session);
 
 /// Pours that were settled after the backup and then archived have no receipts to carry over, and

@@ -33,7 +33,7 @@ WITH RECURSIVE above (oid, depth) AS (
 SELECT max(depth) FROM above
 )sql";
 constexpr std::string_view advance_sequences_sql = R"sql(
-SELECT string_agg(format(E'SELECT setval(%1$L, greatest(nextval(%1$L), max(%2$I))) FROM %3$s;\n',
+SELECT string_agg(format(E'SELECT setval(%1$L, greatest(coalesce(pg_sequence_last_value(%1$L), nextval(%1$L)), max(%2$I))) FROM %3$s;\n',
     pg_get_serial_sequence($1, attname), attname, $1), '')
 FROM pg_attribute WHERE attrelid = to_regclass($1)
     AND CASE WHEN attnum > 0 AND NOT attisdropped AND attrelid = to_regclass($1) THEN pg_get_serial_sequence($1, attname) END IS NOT NULL

@@ -13,17 +13,16 @@
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/pg/settings.hpp"
 #include "central/db/pg/url.hpp"
-#include "central/ingest/fleet/carry.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ingest/settle/gaps.hpp"
 #include "central/ops/backup/dump_script.hpp"
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/restore.hpp"
 #include "central/ops/rollback/carry.hpp"
-#include "central/ops/rollback/carry_bars.hpp"
+#include "central/ops/rollback/carry_access.hpp"
 #include "central/ops/rollback/carry_own_tables.hpp"
-#include "central/ops/rollback/carry_page.hpp"
-#include "central/ops/rollback/carry_rollouts.hpp"
+#include "central/ops/rollback/carry_records.hpp"
+#include "central/ops/rollback/carry_sequences.hpp"
 #include "central/ops/rollback/carry_settings.hpp"
 #include "central/ops/rollback/former_names.hpp"
 #include "central/ops/rollback/lost_decisions.hpp"
@@ -198,6 +197,7 @@ class RestoreSequence {
         if (environment > access::environment_of(copy).environment) {
             static_cast<void>(access::set_environment(copy, environment));
         }
+        carry_access(live, copy);
     }
 
     void inspect_change() {
@@ -225,12 +225,8 @@ class RestoreSequence {
         const auto resending = carrier_->carry(failed, copy);
         failed.run(pg::fixed_settings_sql);
         copy.run(pg::fixed_settings_sql);
-        carry_bars(failed, copy);
-        fleet::carry_fleet(failed, copy, resending);
-        carry_bar_assignments(failed, copy);
+        carry_records(failed, copy, resending);
         settle::expect_resends(failed, copy, options_.charge_again);
-        carry_page(failed, copy);
-        carry_rollouts(failed, copy);
     }
 
     void carry_ahead(pg::Session& copy) {
@@ -271,6 +267,7 @@ class RestoreSequence {
         }
         carry(failed, copy->session);
         losses_.check_restored(failed, copy->session, carrier_->reasons());
+        require_access_carried(failed, copy->session);
         const std::string kept = kept_name(failed);
         record_.add(
             EventKind::swapping,
@@ -279,6 +276,7 @@ class RestoreSequence {
              {"carried", to_json(carrier_->carried())},
              {"settings_left", settings_left_}}
         );
+        carry_sequences(failed, copy->session);
         copy->commit();
         committed_ = true;
         copy.reset();

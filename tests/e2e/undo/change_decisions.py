@@ -17,6 +17,13 @@ STATE = [
     "SELECT * FROM pours",
     *(f"SELECT * FROM tapline.{table}" for table in ("receipt", "correction", "write_off", "flag_seen", "quarantine")),
 ]
+ACCESS = [
+    "SELECT * FROM tapline.maintainer ORDER BY 1",
+    "SELECT rolname, has_schema_privilege(oid, 'tapline', 'USAGE'),"
+    " has_table_privilege(oid, 'alembic_version', 'UPDATE') FROM pg_roles ORDER BY 1",
+]
+STORE_RULES = ("INSERT INTO tapline.settling_rules (name, body)"
+               " VALUES ('{0}', $r$-- Rules: {0}\n-- Based On: bar_0001\n$r$);")
 
 
 class Decisions(CarryCase):
@@ -59,6 +66,24 @@ class Decisions(CarryCase):
 
     def now(self):
         return self.stage.cluster.one("SELECT now()::text")
+
+    def test_withdrawn_access_and_used_numbers_stay_so_and_stored_rules_are_listed(self):
+        cluster = self.stage.cluster
+        cluster.rows("CREATE ROLE contractor LOGIN; CREATE ROLE successor LOGIN; CREATE ROLE old_gateway LOGIN")
+        self.good("maintainers", "add", "contractor")
+        self.good("grants", "--gateway-role", "old_gateway")
+        self.is_backed_up()
+        self.changed(STORE_RULES.format("of_change"), "DELETE FROM tapline.settling_rules WHERE name = 'of_change';")
+        self.good("maintainers", "add", "successor")
+        self.good("maintainers", "remove", "contractor", *WHY)
+        cluster.rows("DELETE FROM tapline.granted_role")  # as `grants --revoke` does outside production
+        cluster.rows(STORE_RULES.format("by_hand") + "SELECT setval('taps_tap_id_seq', 700)")
+        before = [cluster.rows(query) for query in ACCESS]
+        self.assertRegex(self.refused("would_be_lost", *BACK)["message"], r"revocations .*old_gateway.*rules \(1 made")
+        self.accept(["revocations", "rules"])
+        self.assertEqual([cluster.rows(query) for query in ACCESS], before)
+        self.assertEqual(cluster.one("SELECT count(*) FROM tapline.settling_rules"), 0)
+        self.assertEqual(cluster.one("SELECT nextval('taps_tap_id_seq')"), 701)
 
     @begins_with(CarryCase.more_is_done)
     def test_decisions_are_carried_over_and_a_closed_period_is_listed(self):

@@ -5,11 +5,11 @@
 #include <catch2/catch.hpp>
 
 #include "central/ingest/fleet/admission.hpp"
-#include "central/ingest/fleet/carry.hpp"
 #include "central/ingest/fleet/controllers.hpp"
 #include "central/ingest/fleet/enrollment.hpp"
 #include "central/ingest/fleet/image_tokens.hpp"
 #include "central/ingest/fleet/retire.hpp"
+#include "central/ops/rollback/carry_records.hpp"
 #include "common/error.hpp"
 #include "tests/pg/ingest/bar.hpp"
 #include "tests/support/pg_cluster.hpp"
@@ -296,13 +296,16 @@ INSERT INTO tapline.alert_outbox (receiver, message) VALUES ('r', 'sent');
 )sql");
     const pg::Transaction reading(failed.session);
     pg::Transaction writing(restored.session);
-    fleet::carry_fleet(failed.session, restored.session, std::nullopt);
+    change::carry_records(failed.session, restored.session, std::nullopt);
     writing.commit();
 
+    CHECK(
+        restored.session.run("SELECT FROM tapline.controller WHERE status = 'retired'").rows() == 1
+    );
     CHECK(fleet::list_image_tokens(restored.session).at(0).state == "used_up");
     CHECK(fleet::pending_image_devices(restored.session).size() == 1);
     const auto rows = restored.session.run(R"sql(
-SELECT concat_ws(' ', k.root_ids, k.issuer_id, d.root_ids, s.root_ids, a.state, o.message,
+SELECT DISTINCT concat_ws(' ', k.root_ids, k.issuer_id, d.root_ids, s.root_ids, a.state, o.message,
     (SELECT value FROM tapline.setting WHERE key = 'announced_address'))
 FROM tapline.certificate k, tapline.device_trust d, tapline.served_trust s, tapline.alert a, tapline.alert_outbox o
 )sql");

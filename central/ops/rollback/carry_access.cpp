@@ -1,0 +1,82 @@
+#include "central/ops/rollback/carry_access.hpp"
+
+#include <string>
+
+#include "central/db/level/schema_level.hpp"
+#include "central/db/pg/row_copy.hpp"
+#include "central/db/pg/texts.hpp"
+#include "common/error.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+// A role that was dropped has no privileges to carry.
+constexpr std::string_view listed_maintainers_sql = R"sql(
+SELECT role FROM tapline.maintainer JOIN pg_roles ON rolname = role WHERE removed_at IS NULL ORDER BY role
+)sql";
+constexpr std::string_view maintainer_rights_sql =
+    "SELECT tapline.set_maintainer_rights($1, $2::boolean)";
+
+std::vector<std::string> listed_maintainers(pg::Session& session) {
+    return pg::first_column(session.run(listed_maintainers_sql));
+}
+
+bool both_record_access(pg::Session& live, pg::Session& copy) {
+    return level::has(live, level::Feature::maintainers) &&
+           level::has(copy, level::Feature::maintainers);
+}
+
+}  // namespace
+
+void carry_access(pg::Session& live, pg::Session& copy) {
+    if (!both_record_access(live, copy)) {
+        return;
+    }
+    const pg::Transaction reading(live);
+    pg::Transaction writing(copy);
+    const auto before = listed_maintainers(copy);
+    // The triggers would ask the backup's list whether this role may change it.
+    copy.run("ALTER TABLE tapline.maintainer DISABLE TRIGGER USER; DELETE FROM tapline.maintainer");
+    const pg::SharedTable table = pg::shared_table(live, copy, "tapline.maintainer");
+    pg::copy_rows(live, copy, table, "FROM tapline.maintainer AS t", pg::Params());
+    copy.run("ALTER TABLE tapline.maintainer ENABLE TRIGGER USER");
+    const auto now = listed_maintainers(copy);
+    for (const std::string& role : now) {
+        if (!has_item(before, role)) {
+            copy.query(maintainer_rights_sql, role, "true");
+        }
+    }
+    for (const std::string& role : before) {
+        if (!has_item(now, role)) {
+            copy.query(maintainer_rights_sql, role, "false");
+        }
+    }
+    writing.commit();
+}
+
+void require_access_carried(pg::Session& live, pg::Session& copy) {
+    if (both_record_access(live, copy) && listed_maintainers(live) != listed_maintainers(copy)) {
+        throw Error(
+            ErrorKind::refused,
+            "access_changed",
+            "the maintainers were changed during this rollback",
+            "nothing was rolled back; repeat the command"
+        );
+    }
+}
+
+std::vector<std::string> find_revoked_roles(pg::Session& live, pg::Session& copy) {
+    if (!both_record_access(live, copy)) {
+        return {};
+    }
+    constexpr std::string_view granted_sql =
+        "SELECT format('%I as %s', role, kind) FROM tapline.granted_role ORDER BY role";
+    const auto now = pg::first_column(live.run(granted_sql));
+    auto roles = pg::first_column(copy.run(granted_sql));
+    std::erase_if(roles, [&now](const std::string& role) { return has_item(now, role); });
+    return roles;
+}
+
+}  // namespace tapline::change
