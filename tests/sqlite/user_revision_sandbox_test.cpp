@@ -159,6 +159,32 @@ TEST_CASE("A revision's time is limited") {
     CHECK_FALSE(bar.waiting);
 }
 
+TEST_CASE("A test of the tap's writes that runs out of time switches no check off") {
+    UserJournal bar;
+    const auto stall = fmt::format(
+        "CREATE TRIGGER slow AFTER INSERT ON pours BEGIN SELECT count(*) FROM ({}SELECT i FROM n); "
+        "END",
+        endless_rows
+    );
+    SECTION("an upgrade waits") {
+        bar.exec(stall);
+        CHECK(bar.attempt(trigger_before("INSERT", "1", "ABORT, 'no'")) == "probe_timeout");
+        CHECK(bar.waiting);
+    }
+    SECTION("a downgrade keeps a column in use") {
+        REQUIRE(bar.attempt(add_glass, drop_glass) == "ok");
+        bar.pour("glass", "'pint'");
+        bar.acknowledge();
+        bar.exec(stall);
+        CHECK(bar.downgrade() == "column_in_use");
+    }
+    SECTION("a downgrade can remove the slow trigger") {
+        REQUIRE(bar.attempt("SELECT 1", "DROP TRIGGER IF EXISTS slow") == "ok");
+        bar.exec(stall);
+        CHECK(bar.downgrade() == "ok");
+    }
+}
+
 TEST_CASE("A revision's growth, values and columns are limited") {
     UserJournal bar;
     bar.options.migrate.deadline.reset();

@@ -103,10 +103,10 @@ RunContext Migrator::context_of(const Migration& migration) {
     }
     // A tap that can't pour will never show that it has stopped using a column.
     database_.wait_for_readers();
-    const auto passing = passing_probes(database_, {});
-    const bool tap_writes = passing.contains(std::string(inferred_insert));
+    const auto may_work = required_probes(run_probes(database_, {}, true));
+    const bool tap_writes = may_work.contains(std::string(inferred_insert));
     context.keeps_defaults = migration.kind == Migration::Kind::downgrade && tap_writes &&
-                             passing.contains(std::string(status_change));
+                             may_work.contains(std::string(status_change));
     if (!tap_writes) {
         context.keeps_used_columns = false;
         context.registered.clear();

@@ -409,7 +409,16 @@ RunResult Runner::run(const std::set<std::size_t>& slow_groups) {
     if (live_) {
         database_.wait_for_readers();
     }
-    retrying([&] { probes_ = passing_probes(database_, context_.registered); });
+    retrying([&] {
+        // A downgrade can't wait for slow probes, because it may remove the trigger that slows
+        // them.
+        const bool upgrades = migration_.kind == Migration::Kind::upgrade;
+        const auto before = run_probes(database_, context_.registered, lock_limit_ || !upgrades);
+        if (upgrades) {
+            require_finished(before);
+        }
+        probes_ = required_probes(before);
+    });
     std::size_t next = migration_.next_statement;
     for (const auto& step : migration_.section.batches) {
         if (step.statement >= next) {

@@ -145,9 +145,9 @@ std::vector<VerifiedRevision> verify_chain(
             return results;
         }
     }
-    const auto passing = passing_probes(database, registered);
+    const auto may_work = required_probes(run_probes(database, registered, true));
     for (const auto& statement : registered) {
-        if (!results.empty() && !passing.contains(statement.sql)) {
+        if (!results.empty() && !may_work.contains(statement.sql)) {
             results.back().notes.push_back(fmt::format(
                 "{} doesn't work at any of these revisions: {}",
                 statement.name,

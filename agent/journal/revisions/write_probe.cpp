@@ -23,7 +23,6 @@ namespace tapline::journal {
 namespace {
 
 constexpr int sampled_pours = 3;
-constexpr std::chrono::milliseconds probe_time{500};
 
 constexpr std::string_view sql_written_columns =
     "SELECT lower(name) FROM pragma_table_info('pours') WHERE lower(name) NOT IN "
@@ -301,16 +300,23 @@ ProbeFailure Prober::attempt(const Probe& probe) {
 
 }  // namespace
 
-ProbeNames passing_probes(Database& database, const std::vector<WriterStatement>& registered) {
+ProbeResults run_probes(
+    Database& database, const std::vector<WriterStatement>& registered, bool is_timed
+) {
     Prober prober(database, registered);
-    ProbeNames passing;
-    for (const auto& probe : prober.probes()) {
+    const auto probes = prober.probes();
+    ProbeResults results;
+    for (const auto& probe : probes) {
+        results[probe.name] = ProbeOutcome::not_finished;
+    }
+    for (const auto& probe : probes) {
         const Transaction transaction(database);
-        database.set_deadline(std::chrono::steady_clock::now() + probe_time);
+        if (is_timed) {
+            database.set_deadline(std::chrono::steady_clock::now() + probe_time);
+        }
         try {
-            if (prober.attempt(probe).empty()) {
-                passing.insert(probe.name);
-            }
+            results[probe.name] =
+                prober.attempt(probe).empty() ? ProbeOutcome::passed : ProbeOutcome::failed;
             database.set_deadline(std::nullopt);
         } catch (const Error& error) {
             database.set_deadline(std::nullopt);
@@ -321,7 +327,32 @@ ProbeNames passing_probes(Database& database, const std::vector<WriterStatement>
             break;
         }
     }
-    return passing;
+    return results;
+}
+
+void require_finished(const ProbeResults& results) {
+    for (const auto& entry : results) {
+        if (entry.second == ProbeOutcome::not_finished) {
+            throw Error(
+                ErrorKind::storage_busy,
+                "probe_timeout",
+                "the test of the tap's writes didn't finish in time, so the revision can't be "
+                "checked",
+                "Try again. If the SD card or a trigger on pours stays that slow, stop the tap's "
+                "program and use --writer-stopped."
+            );
+        }
+    }
+}
+
+ProbeNames required_probes(const ProbeResults& before) {
+    ProbeNames names;
+    for (const auto& [name, outcome] : before) {
+        if (outcome != ProbeOutcome::failed) {
+            names.insert(name);
+        }
+    }
+    return names;
 }
 
 void require_probes(

@@ -109,7 +109,8 @@ Rehearsed try_statement(
         prepared.reset();
         outcome.rows = selects(statement) ? given : database.integer("SELECT changes()");
     } catch (const Error& error) {
-        if (error.kind() == ErrorKind::storage_corrupt) {
+        // A statement that the disk has stopped must not count as one that never worked.
+        if (error.kind() == ErrorKind::storage_corrupt || error.code() == "io_error") {
             throw;
         }
         outcome.error = error;
@@ -317,10 +318,6 @@ std::vector<Rehearsed> try_all(
     return outcomes;
 }
 
-bool is_io_error(const Rehearsed& outcome) {
-    return outcome.error && outcome.error->code() == "io_error";
-}
-
 std::vector<Difference> findings_of(
     const std::vector<WriterStatement>& statements,
     const std::vector<Rehearsed>& before,
@@ -356,15 +353,16 @@ void refuse_broken(
     const std::vector<Rehearsed>& after
 ) {
     for (std::size_t i = 0; i < statements.size(); ++i) {
+        // Before the upgrade, this error may also mean that the table has run out of rowids.
+        if (after[i].failed_with(ErrorKind::storage_full)) {
+            throw Error(*after[i].error);
+        }
         // How many rows is a matter of statuses, which a journal that was down gets back; the probe
         // is there both times.
         const bool as_before = !after[i].error && (after[i].rows > 0 || before[i].rows == 0);
         const bool fails_again = as_before && !before[i].error_again && after[i].error_again;
         if (before[i].error || (as_before && !fails_again)) {
             continue;
-        }
-        if (after[i].failed_with(ErrorKind::storage_full) || is_io_error(after[i])) {
-            throw Error(*after[i].error);
         }
         auto why = fmt::format(
             "it matches {} before the upgrade and none after it", counted(before[i].rows, "row")
