@@ -79,6 +79,8 @@ if(TAPLINE_STATIC)
 endif()
 if(TAPLINE_CENTRAL)
     tapline_install_program(tapline-central central)
+    # Central runs it to test journal revisions.
+    install(TARGETS tapline-agent RUNTIME DESTINATION libexec/tapline-central COMPONENT central)
     tapline_install_papers(central)
     tapline_install_service(central)
     install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs DESTINATION share/doc/tapline-central COMPONENT central)

@@ -98,6 +98,9 @@ void start_rollout(pg::Session& session, const RolloutOptions& options) {
         const bool is_app = loaded.name == revision::LineageName::app;
         (is_app ? publication.app : publication.tapline) = std::move(loaded.lineage);
     }
+    if (check.untested && access::is_production(session)) {
+        throw Error(*check.untested);
+    }
     std::cerr << check.summary;
     confirm_rollout(
         session,

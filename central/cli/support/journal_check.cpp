@@ -1,6 +1,7 @@
 #include "central/cli/support/journal_check.hpp"
 
 #include <chrono>
+#include <iostream>
 #include <system_error>
 #include <vector>
 
@@ -31,8 +32,11 @@ fs::path find_agent_program() {
     std::error_code error;
     std::vector<std::string> directories =
         split_at(process_environment()("PATH").value_or(""), ':');
+    // Central's package has its own copy, because the agent's package would also start a service.
+    const fs::path own = fs::read_symlink("/proc/self/exe", error).parent_path();
     directories.insert(
-        directories.begin(), fs::read_symlink("/proc/self/exe", error).parent_path().string()
+        directories.begin(),
+        {(own.parent_path() / "libexec/tapline-central").string(), own.string()}
     );
     for (const std::string& directory : directories) {
         fs::path agent = fs::path(directory) / "tapline-agent";
@@ -44,12 +48,18 @@ fs::path find_agent_program() {
     return {};
 }
 
-std::string unverified_sql_line(const std::string& reason, const fs::path& directory) {
-    return fmt::format(
-        "journal: the files are valid, but their SQL was not checked, because {}. Run this where "
-        "a current agent is installed: tapline-agent journal verify --dir {}\n",
-        reason,
-        in_shell_quotes(directory.string())
+void note_untested(JournalCheck& check, const std::string& reason, const fs::path& directory) {
+    check.untested = Error(
+        ErrorKind::refused,
+        "journal_untested",
+        "the journal revisions are valid files, but their SQL was not checked, because " + reason,
+        "make this command work here: tapline-agent journal verify --dir " +
+            in_shell_quotes(directory.string())
+    );
+    check.summary += fmt::format(
+        "WARNING, NOT TESTED: {}\n  What to do: {}\n",
+        check.untested->what(),
+        check.untested->hint()
     );
 }
 
@@ -94,10 +104,9 @@ void verify_with_agent(
         if (!report.contains("error")) {
             add_agent_report(check, report);
         } else if (report.at("error").at("kind") == "usage") {
-            check.summary += unverified_sql_line(agent.string() + " is too old", directory);
+            note_untested(check, agent.string() + " is too old", directory);
         } else if (report.at("error").at("kind") == "config") {
-            check.summary +=
-                unverified_sql_line("the agent can't read its settings here", directory);
+            note_untested(check, "the agent can't read its settings here", directory);
         } else {
             const bool is_usage = end.exit_code == exit_code(ErrorKind::usage);
             throw error_from_agent(
@@ -138,9 +147,14 @@ JournalCheck verify_journal_revisions(const fs::path& directory, const std::stri
         );
     }
     if (const fs::path agent = find_agent_program(); agent.empty()) {
-        check.summary += unverified_sql_line("tapline-agent isn't installed here", directory);
+        note_untested(check, "tapline-agent isn't installed here", directory);
     } else {
         verify_with_agent(check, agent, directory, writer_sql);
+    }
+    if (check.untested) {
+        // Scripts often discard stdout, or read only a part of the JSON.
+        std::cerr << "warning: the journal revisions were NOT TESTED, so production would refuse "
+                     "them here\n";
     }
     return check;
 }

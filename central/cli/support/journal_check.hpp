@@ -21,10 +21,12 @@ struct JournalCheck {
     std::string summary;
     /// The agent's error for the first revision that failed.
     std::optional<Error> failure;
+    /// Why no agent could run the SQL.
+    std::optional<Error> untested;
 };
 
 /// Validates DIR/journal and its `Requires Central` headers, and throws if they are invalid. Then
-/// runs `tapline-agent journal verify`, if the agent is installed beside this program or on PATH.
+/// runs `tapline-agent journal verify`, if the agent is installed with this program or on PATH.
 /// Needs no database. `writer_sql` names a file with the statements of the tap's program.
 [[nodiscard]] JournalCheck verify_journal_revisions(
     const std::filesystem::path& directory, const std::string& writer_sql

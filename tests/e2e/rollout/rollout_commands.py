@@ -2,13 +2,15 @@
 
 import json
 import os
+import shutil
+import subprocess
 import unittest
 
 import psycopg2
 
 from lab import Stage, wait_until
 from lab.journals import sql
-from lab.programs import run_command
+from lab.programs import clean_environment, program, run_command
 
 REVISION = """-- Revision ID: by_card
 -- Revises:
@@ -83,6 +85,28 @@ class RolloutCommands(unittest.TestCase):
             "published started applied extended failed rollback applied withdrawn published started applied applied"
         )
         self.assertNotIn("without the rollout", stage.central.log_text())
+
+    def test_production_refuses_sql_that_no_agent_has_tested(self):
+        stage = self.stage
+        self.write("INDEX")
+        stage.verb("environment", "production")
+        programs, checkers = stage.path("usr/bin"), stage.path("usr/libexec/tapline-central")
+        os.makedirs(programs)
+        os.makedirs(checkers)
+        central = shutil.copy(program("tapline-central"), programs)
+
+        def start():
+            return subprocess.run([central, "rollout", *self.start, "--all", "--confirm", "bar-PROD-OK", "--json"],
+                                  env=clean_environment({"PATH": programs, "DATABASE_URL": stage.database_url}),
+                                  capture_output=True, text=True, timeout=120, check=False)
+
+        refused = start()
+        self.assertEqual(refused.returncode, 3, refused)
+        self.assertEqual(json.loads(refused.stdout)["error"]["kind"], "journal_untested")
+        self.assertIn("NOT TESTED", refused.stderr)
+        self.assertEqual(stage.verb("rollout", "status")["state"], "none")
+        os.symlink(os.path.abspath(program("tapline-agent")), os.path.join(checkers, "tapline-agent"))
+        self.assertEqual(start().returncode, 0)
 
     def test_publishing_needs_valid_arguments_the_owner_and_in_production_the_word(self):
         stage = self.stage
