@@ -43,11 +43,12 @@ int examine(const DoctorArguments& arguments) {
          std::chrono::seconds(arguments.time_limit_s),
          std::chrono::seconds(arguments.quick_check_s)}
     );
-    const int code = doctor::exit_code(report);
+    const int code = checks::exit_code_of(report);
     if (arguments.json) {
         print_json({{"checks", to_json(report)}, {"exit_code", code}});
     } else {
         print_findings(report);
+        fmt::print("{}", checks::unchecked_text(report));
     }
     return code;
 }

@@ -46,7 +46,7 @@ Check check_quarantine(const std::optional<sync::SyncStatus>& running, std::int6
         ),
         problem_remedy(code == "tap_not_yours" ? "tap_not_yours" : "quarantined")
     );
-    check.cause = Cause::uncharged_pours;
+    check.code = uncharged_pours_code;
     return check;
 }
 

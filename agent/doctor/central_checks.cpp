@@ -236,7 +236,7 @@ Check verdict_of(
     Check check{"central_accepts", Verdict::ok, "", "", ""};
     if (const auto foreign = foreign_taps(reply, question.taps); !foreign.empty()) {
         check.verdict = Verdict::fail;
-        check.cause = Cause::foreign_taps;
+        check.code = foreign_taps_code;
         check.measured = fmt::format(
             "this journal has pours of tap {}, but central accepts only tap {} from {}: the other "
             "pours stay in quarantine",

@@ -71,17 +71,6 @@ void look_at_all(const Scope& scope, const std::vector<Group>& groups, Report& r
     }
 }
 
-int exit_code(const Report& report) noexcept {
-    auto worst = Verdict::ok;
-    for (const auto& check : report) {
-        worst = std::max(worst, check.verdict);
-    }
-    if (worst == Verdict::fail) {
-        return 5;
-    }
-    return worst == Verdict::warn ? 1 : 0;
-}
-
 Report examine(const Scope& scope) {
     Report report;
     const auto settings = settings_of(scope, report);

@@ -34,7 +34,4 @@ struct Scope {
 /// Error{usage, "not_enrolled"}; Error{unreachable} unless central has stored them.
 void send_findings(const service::Settings& settings, const Report& troubles);
 
-/// By the worst verdict: 0 ok, skip or unknown; 1 warn; 5 fail.
-[[nodiscard]] int exit_code(const Report& report) noexcept;
-
 }  // namespace tapline::doctor

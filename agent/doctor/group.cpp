@@ -47,7 +47,7 @@ void send_check(int descriptor, const char* kind, const Check& check) {
         {"kind", kind},
         {"id", check.id},
         {"verdict", static_cast<int>(check.verdict)},
-        {"cause", check.cause},
+        {"code", check.code},
         {"measured", check.measured.substr(0, max_text_bytes)},
         {"what_to_do", check.what_to_do.substr(0, max_text_bytes)}};
     // It fails only if the parent has stopped listening.
@@ -134,7 +134,7 @@ Report read_words(const std::string& text, End& end) {
         Check check;
         check.id = line.at("id");
         check.verdict = static_cast<Verdict>(line.at("verdict").get<int>());
-        check.cause = line.at("cause").get<Cause>();
+        check.code = line.at("code").get<std::string>();
         check.measured = line.at("measured");
         check.what_to_do = line.at("what_to_do");
         if (line.at("kind") == "error") {
@@ -235,25 +235,9 @@ std::string seconds_text(std::chrono::milliseconds time) {
 
 }  // namespace
 
-std::string_view name_of(Verdict verdict) noexcept {
-    switch (verdict) {
-        case Verdict::ok:
-            return "ok";
-        case Verdict::skip:
-            return "skip";
-        case Verdict::unknown:
-            return "unknown";
-        case Verdict::warn:
-            return "warn";
-        case Verdict::fail:
-            return "fail";
-    }
-    return "unknown";
-}
-
 ProblemSeverity severity_of(const Check& check) noexcept {
     const auto worst = problem_severity(check.id);
-    const bool acute = check.verdict == Verdict::fail || check.cause == Cause::uncharged_pours;
+    const bool acute = check.verdict == Verdict::fail || check.code == uncharged_pours_code;
     return acute ? worst : std::min(worst, ProblemSeverity::warning);
 }
 

@@ -216,7 +216,7 @@ void look_for_strays(
               )
     );
     if (std::ranges::any_of(journals, [&](const auto& file) { return search.replaces(file); })) {
-        check.cause = Cause::uncharged_pours;
+        check.code = uncharged_pours_code;
     }
     tell(check);
 }
@@ -234,7 +234,7 @@ void look_for_copies(const std::vector<std::string>& journals, const Tell& tell)
 }  // namespace
 
 std::optional<Check> check_unsent_copy(const std::string& journal) {
-    Check check{"unsent_copy", Verdict::warn, "", "", "", Cause::uncharged_pours};
+    Check check{"unsent_copy", Verdict::warn, "", "", "", uncharged_pours_code};
     const auto real = journal::real_journal_path(journal);
     const auto waiting = journal::waiting_directories(real, journal::Waiting::all);
     if (!waiting.empty()) {

@@ -256,7 +256,7 @@ class Handover {
 
     [[nodiscard]] bool has_foreign_taps() const {
         const auto accepts = find("central_accepts");
-        return accepts && accepts->cause == doctor::Cause::foreign_taps;
+        return accepts && accepts->code == doctor::foreign_taps_code;
     }
 
     void try_loop() {

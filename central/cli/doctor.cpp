@@ -16,7 +16,6 @@
 #include "common/log.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
-#include "common/text_table.hpp"
 
 namespace tapline::cli {
 
@@ -81,26 +80,18 @@ central_doctor::Report check_central_settings(Context& context) {
 }
 
 void print_doctor_report(const Context& context, const central_doctor::Report& report) {
-    const TextTable table({{"", 7}, {"", 20}, {}}, 2);
-    auto checks = nlohmann::ordered_json::array();
     std::string text;
-    for (const central_doctor::Check& check : report.checks()) {
-        const std::string verdict(central_doctor::name_of(check.verdict));
-        checks.push_back(
-            {{"id", check.id},
-             {"verdict", verdict},
-             {"measured", check.measured},
-             {"what_to_do", check.what_to_do},
-             {"subject", check.subject},
-             {"code", check.code}}
-        );
-        text += table.row(verdict, check.id, check.measured);
-        if (!check.what_to_do.empty()) {
-            text += "          What to do: " + check.what_to_do + "\n";
-        }
+    for (const checks::Check& check : report.checks()) {
+        text += checks::check_text(check);
     }
+    text += checks::unchecked_text(report.checks());
     text += "`tapline-central fleet` lists the problems of devices and pours.\n";
-    print(context, {{"checks", checks}, {"exit_code", report.exit_code()}}, text);
+    print(
+        context,
+        {{"checks", checks::checks_json(report.checks())},
+         {"exit_code", checks::exit_code_of(report.checks())}},
+        text
+    );
 }
 
 void run_doctor(Context& context, const std::string& tls_directory) {
@@ -117,7 +108,7 @@ void run_doctor(Context& context, const std::string& tls_directory) {
     scope.backup_age_h = settings.change.backup_age_h;
     central_doctor::examine(scope, report);
     print_doctor_report(context, report);
-    context.exit_code = report.exit_code();
+    context.exit_code = checks::exit_code_of(report.checks());
 }
 
 void run_doctor_forget(const Context& context, const std::string& name) {

@@ -1,8 +1,5 @@
 #include "central/ops/doctor/report.hpp"
 
-#include <algorithm>
-#include <array>
-
 #include "common/one_line.hpp"
 #include "common/strings.hpp"
 
@@ -17,11 +14,6 @@ Verdict verdict_of(ProblemSeverity severity) {
 }
 
 }  // namespace
-
-std::string_view name_of(Verdict verdict) {
-    constexpr std::array<std::string_view, 5> names{"ok", "skip", "unknown", "warn", "fail"};
-    return names.at(static_cast<std::size_t>(verdict));
-}
 
 void Report::add(Check check) {
     check.measured = printable_message(check.measured, max_check_text_bytes);
@@ -58,14 +50,6 @@ void Report::add_finding(
 
 void Report::add_error(const std::string& id, const Error& error) {
     add({id, Verdict::fail, error.what(), error.hint(), "", error.code()});
-}
-
-int Report::exit_code() const noexcept {
-    Verdict worst = Verdict::ok;
-    for (const Check& check : checks_) {
-        worst = std::max(worst, check.verdict);
-    }
-    return worst == Verdict::fail ? 5 : worst == Verdict::warn ? 1 : 0;
 }
 
 }  // namespace tapline::central_doctor

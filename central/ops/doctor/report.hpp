@@ -5,22 +5,13 @@
 #include <vector>
 
 #include "central/ops/health/problems.hpp"
+#include "common/check.hpp"
 #include "common/error.hpp"
 
 namespace tapline::central_doctor {
 
-enum class Verdict { ok, skip, unknown, warn, fail };
-
-[[nodiscard]] std::string_view name_of(Verdict verdict);
-
-struct Check {
-    std::string id;  ///< stable; docs/central-doctor.md lists them
-    Verdict verdict = Verdict::ok;
-    std::string measured;
-    std::string what_to_do{};
-    std::string subject{};
-    std::string code{};  ///< of the problem, as `fleet --json` has it
-};
+using Check = checks::Check;
+using Verdict = checks::Verdict;
 
 class Report {
   public:
@@ -40,9 +31,6 @@ class Report {
     void add_error(const std::string& id, const Error& error);
 
     [[nodiscard]] const std::vector<Check>& checks() const noexcept { return checks_; }
-
-    /// As the agent's doctor: 1 for a warning, 5 for a failure, otherwise 0.
-    [[nodiscard]] int exit_code() const noexcept;
 
   private:
     std::vector<std::string> ignored_;

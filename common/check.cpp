@@ -1,0 +1,65 @@
+#include "common/check.hpp"
+
+#include <algorithm>
+#include <array>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+
+#include "common/strings.hpp"
+#include "common/text_table.hpp"
+
+namespace tapline::checks {
+
+std::string_view name_of(Verdict verdict) noexcept {
+    constexpr std::array<std::string_view, 5> names{"ok", "skip", "unknown", "warn", "fail"};
+    return names.at(static_cast<std::size_t>(verdict));
+}
+
+int exit_code_of(std::span<const Check> checks) noexcept {
+    Verdict worst = Verdict::ok;
+    for (const Check& check : checks) {
+        worst = std::max(worst, check.verdict);
+    }
+    if (worst == Verdict::fail) {
+        return 5;
+    }
+    return worst == Verdict::warn ? 1 : 0;
+}
+
+std::string check_text(const Check& check) {
+    const TextTable table({{"", 7}, {"", 20}, {}}, 2);
+    std::string text = table.row(name_of(check.verdict), check.id, check.measured);
+    if (!check.what_to_do.empty()) {
+        text += "          What to do: " + check.what_to_do + "\n";
+    }
+    return text;
+}
+
+std::string unchecked_text(std::span<const Check> checks) {
+    std::vector<std::string> ids;
+    for (const Check& check : checks) {
+        if (check.verdict == Verdict::unknown && !has_item(ids, check.id)) {
+            ids.push_back(check.id);
+        }
+    }
+    return ids.empty() ? ""
+                       : "Not checked, so a fault there would be missed: " + joined(ids) + ".\n";
+}
+
+nlohmann::ordered_json checks_json(std::span<const Check> checks) {
+    auto list = nlohmann::ordered_json::array();
+    for (const Check& check : checks) {
+        list.push_back(
+            {{"id", check.id},
+             {"verdict", name_of(check.verdict)},
+             {"measured", check.measured},
+             {"what_to_do", check.what_to_do},
+             {"subject", check.subject},
+             {"code", check.code}}
+        );
+    }
+    return list;
+}
+
+}  // namespace tapline::checks

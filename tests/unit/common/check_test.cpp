@@ -1,0 +1,16 @@
+#include "common/check.hpp"
+
+#include <vector>
+
+#include <catch2/catch.hpp>
+
+namespace tapline::checks {
+
+TEST_CASE("A report names each check without a result once", "[check]") {
+    std::vector<Check> report{{"disk", Verdict::ok, ""}, {"tls", Verdict::skip, ""}};
+    CHECK(unchecked_text(report).empty());
+    report.insert(report.end(), 2, {"integrity", Verdict::unknown, "no answer"});
+    CHECK(unchecked_text(report).ends_with(": integrity.\n"));
+}
+
+}  // namespace tapline::checks
