@@ -151,13 +151,11 @@ void write_fleet(Writer& to, const FleetView& fleet) {
     to.gauge("tapline_journals", "Journals that central knows.", fleet.journals);
     to.gauge(
         "tapline_journals_silent",
-        "Journals without a hello for ten minutes.",
+        "Journals in service without a hello for ten minutes.",
         fleet.silent_journals
     );
     to.gauge(
-        "tapline_fleet_depth_pours",
-        "Pours waiting in the journals, according to their last hellos.",
-        fleet.depth_pours
+        "tapline_fleet_depth_pours", "Pours waiting in the journals in service.", fleet.depth_pours
     );
     to.gauge(
         "tapline_fleet_depth_pours_max",

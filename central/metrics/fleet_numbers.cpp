@@ -1,5 +1,6 @@
 #include "central/metrics/fleet_numbers.hpp"
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/rollout/overview.hpp"
@@ -19,22 +20,21 @@ namespace {
 constexpr const char* limits_sql =
     "SET TRANSACTION READ ONLY; SET LOCAL lock_timeout = '500ms'; SET LOCAL statement_timeout = "
     "'2s'";
-constexpr const char* journals_sql =
-    "SELECT count(*), "
-    "count(*) FILTER (WHERE coalesce(reported_at, created_at) < now() - interval '10 minutes' "
-    // Through JSON, because the column doesn't exist before t0018.
-    "- coalesce((to_jsonb(journal) ->> 'heartbeat_s')::int, 0) * interval '2 seconds'), "
-    // Each depth is what a device says, up to the largest number there is.
-    "least(coalesce(sum(depth), 0), 9223372036854775807)::bigint, coalesce(max(depth), 0), "
-    "tapline.hold_reason() IS NOT NULL FROM tapline.journal";
+// Each depth is what a device says, up to the largest number there is.
+constexpr const char* journals_sql = R"sql(
+SELECT (SELECT count(*) FROM tapline.journal), count(*) FILTER (WHERE silent),
+    least(coalesce(sum(waiting), 0), 9223372036854775807)::bigint, coalesce(max(waiting), 0), tapline.hold_reason() IS NOT NULL
+FROM (SELECT @silent(j) AS silent, @waiting(j) AS waiting FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
+    WHERE @in_service(c) AND @in_use(j) OFFSET 0) counted
+)sql";
 constexpr const char* controllers_sql =
     "SELECT status, count(*) FROM tapline.controller GROUP BY status";
 constexpr const char* quarantine_sql =
     "SELECT code, count(*) FROM tapline.quarantine WHERE state = 'waiting' GROUP BY code "
     "ORDER BY 2 DESC LIMIT 100";
 constexpr const char* clock_offset_sql =
-    "SELECT coalesce(max(abs(clock_offset_ms / 1000)), 0) FROM tapline.controller "
-    "WHERE status NOT IN ('revoked', 'retired')";
+    "SELECT coalesce(max(abs(clock_offset_ms / 1000)), 0) FROM tapline.controller c "
+    "WHERE @in_service(c)";
 
 std::map<std::string, std::int64_t> counts(const pg::Result& rows) {
     std::map<std::string, std::int64_t> found;
@@ -54,7 +54,7 @@ std::optional<ChargeWarnings> read_charge_warnings(pg::Session& session) {
         warnings.unseen_flags[flag.name] = flag.pours;
     }
     warnings.unseen_gaps = std::ssize(settle::list_gaps(session, settle::GapFilter::unseen));
-    warnings.max_clock_offset_s = session.run(clock_offset_sql)[0].integer(0);
+    warnings.max_clock_offset_s = session.run(compat::fleet_sql(clock_offset_sql))[0].integer(0);
     return warnings;
 }
 
@@ -98,7 +98,7 @@ FleetView fleet_of(pg::Session& session) {
     pg::Transaction transaction(session, limits_sql);
     FleetView view;
     pg::decode_into(
-        session.run(journals_sql)[0],
+        session.run(compat::fleet_sql(journals_sql))[0],
         view.journals,
         view.silent_journals,
         view.depth_pours,

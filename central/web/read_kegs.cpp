@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ops/health/columns.hpp"
@@ -70,7 +71,7 @@ struct KegRow {
 // $1 taps -> those whose enrolled devices are all in one bar, and that bar
 constexpr std::string_view enrolled_bars_sql = R"sql(
 SELECT t.tap_id, min(c.bar) FROM tapline.controller_tap t JOIN tapline.controller c ON c.name = t.controller
-WHERE t.tap_id::text = ANY($1::text[]) AND c.status NOT IN ('revoked', 'retired')
+WHERE t.tap_id::text = ANY($1::text[]) AND @in_service(c)
 GROUP BY t.tap_id HAVING count(DISTINCT c.bar) = 1
 )sql";
 
@@ -102,7 +103,7 @@ void place_idle_kegs(
     if (taps.empty()) {
         return;
     }
-    for (const pg::Row row : session.query(enrolled_bars_sql, taps)) {
+    for (const pg::Row row : session.query(compat::fleet_sql(enrolled_bars_sql), taps)) {
         for (auto [one, end] = by_tap.equal_range(row.text(0)); one != end; ++one) {
             one->second->bar = row.text(1);
         }

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
@@ -75,7 +76,7 @@ SELECT c.name, c.status, coalesce(c.agent_version, ''),
 FROM tapline.controller c
 JOIN tapline.journal_revision w ON w.revision = $1
 LEFT JOIN stream s ON s.controller = c.name
-WHERE c.status NOT IN ('revoked', 'retired')
+WHERE @in_service(c)
 AND (c.status = 'enrolled' OR s.pours > 0)
 AND (s.journal_id IS NULL OR s.now_place IS NULL OR s.now_place < w.place
     OR (s.behind > 0 AND (s.old_place IS NULL OR s.old_place < w.place)))
@@ -101,7 +102,7 @@ constexpr std::string_view user_reports_sql = R"sql(
     LEFT JOIN chain h ON h.revision = r.head
     LEFT JOIN chain o ON o.revision = r.oldest_unacked
     LEFT JOIN chain t ON t.revision = r.attempt_target AND r.attempt_state IN ('running', 'waiting')
-    WHERE c.status NOT IN ('revoked', 'retired') AND (c.status = 'enrolled' OR s.pours > 0)
+    WHERE @in_service(c) AND (c.status = 'enrolled' OR s.pours > 0)
 ), in_force AS (
     SELECT r.is_rollback, t.ordinal FROM tapline.rollout r JOIN chain t ON t.revision = r.target
     WHERE r.ended_at IS NULL
@@ -146,7 +147,7 @@ std::string streams(pg::Session& session) {
 }
 
 std::string with_user_reports(pg::Session& session, std::string_view select) {
-    return fmt::format("{}{}{}", streams(session), user_reports_sql, select);
+    return fmt::format("{}{}{}", streams(session), fleet_sql(user_reports_sql), select);
 }
 
 }  // namespace
@@ -256,7 +257,7 @@ std::vector<Blocker> blockers(pg::Session& session, const std::string& required)
     std::vector<Blocker> found;
     const std::string sql = has_item(published_revisions(session), required)
                                 ? with_user_reports(session, user_blockers_sql)
-                                : streams(session) + std::string(blockers_sql);
+                                : streams(session) + fleet_sql(blockers_sql);
     const pg::Result rows = session.query(sql, required);
     for (const pg::Row row : rows) {
         Blocker& blocker = found.emplace_back();

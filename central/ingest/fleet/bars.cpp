@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/pours/bar_days.hpp"
@@ -22,7 +23,7 @@ constexpr std::size_t max_bar_name_bytes = 100;
 // $1 is a name, or NULL for all but removed bars. After each bar's own row, every row holds one of
 // its opening periods, devices or taps. One statement sees them all at the same moment.
 constexpr std::string_view select_bars_sql = R"sql(
-WITH device AS (SELECT bar, name FROM tapline.controller WHERE status NOT IN ('revoked', 'retired'))
+WITH device AS (SELECT bar, name FROM tapline.controller c WHERE @in_service(c))
 SELECT b.name, b.time_zone, b.opening_hours IS NOT NULL, i.is_open, lower(i.period), upper(i.period), i.device, i.tap,
     b.starts
 FROM (SELECT b.*, {} AS starts FROM tapline.bar b
@@ -112,7 +113,8 @@ std::string find_time_zone(pg::Session& session, const std::string& name) {
 
 std::vector<Bar> select_bars(pg::Session& session, const std::optional<std::string>& name) {
     std::vector<Bar> bars;
-    const std::string sql = fmt::format(select_bars_sql, pours::day_start_minute_sql);
+    const std::string sql =
+        compat::fleet_sql(fmt::format(select_bars_sql, pours::day_start_minute_sql));
     for (const BarRow& row : pg::decode_all<BarRow>(session.query(sql, name))) {
         if (row.opens_minute && row.closes_minute) {
             bars.back().hours->push_back({*row.opens_minute, *row.closes_minute});

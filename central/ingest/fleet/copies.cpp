@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/controller_rows.hpp"
 #include "central/ingest/fleet/epochs.hpp"
@@ -39,7 +40,7 @@ SELECT (nullif(j.fingerprint, '') <> nullif($3::text, '')) IS TRUE,
         WHERE s.journal_id = j.journal_id AND s.controller = $2::text)) IS TRUE,
     EXISTS (SELECT FROM tapline.cursor c
         WHERE c.journal_id = j.journal_id AND c.epoch = $4::bigint AND c.cursor > $5::bigint),
-    o.status IN ('retired', 'revoked'), a.status = 'pending'
+    NOT @in_service(o), a.status = 'pending'
 FROM tapline.journal j
 JOIN tapline.controller o ON o.name = j.controller
 JOIN tapline.controller a ON a.name = $2::text
@@ -167,7 +168,7 @@ std::optional<wire::NewJournal> offer_new_journal(
     pg::Session& session, const std::string& controller, const wire::Hello& hello
 ) {
     const auto signs = session.query(
-        copy_signs_sql,
+        compat::fleet_sql(copy_signs_sql),
         hello.journal_id,
         controller,
         printable(hello.fingerprint, max_device_note_bytes),

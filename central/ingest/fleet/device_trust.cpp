@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/centrals.hpp"
 #include "central/ingest/settle/stored_hash.hpp"
@@ -58,7 +59,7 @@ ON CONFLICT (controller) DO UPDATE SET root_ids = excluded.root_ids, issuer_id =
 constexpr std::string_view device_trust_sql = R"sql(
 SELECT c.name, array_to_string(t.root_ids, ','), t.issuer_id, t.address, t.old_agent IS TRUE
 FROM tapline.controller c LEFT JOIN tapline.device_trust t ON t.controller = c.name
-WHERE c.status NOT IN ('revoked', 'retired')
+WHERE @in_service(c)
     AND EXISTS (SELECT FROM tapline.certificate k WHERE k.controller = c.name AND k.state <> 'revoked')
 ORDER BY c.name
 )sql";
@@ -172,7 +173,7 @@ std::optional<std::vector<DeviceTrust>> read_device_trust(pg::Session& session) 
         return std::nullopt;
     }
     std::vector<DeviceTrust> devices;
-    for (const auto row : session.run(device_trust_sql)) {
+    for (const auto row : session.run(compat::fleet_sql(device_trust_sql))) {
         devices.push_back(
             {std::string(row.text(0)),
              split_root_ids(row.text(1)),
@@ -188,7 +189,7 @@ std::vector<TrustLag> lagging_devices(pg::Session& session) {
     if (!can_read_trust(session)) {
         return {};
     }
-    const std::string sql = fmt::format(trust_lag_sql, device_trust_sql);
+    const std::string sql = fmt::format(trust_lag_sql, compat::fleet_sql(device_trust_sql));
     return pg::decode_all<TrustLag>(session.query(sql, announced_address(session)));
 }
 

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/controller_rows.hpp"
 #include "common/error.hpp"
@@ -238,7 +239,7 @@ std::string move_journal(
     session.set_local_timeouts(fork_lock_timeout, fork_statement_timeout);
     std::string from = lock_journal(session, journal_id).controller;
     const std::string status = lock_controller(session, to, find_status_sql);
-    if (status == "revoked" || status == "retired") {
+    if (!compat::is_in_service(status)) {
         throw Error(
             ErrorKind::refused,
             "not_enrolled",

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
 #include "common/natural_order.hpp"
@@ -16,16 +17,14 @@ SELECT c.name, c.status, coalesce(c.agent_version, ''),
          THEN to_char(j.reported_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"') END,
     coalesce(j.journal_id::text, ''), coalesce(j.revision, ''),
     coalesce(j.oldest_unacked_revision, ''), coalesce(j.depth, 0), coalesce(j.free_bytes, 0),
-    least(coalesce(j.depth, 0), greatest(coalesce(j.max_seq, 0) - coalesce(
-        (SELECT k.cursor FROM tapline.cursor k WHERE k.journal_id = j.journal_id
-         ORDER BY k.epoch DESC LIMIT 1), 0), 0))
+    @waiting(j)
 FROM tapline.controller c LEFT JOIN tapline.journal j ON j.controller = c.name
 ORDER BY c.name, j.journal_id
 )sql";
 // Read through JSON, because the column doesn't exist before t0012.
 constexpr std::string_view wrong_clocks_sql = R"sql(
 SELECT c.name, k.clock_offset_ms FROM tapline.controller c, jsonb_to_record(to_jsonb(c)) AS k(clock_offset_ms bigint)
-WHERE abs(k.clock_offset_ms::numeric) > $1 AND c.status NOT IN ('revoked', 'retired') ORDER BY c.name
+WHERE abs(k.clock_offset_ms::numeric) > $1 AND @in_service(c) ORDER BY c.name
 )sql";
 constexpr std::string_view known_sql =
     "SELECT r.revision FROM tapline.journal_revision r ORDER BY r.place";
@@ -37,13 +36,15 @@ constexpr std::string_view minimum_sql =
 }  // namespace
 
 std::vector<FleetLine> overview(pg::Session& session) {
-    auto lines = pg::decode_all<FleetLine>(session.run(lines_sql));
+    auto lines = pg::decode_all<FleetLine>(session.run(compat::fleet_sql(lines_sql)));
     std::ranges::stable_sort(lines, natural_less, &FleetLine::controller);
     return lines;
 }
 
 std::vector<WrongClock> find_wrong_clocks(pg::Session& session) {
-    return pg::decode_all<WrongClock>(session.query(wrong_clocks_sql, wrong_clock_ms));
+    return pg::decode_all<WrongClock>(
+        session.query(compat::fleet_sql(wrong_clocks_sql), wrong_clock_ms)
+    );
 }
 
 JournalTerms journal_terms(pg::Session& session) {

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/ingest/fleet/controller_rows.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -23,7 +24,7 @@ void retire(
 ) {
     pg::Transaction transaction(session);
     const std::string status = lock_controller(session, name);
-    if (status == "retired" || status == "revoked") {
+    if (!compat::is_in_service(status)) {
         throw Error(
             ErrorKind::refused,
             status,

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "common/error.hpp"
@@ -31,7 +32,7 @@ constexpr std::string_view has_text_keys_sql =
 
 constexpr std::string_view shared_taps_sql = R"sql(
 SELECT t.tap_id, t.controller FROM ({} {}) t JOIN tapline.controller c ON c.name = t.controller
-WHERE t.controller <> $1 AND t.tap_id = ANY ($2::bigint[]) AND c.status NOT IN ('revoked', 'retired')
+WHERE t.controller <> $1 AND t.tap_id = ANY ($2::bigint[]) AND @in_service(c)
 ORDER BY 1, 2
 )sql";
 
@@ -57,7 +58,8 @@ std::vector<SharedTap> find_shared_taps(
         numbers.integer(tap);
     }
     const auto find = [&](const std::string& reported) {
-        const std::string sql = fmt::format(shared_taps_sql, assigned_taps_sql, reported);
+        const std::string sql =
+            compat::fleet_sql(fmt::format(shared_taps_sql, assigned_taps_sql, reported));
         return pg::decode_all<SharedTap>(session.query(sql, name, numbers));
     };
     try {

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 
@@ -30,7 +31,7 @@ FROM (SELECT c.name, coalesce(c.agent_version, '') AS agent_version,
     FROM tapline.controller c
     JOIN tapline.journal j ON j.controller = c.name AND j.reported_at IS NOT NULL
     LEFT JOIN tapline.cursor k ON k.journal_id = j.journal_id
-    WHERE c.status NOT IN ('revoked', 'retired') GROUP BY c.name) h
+    WHERE @in_service(c) GROUP BY c.name) h
 WHERE heard < now() - $1::bigint * interval '1 second' ORDER BY heard DESC, name
 )sql";
 
@@ -113,7 +114,8 @@ void log_agent_change(
 Silence find_silence(pg::Session& session) {
     Silence silence;
     silence.history_readable = !session.run(may_read_events_sql).empty();
-    const std::string sql = fmt::format(silent_controllers_sql, heartbeat_sql(session));
+    const std::string sql =
+        compat::fleet_sql(fmt::format(silent_controllers_sql, heartbeat_sql(session)));
     auto rows = pg::decode_all<SilentRow>(session.query(sql, silent_after_s(default_heartbeat_s)));
     std::erase_if(rows, [](const SilentRow& row) {
         return row.silent_s < silent_after_s(row.heartbeat_s);

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/hold/buffer.hpp"
 #include "central/ingest/hold/temporary_prices.hpp"
@@ -97,7 +98,7 @@ constexpr std::string_view end_sessions_sql =
 constexpr std::string_view take_lock_sql = "SELECT pg_try_advisory_lock(8386107590299353089)";
 constexpr std::string_view drop_lock_sql = "SELECT pg_advisory_unlock(8386107590299353089)";
 // The busiest hour among the last pours of each journal, by the index that leads to them. A hello
-// without free_bytes leaves 0. A change asks before its first step: retired_at is t0007's.
+// without free_bytes leaves 0.
 constexpr std::string_view keepers_sql = R"sql(
 SELECT j.controller, j.journal_id, coalesce(j.depth, 0), nullif(j.free_bytes, 0),
     coalesce(floor(extract(epoch FROM clock_timestamp() - j.reported_at)), 2147483647)::bigint,
@@ -110,8 +111,8 @@ SELECT j.controller, j.journal_id, coalesce(j.depth, 0), nullif(j.free_bytes, 0)
         WHERE l.at IS NOT NULL GROUP BY date_trunc('hour', l.at)) b), 0),
     coalesce((to_jsonb(j) ->> 'heartbeat_s')::bigint, 0)
 FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
-WHERE c.status NOT IN ('retired', 'revoked') AND ($1::text[] IS NULL OR c.name = ANY ($1))
-AND (to_jsonb(j) ->> 'retired_at' IS NULL OR j.reported_at > (to_jsonb(j) ->> 'retired_at')::timestamptz)
+WHERE @in_service(c) AND ($1::text[] IS NULL OR c.name = ANY ($1))
+AND @in_use(j)
 ORDER BY j.controller, j.journal_id
 )sql";
 
@@ -279,7 +280,7 @@ std::optional<std::int64_t> spread_s(const OpenOptions& options) {
 /// only: an array of controllers; nullptr for all.
 std::vector<Keeper> read_keepers(pg::Session& session, const char* only = nullptr) {
     std::vector<Keeper> keepers;
-    for (const pg::Row row : session.query(keepers_sql, only)) {
+    for (const pg::Row row : session.query(compat::fleet_sql(keepers_sql), only)) {
         Keeper one;
         std::optional<std::int64_t> free_bytes;
         std::int64_t pours_per_hour = 0;

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -89,7 +90,7 @@ AND coalesce(q.corrected_at, q.recorded_at, q.created_at) < $2::timestamptz
 constexpr std::string_view join_tap_bar_sql = R"sql(
 LEFT JOIN (SELECT t.tap_id, min(to_jsonb(c) ->> 'bar') AS bar
     FROM tapline.controller_tap t JOIN tapline.controller c ON c.name = t.controller
-    WHERE c.status NOT IN ('revoked', 'retired') GROUP BY t.tap_id) own ON own.tap_id = p.tap_id AND p.seq IS NULL
+    WHERE @in_service(c) GROUP BY t.tap_id) own ON own.tap_id = p.tap_id AND p.seq IS NULL
 )sql";
 
 bool is_day(const std::string& day) {
@@ -256,7 +257,7 @@ std::vector<TapDay> read_bar_days(
         pg::decode<Bounds>(bounds[0]),
         fmt::format(
             compared_pours_sql,
-            calendar.join_bar("p.journal_id", "p.at").append(join_tap_bar_sql),
+            calendar.join_bar("p.journal_id", "p.at").append(compat::fleet_sql(join_tap_bar_sql)),
             pours::in_days_sql("p.at", "coalesce(own.bar, place.bar)", "$4")
         ),
         fmt::format(

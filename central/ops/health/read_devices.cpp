@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/choose.hpp"
@@ -35,10 +36,9 @@ WHERE $1::text IS NULL OR c.name = $1 LIMIT $2
 constexpr std::string_view backlogs_sql = R"sql(
 SELECT j.controller, least(sum(j.depth), 1e15)::bigint,
     min(k.moved) FILTER (WHERE k.moved < j.reported_at - interval '10 minutes'),
-    least(sum(least(j.depth, greatest(j.max_seq - coalesce(k.cursor, 0), 0))), 1e12)::bigint
+    least(sum(@waiting(j)), 1e12)::bigint
 FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller,
-LATERAL (SELECT coalesce(max(updated_at), j.created_at) AS moved, (array_agg(cursor ORDER BY epoch DESC))[1] AS cursor
-    FROM tapline.cursor WHERE journal_id = j.journal_id) k
+LATERAL (SELECT coalesce(max(updated_at), j.created_at) AS moved FROM tapline.cursor WHERE journal_id = j.journal_id) k
 WHERE j.depth > 0 AND j.reported_at > c.last_seen - make_interval(secs => 600 + {}) AND ($1::text IS NULL OR c.name = $1)
 GROUP BY j.controller
 )sql";
@@ -143,7 +143,8 @@ std::vector<Device> read_devices(pg::Session& session, const std::optional<std::
         const auto found = std::ranges::lower_bound(devices, name, {}, &Device::name);
         return found != devices.end() && found->name == name ? *found : not_listed;
     };
-    for (const pg::Row row : session.query(fmt::format(backlogs_sql, heartbeat), only)) {
+    for (const pg::Row row :
+         session.query(compat::fleet_sql(fmt::format(backlogs_sql, heartbeat)), only)) {
         Device& device = named(row.text(0));
         device.waiting = row.integer(1);
         device.stuck_since = when_of(row.text(2));

@@ -1,5 +1,6 @@
 #include "central/ops/health/read_pours.hpp"
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/ingest/settle/flags.hpp"
 #include "central/ops/health/columns.hpp"
@@ -32,7 +33,7 @@ WITH last_pour AS MATERIALIZED (
     FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
     CROSS JOIN LATERAL (SELECT keg_id, least(corrected_at, settled_at) AS at FROM tapline.receipt
         WHERE journal_id = j.journal_id ORDER BY epoch DESC, seq DESC LIMIT 1) r
-    WHERE j.retired_at IS NULL AND c.status NOT IN ('revoked', 'retired') AND j.reported_at > now() - interval '24 hours'),
+    WHERE j.retired_at IS NULL AND @in_service(c) AND j.reported_at > now() - interval '24 hours'),
 pair AS (
     SELECT *, lag(controller) OVER keg AS other, lag(at) OVER keg AS other_at, lag(reported_at) OVER keg AS other_reported_at
     FROM last_pour WINDOW keg AS (PARTITION BY keg_id ORDER BY at, controller))
@@ -54,7 +55,7 @@ std::vector<Outage> read_outages(pg::Session& session) {
 
 std::map<std::string, std::string> read_shared_taps(pg::Session& session) {
     std::map<std::string, std::string> others;
-    for (const pg::Row row : session.run(shared_taps_sql)) {
+    for (const pg::Row row : session.run(compat::fleet_sql(shared_taps_sql))) {
         others.emplace(row.text(0), row.text(1));
         others.emplace(row.text(1), row.text(0));
     }

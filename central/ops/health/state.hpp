@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/ingest/fleet/silence.hpp"
 #include "central/ingest/rollout/overview.hpp"
 #include "central/ops/health/server_state.hpp"
@@ -52,7 +53,7 @@ struct Device {
     bool lacks_address = false;    ///< it doesn't use the address that central announces
     std::int64_t unsent = 0;  ///< `waiting`, less the pours that have arrived since that report
 
-    [[nodiscard]] bool is_in_service() const { return status != "revoked" && status != "retired"; }
+    [[nodiscard]] bool is_in_service() const { return compat::is_in_service(status); }
 
     [[nodiscard]] bool is_online(When now) const {
         return heard.known() && now.utc_s - heard.utc_s <= fleet::silent_after_s(heartbeat_s);

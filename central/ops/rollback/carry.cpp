@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/analysis.hpp"
@@ -42,11 +43,10 @@ WHERE c.relkind IN ('r', 'p') AND $1::name IN ('', n.nspname) AND c.relname = $2
 )sql";
 constexpr std::string_view cursors_sql = R"sql(
 SELECT c.journal_id, c.epoch, c.cursor, c.prunable_through,
-    j.retired_at IS NOT NULL OR k.status IN ('retired', 'revoked'), j.controller,
+    @in_use(j) IS NOT TRUE OR NOT @in_service(k), j.controller,
     -- A card that died: its controller goes on with another one, or isn't heard any more.
-    coalesce(j.reported_at + make_interval(secs => coalesce((to_jsonb(j) ->> 'heartbeat_s')::integer, 0))
-        < greatest(clock_timestamp() - interval '7 minutes',
-        (SELECT max(o.reported_at) FROM tapline.journal o WHERE o.controller = j.controller)) - interval '3 minutes', true),
+    @silent(j) OR coalesce(j.reported_at + make_interval(secs => coalesce((to_jsonb(j) ->> 'heartbeat_s')::integer, 0))
+        < (SELECT max(o.reported_at) FROM tapline.journal o WHERE o.controller = j.controller) - interval '3 minutes', true),
     coalesce(to_char(j.reported_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), 'never')
 FROM tapline.cursor c JOIN tapline.journal j USING (journal_id)
 JOIN tapline.controller k ON k.name = j.controller
@@ -368,11 +368,12 @@ std::vector<std::string> not_sent_again(pg::Session& failed, pg::Session& copy) 
     const bool has_cursors = level::has(copy, level::Feature::epochs);
     std::map<std::pair<std::string, std::int64_t>, std::int64_t> kept;
     if (has_cursors) {
-        for (const CursorRow& row : pg::decode_all<CursorRow>(copy.run(cursors_sql))) {
+        for (const CursorRow& row :
+             pg::decode_all<CursorRow>(copy.run(compat::fleet_sql(cursors_sql)))) {
             kept[{row.journal, row.epoch}] = row.seq;
         }
     }
-    const auto rows = pg::decode_all<CursorRow>(failed.run(cursors_sql));
+    const auto rows = pg::decode_all<CursorRow>(failed.run(compat::fleet_sql(cursors_sql)));
     pg::ArrayBuilder journals, epochs, cursors;
     for (const CursorRow& row : rows) {
         journals.plain(row.journal);

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "central/db/access/grants.hpp"
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
@@ -28,18 +29,17 @@ namespace {
 // been handed back.
 constexpr std::string_view handed_over_sql = R"sql(
 SELECT 'handed_over', c.name, format('%s is still handed over%s', c.name,
-    CASE WHEN c.status IN ('retired', 'revoked') THEN ': it has reported within five minutes' END)
+    CASE WHEN NOT @in_service(c) THEN ': it has reported within five minutes' END)
 FROM tapline.controller c
 WHERE EXISTS (SELECT FROM tapline.journal j WHERE j.controller = c.name
-    AND (c.status NOT IN ('retired', 'revoked') OR j.reported_at > greatest(c.status_at, now() - interval '5 minutes')))
+    AND (@in_service(c) OR j.reported_at > greatest(c.status_at, now() - interval '5 minutes')))
 ORDER BY 2 LIMIT $1
 )sql";
 
 constexpr std::string_view waiting_on_devices_sql = R"sql(
 SELECT 'waiting_pours', j.controller, format('pours that wait on %s, in journal %s: %s', j.controller, j.journal_id, w.pours)
-FROM tapline.journal j CROSS JOIN LATERAL (SELECT least(j.depth, j.max_seq - coalesce(
-    (SELECT k.cursor FROM tapline.cursor k WHERE k.journal_id = j.journal_id ORDER BY k.epoch DESC LIMIT 1), 0)) AS pours) w
-WHERE w.pours > 0 AND j.retired_at IS NULL ORDER BY 2, j.journal_id LIMIT $1
+FROM tapline.journal j CROSS JOIN LATERAL (SELECT @waiting(j) AS pours) w
+WHERE w.pours > 0 AND @in_use(j) ORDER BY 2, j.journal_id LIMIT $1
 )sql";
 
 constexpr std::string_view waiting_in_quarantine_sql = R"sql(
@@ -195,7 +195,9 @@ std::vector<Leftover> read_leftovers(pg::Session& session) {
           waiting_on_devices_sql,
           waiting_in_quarantine_sql,
           naming_functions_sql}) {
-        auto found = pg::decode_all<Leftover>(session.query(sql, max_leftovers_of_a_kind + 1));
+        auto found = pg::decode_all<Leftover>(
+            session.query(compat::fleet_sql(sql), max_leftovers_of_a_kind + 1)
+        );
         if (std::ssize(found) > max_leftovers_of_a_kind) {
             refuse_uninstall(
                 "too_many_leftovers",

@@ -27,7 +27,8 @@ TEST_CASE("the fleet's numbers are those of journals, controllers, quarantine an
     one.hello(session);
     two.hello(session);
     session.run(
-        "UPDATE tapline.journal SET depth = 7, reported_at = now() - interval '11 minutes' "
+        "UPDATE tapline.journal SET depth = 7, max_seq = 7, reported_at = now() - interval '11 "
+        "minutes' "
         "WHERE controller = 'tap-2'"
     );
     settle::Settler settler(options_for(database.url()));
@@ -43,8 +44,31 @@ TEST_CASE("the fleet's numbers are those of journals, controllers, quarantine an
     CHECK(view.hold_open);
     CHECK(view.controllers.at("loopback") == 2);
     CHECK(view.quarantine.at("unknown_card") == 1);
-    session.run("UPDATE tapline.journal SET depth = 9223372036854775807");
+    session.run(
+        "UPDATE tapline.journal SET depth = 9223372036854775807, max_seq = 9223372036854775807"
+    );
     CHECK(metrics::read_fleet(database.url()).depth_pours == INT64_MAX);
+}
+
+TEST_CASE("Metrics leave out what is retired, and pours that have arrived") {
+    TestDatabase database;
+    pg::Session session = database.connect();
+    FakeJournal(1).hello(session);
+    session.run(
+        "UPDATE tapline.journal SET depth = 7, max_seq = 7, reported_at = now() - interval '1 day'"
+    );
+    REQUIRE(metrics::read_fleet(database.url()).depth_pours == 7);
+    session.run(GENERATE(
+        as<std::string>{},
+        "UPDATE tapline.controller SET status = 'retired'",
+        "UPDATE tapline.controller SET status = 'revoked'",
+        "UPDATE tapline.journal SET retired_at = now()",
+        "UPDATE tapline.journal SET reported_at = now(); UPDATE tapline.cursor SET cursor = 7"
+    ));
+    const auto view = metrics::read_fleet(database.url());
+    CHECK(view.journals == 1);
+    CHECK(view.silent_journals == 0);
+    CHECK(view.depth_pours == 0);
 }
 
 TEST_CASE("the fleet's numbers don't queue behind a migration's lock") {

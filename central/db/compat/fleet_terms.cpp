@@ -1,0 +1,52 @@
+#include "central/db/compat/fleet_terms.hpp"
+
+#include <fmt/format.h>
+
+#include "common/error.hpp"
+
+namespace tapline::compat {
+
+namespace {
+
+struct FleetTerm {
+    std::string_view call;
+    std::string_view sql;
+};
+
+// Columns that older revisions lack are read through JSON.
+constexpr FleetTerm fleet_terms[] = {
+    {"@in_service(", "({0}.status NOT IN ('revoked', 'retired'))"},
+    {"@in_use(", R"sql(
+(to_jsonb({0}) ->> 'retired_at' IS NULL OR {0}.reported_at > (to_jsonb({0}) ->> 'retired_at')::timestamptz)
+)sql"},
+    {"@silent(", R"sql(
+(coalesce({0}.reported_at, {0}.created_at) < now() - interval '10 minutes'
+    - coalesce((to_jsonb({0}) ->> 'heartbeat_s')::int, 0) * interval '2 seconds')
+)sql"},
+    {"@waiting(", R"sql(
+least(coalesce({0}.depth, 0), greatest(0, coalesce({0}.max_seq, 0) - coalesce(
+    (SELECT cursor FROM tapline.cursor WHERE journal_id = {0}.journal_id ORDER BY epoch DESC LIMIT 1), 0)))
+)sql"},
+};
+
+void expand_term(std::string& text, const FleetTerm& term) {
+    for (auto at = text.find(term.call); at != std::string::npos; at = text.find(term.call, at)) {
+        const std::size_t first = at + term.call.size();
+        const std::size_t close = text.find(')', first);
+        TAPLINE_CHECK(close != std::string::npos);
+        const std::string alias = text.substr(first, close - first);
+        text.replace(at, close + 1 - at, fmt::format(fmt::runtime(term.sql), alias));
+    }
+}
+
+}  // namespace
+
+std::string fleet_sql(std::string_view sql) {
+    std::string text(sql);
+    for (const FleetTerm& term : fleet_terms) {
+        expand_term(text, term);
+    }
+    return text;
+}
+
+}  // namespace tapline::compat
