@@ -186,10 +186,7 @@ void mark_pours_seen(const Context& context, const PoursSeenOptions& options) {
     std::int64_t marked = 0;
     std::string text;
     if (options.gap_id) {
-        pg::Transaction transaction(session);
-        pours::begin_writing(session);
         marked = settle::mark_gap_seen(session, *options.gap_id, request.who) ? 1 : 0;
-        transaction.commit();
         text = fmt::format("Marked {} as seen.\n", counted(marked, "gap"));
     } else if (options.all || !options.flags.empty() || !options.id.empty()) {
         if (!options.id.empty()) {

@@ -21,6 +21,7 @@
 #include "central/ingest/settle/added_values.hpp"
 #include "central/ingest/settle/booked_pours.hpp"
 #include "central/ingest/settle/facts.hpp"
+#include "central/ingest/settle/hold_guard.hpp"
 #include "central/ingest/settle/other_epochs.hpp"
 #include "central/ingest/settle/prepare.hpp"
 #include "central/ingest/settle/rows.hpp"
@@ -292,7 +293,7 @@ void complete_known_rows(
         }
         pg::Transaction transaction(session);
         if (!options.dry_run) {
-            pours::begin_writing(session);
+            settle::begin_writing(session);
         }
         result.completed_rows += settle::store_missing_values(session, *batch, result.cursor);
         if (lacks_receipts) {

@@ -17,6 +17,7 @@
 #include "central/ingest/pours/search.hpp"
 #include "central/ingest/settle/charge.hpp"
 #include "central/ingest/settle/decide.hpp"
+#include "central/ingest/settle/hold_guard.hpp"
 #include "common/error.hpp"
 #include "common/pour.hpp"
 #include "common/strings.hpp"
@@ -448,7 +449,7 @@ Effect run_correction(const Store& store, const CorrectionRequest& request) {
     pg::Session& session = store.session();
     validate(request);
     require_correcting_rights(store);
-    begin_writing(session);
+    settle::begin_writing(session);
     bar::apply_settings(session, store.rules());
     // Closing a period and erasing a guest lock this table, so the checks below see their results.
     session.run("INSERT INTO tapline.correction SELECT WHERE false");

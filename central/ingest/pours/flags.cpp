@@ -8,6 +8,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/store.hpp"
+#include "central/ingest/settle/hold_guard.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -174,7 +175,7 @@ std::optional<UnseenFlags> count_unseen(pg::Session& session) {
 std::int64_t mark_seen(pg::Session& session, const SeenRequest& request) {
     require_charge_records(session);
     Scope scope(session);
-    begin_writing(session);
+    settle::begin_writing(session);
     std::string condition = recently_flagged_sql();
     pg::Params params;
     params.add(request.flags & reported_flags);

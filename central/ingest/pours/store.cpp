@@ -110,19 +110,6 @@ void Scope::commit() {
     }
 }
 
-void begin_writing(pg::Session& session) {
-    const pg::Result begun = session.exec(settle::sql::begin, "10s");
-    const auto reason = begun[0].optional_text(1);
-    if (reason || !begun[0].boolean(0)) {
-        throw Error(
-            ErrorKind::refused,
-            "hold",
-            fmt::format("central is on hold: {}", reason.value_or("it is being changed")),
-            "try again when the hold is over"
-        );
-    }
-}
-
 std::string column_type(pg::Session& session, std::string_view relation, std::string_view column) {
     const pg::Result type =
         session.query(fmt::format("SELECT pg_typeof((SELECT {} FROM {} LIMIT 0))", column, relation)

@@ -71,10 +71,6 @@ template <typename... Args>
     }
 }
 
-/// Gives the open transaction the locks, limits and durability of settling. Throws Error{refused,
-/// "hold"}.
-void begin_writing(pg::Session& session);
-
 /// Returns the SQL type of a column of `relation`, which is a table or a subquery with its alias.
 [[nodiscard]] std::string column_type(
     pg::Session& session, std::string_view relation, std::string_view column

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/ingest/pours/store.hpp"
+#include "central/ingest/settle/hold_guard.hpp"
 #include "central/ingest/settle/statements.hpp"
 #include "common/error.hpp"
 
@@ -39,15 +40,7 @@ WriteTransaction::WriteTransaction(pg::Session& session) {
     pours::require_charge_records(session);
     transaction_.emplace(session, begin_write_sql);
     const pg::Result hold = session.query(share_hold_lock_sql, settle::sql::hold_lock_key);
-    const auto reason = hold[0].optional_text(1);
-    if (reason || !hold[0].boolean(0)) {
-        throw Error(
-            ErrorKind::refused,
-            "hold",
-            fmt::format("central is on hold: {}", reason.value_or("it is being changed")),
-            "try again when the hold is over"
-        );
-    }
+    settle::refuse_during_hold(hold[0]);
 }
 
 }  // namespace tapline::reconcile

@@ -9,6 +9,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/ingest/settle/flags.hpp"
+#include "central/ingest/settle/hold_guard.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
@@ -163,7 +164,10 @@ std::string describe_gap(const Gap& gap) {
 }
 
 bool mark_gap_seen(pg::Session& session, std::int64_t id, const std::string& who) {
+    pg::Transaction transaction(session);
+    begin_writing(session);
     if (session.query(mark_gap_sql, id, who).affected() > 0) {
+        transaction.commit();
         return true;
     }
     if (session.query("SELECT 1 FROM tapline.gap WHERE gap_id = $1::bigint", id).empty()) {

@@ -39,7 +39,8 @@ enum class GapFilter { unseen, all };
 [[nodiscard]] std::string describe_gap(const Gap& gap);
 
 /// Records that `who` has entered the lost data again, so later pours are no longer flagged.
-/// Returns false if the gap was marked already. Throws Error{usage, "unknown_gap"}.
+/// Returns false if the gap was marked already. Throws Error{usage, "unknown_gap"} and
+/// Error{refused, "hold"}. Call it outside a transaction.
 bool mark_gap_seen(pg::Session& session, std::int64_t id, const std::string& who);
 
 /// A charge that may be wrong because of a gap.

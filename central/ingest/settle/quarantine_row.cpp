@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/ingest/settle/hold_guard.hpp"
 #include "central/ingest/settle/journal_shapes.hpp"
 #include "central/ingest/settle/repair.hpp"
 #include "central/ingest/settle/statements.hpp"
@@ -49,19 +50,6 @@ constexpr pg::Statement add_release{
     " INSERT INTO tapline.release (journal_id, id, epoch, seq, outcome)"
     " SELECT n.journal_id, n.last_release, $2::bigint, $3::bigint, $4::text FROM next n"};
 
-void begin_move(pg::Session& session) {
-    const auto begun = session.exec(sql::begin, decision_lock_timeout);
-    const auto reason = begun[0].optional_text(1);
-    if (reason || !begun[0].boolean(0)) {
-        throw Error(
-            ErrorKind::refused,
-            "hold",
-            fmt::format("central is on hold: {}", reason.value_or("it is being changed")),
-            "try again when the hold is over"
-        );
-    }
-}
-
 }  // namespace
 
 std::optional<WaitingRow> find_waiting_row(pg::Session& session, std::int64_t id) {
@@ -101,7 +89,7 @@ std::optional<WaitingRow> find_waiting_row(pg::Session& session, std::int64_t id
 }
 
 WaitingRow lock_waiting_row(pg::Session& session, std::int64_t id) {
-    begin_move(session);
+    begin_writing(session, decision_lock_timeout);
     if (session.exec(lock_quarantine_row, id).empty()) {
         throw_not_waiting(session, id);
     }

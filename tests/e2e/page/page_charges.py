@@ -210,6 +210,44 @@ class Charges(PageCase):
         self.assertEqual(problems(), [])
         self.assertIn("Seen by anna@page", anna.get(gap).text())
 
+    def test_page_and_terminal_refuse_the_same_actions(self):
+        self.tap.pour(at=local_time("yesterday", 12))
+        self.tap.pour(card_uid="nobody", at=local_time("yesterday", 13))
+        Sender(self.stage.central, "b").report_lost_pours(4)
+        anna = self.person(self.serve(), "anna", "settle")
+        form = {**anna.get("/").form("/logout"), "reason": "x", "id": "1"}
+        pour = {"id": anna.get(address_of(anna, id="a-1")).form(VOID)["id"]}
+        why = ("--reason", "x")
+        on_waiting_pour = [
+            (("quarantine", "retry", "1"), "/quarantine/retry", {}),
+            (("quarantine", "resolve", "1", "--card", CARD, *why), RESOLVE, {"card": CARD}),
+            (("quarantine", "write-off", "1", *why), WRITE_OFF, {}),
+            (("quarantine", "dismiss", "1", *why), "/quarantine/dismiss", {})]
+        on_charge = [
+            (("pours", "void", "a-1", *why), VOID, pour),
+            (("pours", "amend", "a-1", "--volume", "5", *why), AMEND, {**pour, "volume": "5"})]
+        marks = [
+            (("pours", "seen", "a-1"), "/charge/seen", pour),
+            (("pours", "seen", "--all"), "/pours/seen", {"through": "1"}),
+            (("pours", "seen", "--gap", "1"), "/gap/seen", {})]
+
+        def both_refuse(code, actions):
+            for command, target, fields in actions:
+                with self.subTest(code=code, target=target):
+                    self.assertEqual(self.verb(*command)[1]["error"]["kind"], code)
+                    answer = anna.post(target, {**form, **fields})
+                    if answer.status == 200:
+                        answer = anna.confirm(answer, target)
+                    self.assertGreaterEqual(answer.status, 400)
+                    self.assertEqual(answer.refusal[1], code)
+
+        self.sql("INSERT INTO tapline.hold (reason, opened_by) VALUES ('test', 'test')")
+        both_refuse("hold", on_waiting_pour + on_charge + marks)
+        self.sql("UPDATE tapline.hold SET closed_at = now(); UPDATE pours SET amount_charged = 77")
+        both_refuse("pour_changed", on_charge)
+        self.good("quarantine", "write-off", "1", *why)
+        both_refuse("dismissed", on_waiting_pour)
+
     def test_the_older_pages_work_without_the_new_grants_and_revisions(self):
         self.tap.pour(card_uid="nobody", at=local_time("yesterday", 12))
         self.good("downgrade", "t0010_triggers")

@@ -8,6 +8,7 @@
 #include "central/ingest/reconcile/late_pours.hpp"
 #include "central/ingest/settle/booked_pours.hpp"
 #include "central/ingest/settle/carry.hpp"
+#include "central/ingest/settle/hold_guard.hpp"
 #include "tests/pg/ingest/outage_fixture.hpp"
 #include "tests/support/within.hpp"
 
@@ -222,7 +223,7 @@ TEST_CASE("An import supplies the receipts that an earlier release left out", "[
     f.session.run("DELETE FROM pours WHERE client_tx_id = 'pour3'");
     const auto import = [&f] {
         pg::Transaction transaction(f.session);
-        pours::begin_writing(f.session);
+        settle::begin_writing(f.session);
         const auto added = settle::store_missing_receipts(f.session, f.journal.all(), 4, {});
         transaction.commit();
         return fmt::format("{} receipts, {} unpaid", added.receipts, added.unpaid);
