@@ -7,6 +7,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
 #include "common/counted.hpp"
+#include "common/error.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::compat {
@@ -225,11 +226,26 @@ std::vector<std::string> published_revisions(pg::Session& session) {
     );
 }
 
+bool has_ever_published(pg::Session& session) {
+    constexpr std::string_view sql =
+        "SELECT coalesce(pg_relation_size(to_regclass('tapline.user_revision')) > 0, false)";
+    return session.run(sql)[0].boolean(0);
+}
+
 std::optional<Dependent> find_dependent(
     pg::Session& session, const std::vector<std::string>& removed
 ) {
-    if (removed.empty() || published_revisions(session).empty()) {
+    if (removed.empty() || !has_ever_published(session)) {
         return std::nullopt;
+    }
+    if (!session.run(reads_published_sql)[0].boolean(0)) {
+        throw Error(
+            ErrorKind::refused,
+            "missing_grants",
+            "this role may not read the journal revisions, so it can't tell whether devices need "
+            "what it would remove",
+            "run this as the database's owner"
+        );
     }
     pg::ArrayBuilder ids;
     for (const std::string& id : removed) {

@@ -51,6 +51,9 @@ struct Blocker {
 /// The published user revisions, oldest first. Empty before t0016, or if the role can't read them.
 [[nodiscard]] std::vector<std::string> published_revisions(pg::Session& session);
 
+/// It reads only the table's size, which takes no privilege.
+[[nodiscard]] bool has_ever_published(pg::Session& session);
+
 /// A user revision that devices have or will get, and that requires a PostgreSQL revision.
 struct Dependent {
     std::string revision;

@@ -244,6 +244,13 @@ Judgement judge(
             judging.say(Advice::warn, line);
         }
     }
+    if (before.metrics_unread || released.metrics_unread || now.metrics_unread) {
+        judging.say(
+            Advice::warn,
+            "central's metrics couldn't be read with curl, so its failed requests and settling "
+            "time weren't checked"
+        );
+    }
     judging.failing(
         "transactions",
         {before.rolled_back - start.rolled_back, before.transactions - start.transactions},

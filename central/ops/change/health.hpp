@@ -26,7 +26,8 @@ struct Health {
     double settling_s = 0;                          ///< what those batches took together
     std::vector<std::string> broken;  ///< orphans, invalid indexes: nothing may be built on that
     std::vector<std::string>
-        unproven;  ///< constraints that aren't validated, sequences near their end
+        unproven;                 ///< constraints that aren't validated, sequences near their end
+    bool metrics_unread = false;  ///< /metrics is configured, but gave no answer
 };
 
 /// metrics: the text of the gateway's /metrics; empty: there is none.

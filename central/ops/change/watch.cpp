@@ -72,7 +72,9 @@ void ChangeWatch::rest_after(std::chrono::microseconds page, const std::atomic<b
 Health ChangeWatch::measure() const {
     pg::Session session(connect_);
     const auto metrics = metrics_.empty() ? std::nullopt : webhook::fetch(metrics_);
-    return measure_health(session, metrics.value_or(""));
+    Health health = measure_health(session, metrics.value_or(""));
+    health.metrics_unread = !metrics_.empty() && !metrics;
+    return health;
 }
 
 Judgement ChangeWatch::inspect() {

@@ -1,5 +1,6 @@
 #include "central/ops/health/read.hpp"
 
+#include "central/db/compat/blockers.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/findings.hpp"
@@ -40,17 +41,17 @@ SELECT code, count(*), min(created_at), max(quarantine_id) FROM tapline.quaranti
 WHERE state = 'waiting' GROUP BY code ORDER BY 3, 1 LIMIT 100
 )sql";
 
-// Reading a table's size takes no rights on it.
-constexpr std::string_view has_published_revisions_sql =
-    "SELECT coalesce(pg_relation_size(to_regclass('tapline.user_revision')) > 0, false)";
+/// An older revision has nothing to show, but forgotten grants must not hide flags and gaps.
+void require_grants_of_records(pg::Session& session) {
+    if (level::has(session, level::Feature::periods)) {
+        pours::require_charge_records(session);
+    }
+}
 
 void read_flags(pg::Session& session, State& state) {
     const auto unseen = pours::count_unseen(session);
     if (!unseen) {
-        // An older revision has nothing to show, but forgotten grants must not hide flags.
-        if (level::has(session, level::Feature::periods)) {
-            pours::require_charge_records(session);
-        }
+        require_grants_of_records(session);
         return;
     }
     for (const pours::FlagCount& flag : unseen->by_flag) {
@@ -63,6 +64,7 @@ void read_flags(pg::Session& session, State& state) {
 
 void read_gaps(pg::Session& session, State& state) {
     if (!bar::has_charge_records(session)) {
+        require_grants_of_records(session);
         return;
     }
     for (const settle::Gap& gap : settle::list_gaps(session, settle::GapFilter::unseen)) {
@@ -74,7 +76,7 @@ void read_gaps(pg::Session& session, State& state) {
 void read_rollout_status(pg::Session& session, State& state) {
     state.rollout = read_rollout(session);
     // Forgotten grants must not hide a stopped rollout.
-    if (!state.rollout && session.run(has_published_revisions_sql)[0].boolean(0)) {
+    if (!state.rollout && compat::has_ever_published(session)) {
         bar::require_rollout_tables(session);
     }
 }

@@ -116,8 +116,8 @@ constexpr std::string_view not_ours =
 constexpr std::string_view not_open =
     " AND t.sync_status <> 'pending_sync' AND (t.sync_status <> 'rejected' OR t.volume_ml <> 0)";
 
-/// Empty: the change has given a column of it another name.
-std::string prices_of(pg::Session& session) {
+/// Returns nullopt if a column has another name.
+std::optional<std::string> prices_of(pg::Session& session) {
     try {
         pg::Savepoint savepoint(session);
         std::string prices(session.run(prices_sql)[0].text(0));
@@ -442,7 +442,8 @@ std::string charged_otherwise(pg::Session& failed, pg::Session& copy) {
             settle::money_text(cents)
         );
     }
-    return pours <= 0 || prices_of(failed) == prices_of(copy)
+    const auto prices = pours > 0 ? prices_of(failed) : std::nullopt;
+    return pours <= 0 || (prices && prices == prices_of(copy))
                ? ""
                : fmt::format(
                      "{}, charged {}.{:02}, would be charged again with the kegs and "

@@ -122,6 +122,13 @@ TEST_CASE("Health: what is broken since the change says recover, what was before
     CHECK(after({}, {}, now) == Advice::warn);
 }
 
+TEST_CASE("Health: metrics that couldn't be read aren't fine") {
+    Health unread;
+    unread.metrics_unread = true;
+    CHECK(after({}, {}, unread) == Advice::warn);
+    CHECK(after(unread, {}, {}) == Advice::warn);
+}
+
 TEST_CASE("Health: slower settling asks a person") {
     const Health before = settled(1'000, 0);
     CHECK(after(before, before, settled(2'000, 0)) == Advice::fine);
