@@ -1,7 +1,8 @@
 // Decides who asks, and whether a form really comes from the page. Frames every answer.
 #pragma once
 
-#include "central/web/service.hpp"
+#include "central/db/pg/session.hpp"
+#include "central/web/options.hpp"
 #include "central/web/view.hpp"
 #include "common/error.hpp"
 #include "common/net/http.hpp"

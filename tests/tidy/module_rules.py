@@ -15,6 +15,15 @@ def read_arrows(page):
     return arrows
 
 
+def read_modules(page):
+    """The folders, the lowest first. A row lists its subfolders as `name/`; its own files stand at `./`, or last."""
+    modules = []
+    for folder, text in re.findall(r"^\| `((?:common|agent|central)[/\w]*)` \|(.*)", page, flags=re.M):
+        parts = dict.fromkeys([*re.findall(r"`(\w+|\.)/`", text), "."])
+        modules += [posixpath.normpath(f"{folder}/{part}") for part in parts]
+    return modules
+
+
 def reachable(arrows, box):
     boxes = set(arrows.get(box, ()))
     for _ in arrows:
@@ -34,7 +43,7 @@ def module_of(path):
 def check_modules(page, includes):
     """Yields each broken rule. includes: the project's headers that each product file includes."""
     arrows = read_arrows(page)
-    modules = re.findall(r"^\| `((?:common|agent|central)[/\w]*)` \|", page, flags=re.M)
+    modules = read_modules(page)
     includes = {path: headers for path, headers in includes.items() if not path.endswith("/main.cpp")}
     if len(arrows) > MAX_BOXES:
         yield f"ARCHITECTURE.md: the picture has more than {MAX_BOXES} boxes"
@@ -57,6 +66,8 @@ def check_modules(page, includes):
 
 
 def test_module_rules():
+    assert read_modules("| `agent/a` | `low/`, `./`, `high/` |\n| `agent/b` | `low/` |") == [
+        "agent/a/low", "agent/a", "agent/a/high", "agent/b/low", "agent/b"]
     tree = {"common/x.hpp": [], "central/a/low/x.cpp": ["common/x.hpp"], "central/a/high/x.cpp": [],
             "central/b/x.cpp": ["common/x.hpp"]}
     page = '```mermaid\na["central/a"]\nb["central/b"]\nc["common"]\na --> c\nb --> c\n```\n'

@@ -15,7 +15,7 @@
 #include "central/ingest/settle/closed_period.hpp"
 #include "central/ingest/settle/prepare.hpp"
 #include "central/ingest/settle/problems.hpp"
-#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/settle_row.hpp"
 #include "central/ingest/settle/stored_hash.hpp"
 #include "common/hex.hpp"
 #include "common/log.hpp"

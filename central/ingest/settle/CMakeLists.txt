@@ -7,4 +7,5 @@ tapline_library(tapline_settle
         carry_adjustments.cpp quarantine_estimate.cpp quarantine_list.cpp quarantine_row.cpp quarantine_write_off.cpp
         quarantined_twin.cpp assign_rows.cpp assignment.cpp authorised_times.cpp batch_times.cpp candidates.cpp
         booked_pours.cpp prior_booking.cpp clock_offset.cpp given_parts.cpp history.cpp timeline.cpp visit_starts.cpp
+        missing_receipts.cpp
     LINK tapline_bar tapline_access tapline_compat tapline_pg tapline_common)

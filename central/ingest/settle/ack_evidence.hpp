@@ -9,7 +9,7 @@
 #include "central/db/pg/session.hpp"
 #include "central/ingest/settle/evidence.hpp"
 #include "central/ingest/settle/prepare.hpp"
-#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/settle_row.hpp"
 #include "common/wire/wire.hpp"
 
 namespace tapline::settle {

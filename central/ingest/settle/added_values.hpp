@@ -8,7 +8,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
-#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/settle_row.hpp"
 #include "common/wire/wire.hpp"
 
 namespace tapline::settle {

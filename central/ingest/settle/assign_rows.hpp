@@ -5,7 +5,7 @@
 
 #include "central/ingest/settle/closed_period.hpp"
 #include "central/ingest/settle/facts.hpp"
-#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/settle_row.hpp"
 
 namespace tapline::settle {
 
@@ -17,6 +17,12 @@ RetentionLimits assign_rows(
     std::vector<SettleRow>& rows,
     FoundFacts& found,
     const DecideOptions& options
+);
+
+/// Returns the ways in which `row` could be charged, the earliest first, given what `row.given`
+/// prescribes. Only reads. The result is empty for a row that is invalid or already settled.
+[[nodiscard]] std::vector<Candidate> find_candidates(
+    pg::Session& session, const SettleRow& row, const DecideOptions& options
 );
 
 }  // namespace tapline::settle

@@ -1,13 +1,11 @@
 // Finds the rows of the bar's pours that somebody else has booked and that have no receipt yet.
 #pragma once
 
-#include <cstdint>
 #include <map>
 #include <string>
 #include <vector>
 
-#include "central/ingest/settle/rows.hpp"
-#include "common/wire/wire.hpp"
+#include "central/ingest/settle/settle_row.hpp"
 
 namespace tapline::settle {
 
@@ -27,18 +25,6 @@ void find_prior_bookings(
     const DecideOptions& options
 );
 
-/// Whether a row up to `cursor` has neither a receipt nor a place in quarantine.
-[[nodiscard]] bool lacks_records(pg::Session& session, const wire::Batch& batch, Seq cursor);
-
-struct MissingRecords {
-    std::int64_t receipts = 0;
-    std::int64_t unpaid = 0;  ///< the backend had refused them, and they now wait in quarantine
-};
-
-/// For the rows up to `cursor` that an earlier release acknowledged without a receipt. It charges
-/// nobody. Call it in a settling transaction.
-[[nodiscard]] MissingRecords store_missing_receipts(
-    pg::Session& session, const wire::Batch& batch, Seq cursor, const DecideOptions& options
-);
+[[nodiscard]] bool is_same_pour(const SettleRow& row, const ExistingPour& existing);
 
 }  // namespace tapline::settle

@@ -9,7 +9,7 @@
 #include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
-#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/settle_row.hpp"
 
 namespace tapline::settle {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
-#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/settle_row.hpp"
 
 namespace tapline::settle {
 

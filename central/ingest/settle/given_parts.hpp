@@ -6,7 +6,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
-#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/settle_row.hpp"
 #include "central/ingest/settle/timeline.hpp"
 
 namespace tapline::settle {

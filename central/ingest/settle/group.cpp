@@ -14,6 +14,7 @@
 #include "central/ingest/settle/parts.hpp"
 #include "central/ingest/settle/problems.hpp"
 #include "central/ingest/settle/resend.hpp"
+#include "central/ingest/settle/rows.hpp"
 #include "common/one_line.hpp"
 #include "common/system/clock.hpp"
 #include "common/test_pour.hpp"

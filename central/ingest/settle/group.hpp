@@ -8,6 +8,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/ingest/settle/prepare.hpp"
+#include "central/ingest/settle/rows.hpp"
 #include "central/ingest/settle/settler.hpp"
 
 namespace tapline::settle {

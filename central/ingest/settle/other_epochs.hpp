@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
-#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/settle_row.hpp"
 #include "common/wire/wire.hpp"
 
 namespace tapline::settle {

@@ -12,7 +12,7 @@
 #include "central/db/pg/session.hpp"
 #include "central/ingest/settle/group.hpp"
 #include "central/ingest/settle/position.hpp"
-#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/settle_row.hpp"
 
 namespace tapline::settle {
 

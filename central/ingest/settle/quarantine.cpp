@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/ingest/settle/assign_rows.hpp"
 #include "central/ingest/settle/closed_period.hpp"
 #include "central/ingest/settle/journal_shapes.hpp"
 #include "central/ingest/settle/ladder.hpp"

@@ -8,7 +8,7 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/quarantine.hpp"
-#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/settle_row.hpp"
 
 namespace tapline::settle {
 

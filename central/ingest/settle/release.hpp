@@ -7,7 +7,7 @@
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
 #include "central/ingest/settle/group.hpp"
-#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/settle_row.hpp"
 #include "central/ingest/settle/visit_review.hpp"
 
 namespace tapline::settle {

@@ -6,7 +6,7 @@
 #include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/ingest/settle/decide.hpp"
-#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/settle_row.hpp"
 
 namespace tapline::settle {
 

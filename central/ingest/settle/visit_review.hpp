@@ -9,7 +9,7 @@
 #include "central/ingest/settle/booking_match.hpp"
 #include "central/ingest/settle/claims.hpp"
 #include "central/ingest/settle/facts.hpp"
-#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/settle_row.hpp"
 
 namespace tapline::settle {
 

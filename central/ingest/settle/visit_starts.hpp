@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "central/db/pg/array.hpp"
-#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/settle_row.hpp"
 
 namespace tapline::settle {
 
