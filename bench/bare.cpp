@@ -19,7 +19,7 @@
 #include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
-#include "central/ingest/settle/statements.hpp"
+#include "central/ingest/settle/core/statements.hpp"
 #include "common/error.hpp"
 #include "common/system/clock.hpp"
 

@@ -4,7 +4,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/rollout/overview.hpp"
-#include "central/ingest/settle/gaps.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/net/run_on.hpp"

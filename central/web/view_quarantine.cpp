@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "central/ingest/settle/decide.hpp"
+#include "central/ingest/settle/core/decide.hpp"
 #include "central/web/views.hpp"
 #include "common/row_hash.hpp"
 

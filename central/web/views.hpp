@@ -1,7 +1,7 @@
 // Each page, from what was read. Pure.
 #pragma once
 
-#include "central/ingest/settle/quarantine.hpp"
+#include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "central/web/labels.hpp"
 #include "central/web/view.hpp"
 #include "common/error.hpp"

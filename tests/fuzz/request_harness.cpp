@@ -14,7 +14,7 @@
 
 #include "central/ingest/gateway/routes.hpp"
 #include "central/ingest/gateway/server.hpp"
-#include "central/ingest/settle/prepare.hpp"
+#include "central/ingest/settle/core/prepare.hpp"
 #include "common/row_hash.hpp"
 #include "common/spdlog.hpp"
 #include "tests/support/fake_backend.hpp"

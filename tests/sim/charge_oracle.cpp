@@ -9,9 +9,9 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
-#include "central/ingest/settle/flags.hpp"
-#include "central/ingest/settle/gaps.hpp"
-#include "central/ingest/settle/quarantine.hpp"
+#include "central/ingest/settle/core/flags.hpp"
+#include "central/ingest/settle/quarantine/quarantine.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 #include "common/strings.hpp"
 #include "tests/pg/ingest/bar.hpp"
 

@@ -7,7 +7,7 @@
 
 #include "central/ingest/fleet/epochs.hpp"
 #include "central/ingest/fleet/hello.hpp"
-#include "central/ingest/settle/problems.hpp"
+#include "central/ingest/settle/core/problems.hpp"
 #include "common/error.hpp"
 
 namespace asio = boost::asio;

@@ -5,7 +5,7 @@
 
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/hold/hold.hpp"
-#include "central/ingest/settle/gaps.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 #include "tests/sim/database_clock.hpp"
 
 namespace asio = boost::asio;

@@ -12,7 +12,7 @@
 #include "central/ingest/pours/explain.hpp"
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/search.hpp"
-#include "central/ingest/settle/gaps.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 
 namespace tapline::cli::pours_output {
 

@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "central/cli/ingest/pours_output.hpp"
-#include "central/ingest/settle/assignment.hpp"
-#include "central/ingest/settle/decide.hpp"
+#include "central/ingest/settle/core/assignment.hpp"
+#include "central/ingest/settle/core/decide.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"

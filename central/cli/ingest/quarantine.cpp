@@ -1,5 +1,5 @@
 // quarantine list | show | retry | resolve | write-off | dismiss: pours that wait for a person.
-#include "central/ingest/settle/quarantine.hpp"
+#include "central/ingest/settle/quarantine/quarantine.hpp"
 
 #include <iostream>
 #include <memory>

@@ -8,8 +8,8 @@
 #include <nlohmann/json.hpp>
 
 #include "central/db/pg/session.hpp"
-#include "central/ingest/settle/quarantine.hpp"
-#include "central/ingest/settle/quarantine_estimate.hpp"
+#include "central/ingest/settle/quarantine/quarantine.hpp"
+#include "central/ingest/settle/quarantine/quarantine_estimate.hpp"
 
 namespace tapline::cli {
 

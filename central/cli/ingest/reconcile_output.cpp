@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "central/ingest/settle/decide.hpp"
+#include "central/ingest/settle/core/decide.hpp"
 #include "common/counted.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"

@@ -8,7 +8,7 @@
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/pours/takings_csv.hpp"
-#include "central/ingest/settle/decide.hpp"
+#include "central/ingest/settle/core/decide.hpp"
 #include "common/counted.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"

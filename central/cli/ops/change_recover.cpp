@@ -11,7 +11,7 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
 #include "central/db/level/schema_level.hpp"
-#include "central/ingest/settle/decide.hpp"
+#include "central/ingest/settle/core/decide.hpp"
 #include "central/ops/change/notice.hpp"
 #include "central/ops/change/pause.hpp"
 #include "central/ops/change/phases.hpp"

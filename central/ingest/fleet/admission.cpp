@@ -4,7 +4,7 @@
 #include <string>
 
 #include "central/ingest/fleet/controller_rows.hpp"
-#include "central/ingest/settle/stored_hash.hpp"
+#include "central/ingest/settle/core/stored_hash.hpp"
 #include "common/error.hpp"
 
 namespace tapline::fleet {

@@ -9,7 +9,7 @@
 #include "central/ingest/fleet/caller.hpp"
 #include "central/ingest/fleet/code.hpp"
 #include "central/ingest/fleet/controller_rows.hpp"
-#include "central/ingest/settle/stored_hash.hpp"
+#include "central/ingest/settle/core/stored_hash.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"

@@ -9,7 +9,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/controller_rows.hpp"
 #include "central/ingest/fleet/epochs.hpp"
-#include "central/ingest/settle/stored_hash.hpp"
+#include "central/ingest/settle/core/stored_hash.hpp"
 #include "common/log.hpp"
 
 namespace tapline::fleet {

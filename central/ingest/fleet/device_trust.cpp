@@ -5,7 +5,7 @@
 #include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/centrals.hpp"
-#include "central/ingest/settle/stored_hash.hpp"
+#include "central/ingest/settle/core/stored_hash.hpp"
 #include "central/ingest/trust/address.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"

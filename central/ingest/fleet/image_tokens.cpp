@@ -6,7 +6,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/bars.hpp"
 #include "central/ingest/fleet/code.hpp"
-#include "central/ingest/settle/stored_hash.hpp"
+#include "central/ingest/settle/core/stored_hash.hpp"
 #include "common/error.hpp"
 #include "common/net/pki.hpp"
 

@@ -1,7 +1,7 @@
 #include "central/ingest/fleet/showing.hpp"
 
 #include "central/ingest/fleet/sides.hpp"
-#include "central/ingest/settle/problems.hpp"
+#include "central/ingest/settle/core/problems.hpp"
 
 namespace tapline::fleet {
 

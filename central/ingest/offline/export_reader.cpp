@@ -14,7 +14,7 @@
 
 #include <fmt/format.h>
 
-#include "central/ingest/settle/prepare.hpp"
+#include "central/ingest/settle/core/prepare.hpp"
 #include "common/error.hpp"
 #include "common/sha256.hpp"
 

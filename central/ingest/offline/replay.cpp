@@ -8,8 +8,8 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/fleet/registry.hpp"
+#include "central/ingest/settle/core/prepare.hpp"
 #include "central/ingest/settle/group.hpp"
-#include "central/ingest/settle/prepare.hpp"
 #include "common/error.hpp"
 #include "common/system/clock.hpp"
 

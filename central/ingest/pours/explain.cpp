@@ -3,7 +3,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/search.hpp"
-#include "central/ingest/settle/assignment.hpp"
+#include "central/ingest/settle/core/assignment.hpp"
 
 namespace tapline::pours {
 

@@ -8,7 +8,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/store.hpp"
-#include "central/ingest/settle/hold_guard.hpp"
+#include "central/ingest/settle/core/hold_guard.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"

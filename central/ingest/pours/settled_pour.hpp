@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "central/ingest/settle/flags.hpp"
+#include "central/ingest/settle/core/flags.hpp"
 
 namespace tapline::pours {
 

@@ -4,7 +4,7 @@
 
 #include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
-#include "central/ingest/settle/statements.hpp"
+#include "central/ingest/settle/core/statements.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 

@@ -39,8 +39,8 @@ timed AS (SELECT r.*, r.corrected_at AS earliest, r.corrected_at AS latest FROM 
 
 // $1 guest_id or NULL; $2 beverage_id or NULL, $3 its price per litre, $4 from or NULL, $5 until:
 // then only these pours are checked, else those since prices are kept. 32, 2048 and 8192:
-// assignment_uncertain, price_from_journal and history_lost (central/ingest/settle/flags.hpp). The
-// ids that settling makes are UUIDs of version 7; a row with another one was an authorisation,
+// assignment_uncertain, price_from_journal and history_lost (central/ingest/settle/core/flags.hpp).
+// The ids that settling makes are UUIDs of version 7; a row with another one was an authorisation,
 // whose price is right. The rules' section `correct` makes the key of the row that corrects a pour
 // from the pour's own. $6: whether the bar charges a rounded price, as settle::rounded_price
 // computes it.

@@ -11,7 +11,7 @@
 #include "central/ingest/reconcile/days.hpp"
 #include "central/ingest/reconcile/journals.hpp"
 #include "central/ingest/reconcile/late_pours.hpp"
-#include "central/ingest/settle/gaps.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 
 namespace tapline::reconcile {
 

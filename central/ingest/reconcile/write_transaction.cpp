@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "central/ingest/pours/store.hpp"
-#include "central/ingest/settle/hold_guard.hpp"
-#include "central/ingest/settle/statements.hpp"
+#include "central/ingest/settle/core/hold_guard.hpp"
+#include "central/ingest/settle/core/statements.hpp"
 #include "common/error.hpp"
 
 namespace tapline::reconcile {

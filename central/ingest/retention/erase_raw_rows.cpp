@@ -11,7 +11,7 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/row_copy.hpp"
-#include "central/ingest/settle/quarantine.hpp"
+#include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "common/card_uid.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"

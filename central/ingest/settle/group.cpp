@@ -8,13 +8,13 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
-#include "central/ingest/settle/ack_evidence.hpp"
-#include "central/ingest/settle/batch_times.hpp"
-#include "central/ingest/settle/ladder.hpp"
+#include "central/ingest/settle/core/ladder.hpp"
+#include "central/ingest/settle/core/problems.hpp"
 #include "central/ingest/settle/parts.hpp"
-#include "central/ingest/settle/problems.hpp"
-#include "central/ingest/settle/resend.hpp"
+#include "central/ingest/settle/recovery/ack_evidence.hpp"
+#include "central/ingest/settle/recovery/resend.hpp"
 #include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/times/batch_times.hpp"
 #include "common/one_line.hpp"
 #include "common/system/clock.hpp"
 #include "common/test_pour.hpp"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
-#include "central/ingest/settle/prepare.hpp"
+#include "central/ingest/settle/core/prepare.hpp"
 #include "central/ingest/settle/rows.hpp"
 #include "central/ingest/settle/settler.hpp"
 

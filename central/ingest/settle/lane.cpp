@@ -7,8 +7,8 @@
 
 #include <fmt/format.h>
 
-#include "central/ingest/settle/ladder.hpp"
-#include "central/ingest/settle/problems.hpp"
+#include "central/ingest/settle/core/ladder.hpp"
+#include "central/ingest/settle/core/problems.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
-#include "central/ingest/settle/prepare.hpp"
+#include "central/ingest/settle/core/prepare.hpp"
 #include "central/ingest/settle/settler.hpp"
 #include "common/system/clock.hpp"
 

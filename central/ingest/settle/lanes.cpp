@@ -6,13 +6,13 @@
 #include <utility>
 
 #include "central/db/settling_rules/choose.hpp"
-#include "central/ingest/settle/ladder.hpp"
+#include "central/ingest/settle/core/ladder.hpp"
+#include "central/ingest/settle/core/problems.hpp"
+#include "central/ingest/settle/core/settle_row.hpp"
+#include "central/ingest/settle/core/statements.hpp"
 #include "central/ingest/settle/overlap.hpp"
-#include "central/ingest/settle/problems.hpp"
 #include "central/ingest/settle/release.hpp"
 #include "central/ingest/settle/rules_refresh.hpp"
-#include "central/ingest/settle/settle_row.hpp"
-#include "central/ingest/settle/statements.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/log.hpp"

@@ -4,9 +4,9 @@
 
 #include <map>
 
+#include "central/ingest/settle/core/ladder.hpp"
 #include "central/ingest/settle/group.hpp"
 #include "central/ingest/settle/grouping.hpp"
-#include "central/ingest/settle/ladder.hpp"
 #include "central/ingest/settle/lane.hpp"
 #include "central/ingest/settle/turn.hpp"
 

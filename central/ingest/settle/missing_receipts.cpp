@@ -4,12 +4,12 @@
 #include <chrono>
 #include <set>
 
-#include "central/ingest/settle/batch_times.hpp"
-#include "central/ingest/settle/booked_pours.hpp"
-#include "central/ingest/settle/facts.hpp"
-#include "central/ingest/settle/prepare.hpp"
+#include "central/ingest/settle/booking/booked_pours.hpp"
+#include "central/ingest/settle/core/facts.hpp"
+#include "central/ingest/settle/core/prepare.hpp"
+#include "central/ingest/settle/core/statements.hpp"
 #include "central/ingest/settle/rows.hpp"
-#include "central/ingest/settle/statements.hpp"
+#include "central/ingest/settle/times/batch_times.hpp"
 #include "common/system/clock.hpp"
 
 namespace tapline::settle {

@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-#include "central/ingest/settle/settle_row.hpp"
+#include "central/ingest/settle/core/settle_row.hpp"
 #include "common/wire/wire.hpp"
 
 namespace tapline::settle {

@@ -5,10 +5,10 @@
 #include <unordered_map>
 #include <unordered_set>
 
-#include "central/ingest/settle/charge.hpp"
-#include "central/ingest/settle/claims.hpp"
-#include "central/ingest/settle/facts.hpp"
-#include "central/ingest/settle/visit_starts.hpp"
+#include "central/ingest/settle/booking/charge.hpp"
+#include "central/ingest/settle/booking/claims.hpp"
+#include "central/ingest/settle/booking/visit_starts.hpp"
+#include "central/ingest/settle/core/facts.hpp"
 #include "common/error.hpp"
 #include "common/refusal_row.hpp"
 

@@ -9,12 +9,12 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
-#include "central/ingest/settle/ack_evidence.hpp"
-#include "central/ingest/settle/gaps.hpp"
-#include "central/ingest/settle/problems.hpp"
+#include "central/ingest/settle/core/problems.hpp"
+#include "central/ingest/settle/core/statements.hpp"
+#include "central/ingest/settle/core/stored_hash.hpp"
+#include "central/ingest/settle/recovery/ack_evidence.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 #include "central/ingest/settle/shape_gate.hpp"
-#include "central/ingest/settle/statements.hpp"
-#include "central/ingest/settle/stored_hash.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::settle {

@@ -10,9 +10,9 @@
 
 #include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/session.hpp"
+#include "central/ingest/settle/core/settle_row.hpp"
 #include "central/ingest/settle/group.hpp"
 #include "central/ingest/settle/position.hpp"
-#include "central/ingest/settle/settle_row.hpp"
 
 namespace tapline::settle {
 

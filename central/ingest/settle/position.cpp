@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "central/ingest/settle/problems.hpp"
+#include "central/ingest/settle/core/problems.hpp"
 
 namespace tapline::settle {
 

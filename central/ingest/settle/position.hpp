@@ -6,7 +6,7 @@
 #include <string>
 #include <variant>
 
-#include "central/ingest/settle/prepare.hpp"
+#include "central/ingest/settle/core/prepare.hpp"
 
 namespace tapline::settle {
 

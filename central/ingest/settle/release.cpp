@@ -9,7 +9,7 @@
 
 #include "central/db/pg/pipeline.hpp"
 #include "central/db/settling_rules/choose.hpp"
-#include "central/ingest/settle/authorisations.hpp"
+#include "central/ingest/settle/booking/authorisations.hpp"
 #include "central/ingest/settle/parts.hpp"
 #include "common/spdlog.hpp"
 

@@ -6,9 +6,9 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
+#include "central/ingest/settle/booking/visit_review.hpp"
+#include "central/ingest/settle/core/settle_row.hpp"
 #include "central/ingest/settle/group.hpp"
-#include "central/ingest/settle/settle_row.hpp"
-#include "central/ingest/settle/visit_review.hpp"
 
 namespace tapline::settle {
 

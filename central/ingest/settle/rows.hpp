@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "central/ingest/settle/settle_row.hpp"
+#include "central/ingest/settle/core/settle_row.hpp"
 
 namespace tapline::settle {
 

@@ -1,7 +1,7 @@
 #include "central/ingest/settle/rules_refresh.hpp"
 
 #include "central/db/settling_rules/choose.hpp"
-#include "central/ingest/settle/statements.hpp"
+#include "central/ingest/settle/core/statements.hpp"
 #include "common/error.hpp"
 
 namespace tapline::settle {

@@ -13,8 +13,8 @@
 #include <boost/asio/thread_pool.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
+#include "central/ingest/settle/core/problems.hpp"
 #include "central/ingest/settle/lanes.hpp"
-#include "central/ingest/settle/problems.hpp"
 #include "common/system/clock.hpp"
 
 namespace tapline::settle {

@@ -5,8 +5,8 @@
 
 #include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/session.hpp"
-#include "central/ingest/settle/decide.hpp"
-#include "central/ingest/settle/settle_row.hpp"
+#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/settle_row.hpp"
 
 namespace tapline::settle {
 

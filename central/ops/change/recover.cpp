@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/db/level/schema_level.hpp"
-#include "central/ingest/settle/quarantine.hpp"
+#include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/phases.hpp"
 #include "central/ops/change/sql_notices.hpp"

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "central/ingest/settle/quarantine.hpp"
+#include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
 
 namespace tapline::change {

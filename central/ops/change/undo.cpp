@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "central/ingest/settle/statements.hpp"
+#include "central/ingest/settle/core/statements.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/change_effects.hpp"

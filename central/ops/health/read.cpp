@@ -6,7 +6,7 @@
 #include "central/ingest/fleet/findings.hpp"
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/store.hpp"
-#include "central/ingest/settle/gaps.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 #include "central/ops/health/columns.hpp"
 #include "central/ops/health/read_pours.hpp"
 #include "central/ops/health/read_server.hpp"

@@ -2,7 +2,7 @@
 
 #include "central/db/compat/fleet_terms.hpp"
 #include "central/db/level/schema_level.hpp"
-#include "central/ingest/settle/flags.hpp"
+#include "central/ingest/settle/core/flags.hpp"
 #include "central/ops/health/columns.hpp"
 
 namespace tapline::health {

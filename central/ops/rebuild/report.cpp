@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/db/level/schema_level.hpp"
-#include "central/ingest/settle/gaps.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "common/counted.hpp"
 #include "common/strings.hpp"

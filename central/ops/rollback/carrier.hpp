@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
-#include "central/ingest/settle/carry.hpp"
+#include "central/ingest/settle/recovery/carry.hpp"
 #include "central/ops/plan/plan.hpp"
 #include "central/ops/rollback/carry_values.hpp"
 

@@ -14,7 +14,7 @@
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/sql/effects.hpp"
-#include "central/ingest/settle/decide.hpp"
+#include "central/ingest/settle/core/decide.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/rollback/carry_settings.hpp"
 #include "common/counted.hpp"
@@ -60,7 +60,7 @@ SELECT k.journal_id, k.epoch,
 FROM unnest($1::uuid[], $2::bigint[], $3::bigint[]) AS k(journal_id, epoch, cursor)
 )sql";
 
-/// What a pour of now is charged by (central/ingest/settle/statements.hpp, find_facts).
+/// What a pour of now is charged by (central/ingest/settle/core/statements.hpp, find_facts).
 constexpr std::string_view prices_sql =
     "SELECT coalesce(string_agg(concat_ws(' ', t.tap_id, t.keg_id, b.sell_price_per_liter), ',' "
     "ORDER BY t.tap_id), '') FROM taps t LEFT JOIN kegs k ON k.keg_id = t.keg_id "
@@ -68,7 +68,7 @@ constexpr std::string_view prices_sql =
 constexpr std::string_view charged_sql =
     "SELECT count(*), coalesce((sum(amount) * 100)::bigint, 0) FROM tapline.receipt";
 
-/// What settling writes in tables of the bar (central/ingest/settle/statements.hpp).
+/// What settling writes in tables of the bar (central/ingest/settle/core/statements.hpp).
 const std::map<std::string, std::set<std::string>>& settled_columns() {
     static const std::map<std::string, std::set<std::string>> columns{
         {"public.guests", {"balance", "updated_at"}},

@@ -9,7 +9,7 @@
 
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/settling_rules/rules.hpp"
-#include "central/ingest/settle/carry.hpp"
+#include "central/ingest/settle/recovery/carry.hpp"
 #include "central/ops/rollback/change_effects.hpp"
 
 namespace tapline::change {

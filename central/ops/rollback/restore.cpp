@@ -14,7 +14,7 @@
 #include "central/db/pg/settings.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/ingest/hold/hold.hpp"
-#include "central/ingest/settle/gaps.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 #include "central/ops/backup/dump_script.hpp"
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/restore.hpp"

@@ -1,6 +1,6 @@
 #include "central/ops/rollback/restore_backup.hpp"
 
-#include "central/ingest/settle/gaps.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/plan/held_taps.hpp"
 #include "common/log.hpp"

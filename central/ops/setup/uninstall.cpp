@@ -12,7 +12,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/ingest/hold/hold.hpp"
-#include "central/ingest/settle/statements.hpp"
+#include "central/ingest/settle/core/statements.hpp"
 #include "central/ops/backup/sums.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/rollback/carry.hpp"

@@ -358,7 +358,7 @@ class OpenApi(WireCase):
             r'(?:make\(\s*\d+,|refusal\(|problem\(\s*\d+,|bad_request\(|try_later\(|refuse_queued\(|upgrade\(|code =)\s*"([a-z_]+)"')
         sources = set()
         for folder in ("db/compat", "ingest/gateway", "ingest/fleet", "ingest/settle"):
-            for file in (ROOT / "central" / folder).glob("*.cpp"):
+            for file in (ROOT / "central" / folder).rglob("*.cpp"):
                 sources |= set(spelt.findall(file.read_text(encoding="utf-8")))
         found = document()
         known = {code for methods in found["paths"].values() for operation in methods.values()

@@ -8,7 +8,7 @@
 
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/group.hpp"
-#include "central/ingest/settle/quarantine.hpp"
+#include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "common/system/clock.hpp"
 #include "tests/pg/ingest/bar.hpp"
 #include "tests/support/pg_cluster.hpp"

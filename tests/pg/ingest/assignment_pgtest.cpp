@@ -4,8 +4,8 @@
 
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/group.hpp"
-#include "central/ingest/settle/history.hpp"
-#include "central/ingest/settle/quarantine.hpp"
+#include "central/ingest/settle/quarantine/quarantine.hpp"
+#include "central/ingest/settle/times/history.hpp"
 #include "tests/pg/ingest/later_bar.hpp"
 #include "tests/support/pg_cluster.hpp"
 

@@ -10,7 +10,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/ingest/settle/decide.hpp"
+#include "central/ingest/settle/core/decide.hpp"
 
 namespace tapline::test {
 

@@ -7,7 +7,7 @@
 #include "central/db/compat/blockers.hpp"
 #include "central/ingest/fleet/overview.hpp"
 #include "central/ingest/fleet/retire.hpp"
-#include "central/ingest/settle/journal_shapes.hpp"
+#include "central/ingest/settle/core/journal_shapes.hpp"
 #include "common/error.hpp"
 #include "tests/pg/ingest/bar.hpp"
 #include "tests/support/journal_shapes.hpp"

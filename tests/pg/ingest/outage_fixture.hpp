@@ -6,7 +6,7 @@
 
 #include "central/ingest/reconcile/journals.hpp"
 #include "central/ingest/reconcile/read_accounts.hpp"
-#include "central/ingest/settle/quarantine.hpp"
+#include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "central/ingest/settle/release.hpp"
 #include "common/system/clock.hpp"
 #include "tests/pg/ingest/later_bar.hpp"

@@ -6,9 +6,9 @@
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/search.hpp"
 #include "central/ingest/reconcile/late_pours.hpp"
-#include "central/ingest/settle/carry.hpp"
-#include "central/ingest/settle/hold_guard.hpp"
+#include "central/ingest/settle/core/hold_guard.hpp"
 #include "central/ingest/settle/missing_receipts.hpp"
+#include "central/ingest/settle/recovery/carry.hpp"
 #include "tests/pg/ingest/outage_fixture.hpp"
 #include "tests/support/within.hpp"
 

@@ -4,8 +4,8 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/ingest/settle/flags.hpp"
-#include "central/ingest/settle/quarantine.hpp"
+#include "central/ingest/settle/core/flags.hpp"
+#include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "common/error.hpp"
 #include "tests/pg/ingest/bar.hpp"
 #include "tests/support/pg_cluster.hpp"

@@ -11,9 +11,9 @@
 
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/epochs.hpp"
-#include "central/ingest/settle/gaps.hpp"
 #include "central/ingest/settle/group.hpp"
-#include "central/ingest/settle/quarantine.hpp"
+#include "central/ingest/settle/quarantine/quarantine.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 #include "common/error.hpp"
 #include "common/system/clock.hpp"
 #include "tests/pg/ingest/bar.hpp"

@@ -8,7 +8,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/ingest/settle/quarantine.hpp"
+#include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "tests/pg/ingest/bar.hpp"
 #include "tests/support/pg_cluster.hpp"
 

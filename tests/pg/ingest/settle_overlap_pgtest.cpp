@@ -6,7 +6,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/ingest/settle/flags.hpp"
+#include "central/ingest/settle/core/flags.hpp"
 #include "tests/pg/ingest/later_bar.hpp"
 #include "tests/support/pg_cluster.hpp"
 #include "tests/support/within.hpp"

@@ -1,7 +1,7 @@
 // A technician's test pour passes through everything and touches neither money nor beer.
 #include <catch2/catch.hpp>
 
-#include "central/ingest/settle/quarantine.hpp"
+#include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "common/error.hpp"
 #include "common/test_pour.hpp"
 #include "tests/pg/ingest/bar.hpp"

@@ -1,6 +1,6 @@
 #include <catch2/catch.hpp>
 
-#include "central/ingest/settle/flags.hpp"
+#include "central/ingest/settle/core/flags.hpp"
 #include "central/ops/health/read_pours.hpp"
 #include "tests/support/pg_cluster.hpp"
 

@@ -3,7 +3,7 @@
 
 #include "central/db/compat/lock.hpp"
 #include "central/db/compat/words.hpp"
-#include "central/ingest/settle/statements.hpp"
+#include "central/ingest/settle/core/statements.hpp"
 
 namespace tapline::compat {
 

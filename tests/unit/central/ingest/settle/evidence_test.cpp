@@ -1,4 +1,4 @@
-#include "central/ingest/settle/evidence.hpp"
+#include "central/ingest/settle/recovery/evidence.hpp"
 
 #include <string>
 

@@ -1,5 +1,5 @@
 // Rows of each journal revision as settling reads them.
-#include "central/ingest/settle/journal_shapes.hpp"
+#include "central/ingest/settle/core/journal_shapes.hpp"
 
 #include <algorithm>
 #include <array>

@@ -3,9 +3,9 @@
 
 #include <catch2/catch.hpp>
 
-#include "central/ingest/settle/decide.hpp"
-#include "central/ingest/settle/pour_ids.hpp"
-#include "central/ingest/settle/prepare.hpp"
+#include "central/ingest/settle/booking/pour_ids.hpp"
+#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/prepare.hpp"
 #include "common/hex.hpp"
 
 namespace tapline::settle {

@@ -3,7 +3,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "central/ingest/settle/ladder.hpp"
+#include "central/ingest/settle/core/ladder.hpp"
 
 namespace tapline::settle {
 

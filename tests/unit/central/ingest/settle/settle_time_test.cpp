@@ -1,6 +1,6 @@
 #include <catch2/catch.hpp>
 
-#include "central/ingest/settle/pour_time.hpp"
+#include "central/ingest/settle/core/pour_time.hpp"
 
 namespace tapline::settle {
 

@@ -1,0 +1,30 @@
+// The values of columns that were added to a journal. They are stored in tapline.pour_value, and
+// copied into the bar's table where the rules say so (docs/added-values.md).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+#include "central/db/settling_rules/rules.hpp"
+#include "central/ingest/settle/core/settle_row.hpp"
+#include "common/wire/wire.hpp"
+
+namespace tapline::settle {
+
+/// The JSON object that settling rules get. A value that plain JSON can't hold is null.
+[[nodiscard]] std::string added_values_for_rules(const RawPour& row);
+
+/// Call it after the rows are charged. It runs no statement unless a row has added values.
+void settle_added_values(
+    pg::Session& session, const bar::Rules& rules, const std::vector<SettleRow>& rows
+);
+
+/// Stores the missing values of rows up to `cursor`, which the caller has compared with their
+/// receipts. Needs a settling transaction. Returns the number of pours that got a value.
+[[nodiscard]] std::int64_t store_missing_values(
+    pg::Session& session, const wire::Batch& batch, Seq cursor
+);
+
+}  // namespace tapline::settle

@@ -1,0 +1,30 @@
+// Finds the rows of the bar's pours that somebody else has booked and that have no receipt yet.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "central/ingest/settle/core/settle_row.hpp"
+
+namespace tapline::settle {
+
+/// Looks up the pour_id of each row, which must be valid. It leaves out the bookings of closed
+/// periods, whose books are final, and those of erased guests.
+[[nodiscard]] std::map<std::string, PriorBooking> read_prior_bookings(
+    pg::Session& session, const bar::Rules& rules, const std::vector<const SettleRow*>& rows
+);
+
+/// Sets SettleRow::prior_booking of the rows whose id the bar has. A pour that the backend refused
+/// becomes a pending row again, and is then settled like any other.
+void find_prior_bookings(
+    pg::Session& session,
+    const bar::Rules& rules,
+    std::vector<SettleRow>& rows,
+    std::vector<Facts>& facts,
+    const DecideOptions& options
+);
+
+[[nodiscard]] bool is_same_pour(const SettleRow& row, const ExistingPour& existing);
+
+}  // namespace tapline::settle

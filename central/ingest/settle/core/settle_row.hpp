@@ -1,0 +1,57 @@
+// One row on its way through settling.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/pour_time.hpp"
+#include "central/ingest/settle/core/prior_booking.hpp"
+#include "common/row_hash.hpp"
+
+namespace tapline::settle {
+
+/// The pointers are the caller's and outlive the call.
+struct SettleRow {
+    const std::string* journal_id = nullptr;
+    std::int64_t epoch = 0;
+    const std::string* revision = nullptr;
+    const RawPour* raw = nullptr;
+    const RowHash* hash = nullptr;
+    const std::variant<CleanPour, Rejection>* pour = nullptr;
+    const PourTime* time = nullptr;
+    bool many_epochs = false;   ///< it may have been settled in another epoch of its journal
+    bool maybe_copied = false;  ///< a copy of its journal, or the original, may hold it too
+    Assignment given{};
+    Flags extra_flags = 0;          ///< added to the receipt's flags
+    bool was_acknowledged = false;  ///< the agent says that a central has acknowledged it before
+    std::optional<Rejection> hold_back{};  ///< it waits for this reason instead of being charged
+
+    /// Out: what became of it. A Charge has been settled under `pour_id`; a Rejection has left no
+    /// trace, keep_rows writes it down.
+    std::optional<Decision> decision;
+    std::string pour_id;
+    bool authorised = false;      ///< the bar had a row waiting for it, whose id pour_id is
+    bool claims_booking = false;  ///< pour_id is a row booked by hand
+    bool booked = false;          ///< book_rows() has inserted its row, under pour_id
+    /// Its Charge then only describes this booking, and nothing but the receipt is written.
+    std::optional<PriorBooking> prior_booking{};
+    /// Stands in for the pour's time if the tap's clock can't be trusted.
+    std::optional<std::int64_t> authorised_us{};
+    std::optional<PourTime> narrowed{};  ///< set if the bar's records say more than `time`
+
+    [[nodiscard]] const PourTime& best_time() const { return narrowed ? *narrowed : *time; }
+};
+
+[[nodiscard]] inline std::string_view hash_bytes(const RowHash& hash) noexcept {
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-reinterpret-cast): bytes are bytes
+    return {reinterpret_cast<const char*>(hash.data()), hash.size()};
+}
+
+}  // namespace tapline::settle

@@ -1,0 +1,287 @@
+#include "central/ingest/settle/quarantine/quarantine.hpp"
+
+#include <fmt/format.h>
+
+#include "central/ingest/settle/core/closed_period.hpp"
+#include "central/ingest/settle/core/journal_shapes.hpp"
+#include "central/ingest/settle/core/ladder.hpp"
+#include "central/ingest/settle/core/pour_time.hpp"
+#include "central/ingest/settle/quarantine/quarantine_row.hpp"
+#include "central/ingest/settle/quarantine/salvaged_twin.hpp"
+#include "central/ingest/settle/recovery/resend.hpp"
+#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/times/assign_rows.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/one_line.hpp"
+#include "common/test_pour.hpp"
+
+namespace tapline::settle {
+
+namespace {
+
+constexpr pg::Statement take_out{
+    "quar_out", "DELETE FROM tapline.quarantine WHERE quarantine_id = $1::bigint"};
+
+constexpr pg::Statement note_reason{
+    "quar_reason",
+    "UPDATE tapline.quarantine SET code = $2::text, detail = $3::text"
+    " WHERE quarantine_id = $1::bigint"};
+
+/// A repaired row may have a readable time for the first time. The stored bounds still hold.
+PourTime time_for(const WaitingRow& item, const std::variant<CleanPour, Rejection>& pour) {
+    const auto* clean = std::get_if<CleanPour>(&pour);
+    if (clean == nullptr || item.time.corrected_us) {
+        return item.time;
+    }
+    ClockView view;
+    view.received_us = item.received_us;
+    PourTime time = pour_time(*clean, view);
+    time.earliest_us = item.time.earliest_us;
+    time.latest_us = item.time.latest_us;
+    return time;
+}
+
+/// instead: null for a retry.
+DecideOptions options_of_decision(
+    const WaitingRow& item, const OperatorWord& word, const Override* instead
+) {
+    DecideOptions options;
+    options.price_from_journal = word.price_from_journal;
+    options.guess_uncertain = word.guess_uncertain;
+    options.was_ambiguous = item.code == booking_ambiguous_code;
+    options.operator_decided = instead != nullptr;
+    options.separate_from_booking = instead != nullptr && instead->separate;
+    return options;
+}
+
+/// What the operator names takes precedence over the first charge of a resent pour.
+void apply_override(
+    pg::Session& session, SettleRow& row, const Override& instead, const DecideOptions& options
+) {
+    row.given = instead.given;
+    if (!instead.keg_id.empty()) {
+        row.given.keg_id = instead.keg_id;
+    }
+    recall_resend(
+        session,
+        row,
+        options.operator_decided,
+        {.guest = instead.card_uid.empty(), .keg = !instead.tap_id}
+    );
+}
+
+struct SettlingAttempt {
+    Decision decision;
+    std::string pour_id{};
+};
+
+SettlingAttempt settle_item(
+    pg::Session& session,
+    const WaitingRow& item,
+    const std::variant<CleanPour, Rejection>& pour,
+    const Override& instead,
+    const DecideOptions& options
+) {
+    const PourTime time = time_for(item, pour);
+    std::vector<SettleRow> rows{settle_row_of(item, pour, time)};
+    apply_override(session, rows[0], instead, options);
+    try {
+        pg::Savepoint savepoint(session);
+        settle_rows(session, rows, options);
+        savepoint.release();
+    } catch (const Error& error) {
+        if (classify(error) != Fault::row) {
+            throw;
+        }
+        const auto& name = error.sqlstate().empty() ? error.code() : error.sqlstate();
+        return {Rejection{fmt::format("settle_error/{}", name), one_line(error.what())}};
+    }
+    // To the operator, a booking that stands is a pour that was paid already.
+    return {
+        rows[0].prior_booking ? Duplicate{rows[0].pour_id} : *rows[0].decision, rows[0].pour_id};
+}
+
+/// Whether a failed resolve may store its own cause. A value of the operator's may be what failed,
+/// and some codes tell the next decision how to read the row.
+bool may_replace_code(const WaitingRow& item, const Override& instead) {
+    return instead.card_uid.empty() && !instead.tap_id && !instead.volume_ml &&
+           instead.keg_id.empty() && instead.given.empty() && item.code != "conflict" &&
+           item.code != "row_too_large" && item.code != booking_ambiguous_code;
+}
+
+MoveResult conclude(
+    pg::Session& session, const WaitingRow& item, const SettlingAttempt& attempt, bool replaces_code
+) {
+    const auto& [decision, pour_id] = attempt;
+    MoveResult result;
+    result.id = item.id;
+    if (const auto* rejection = std::get_if<Rejection>(&decision)) {
+        result.outcome = "waiting";
+        result.code = rejection->code;
+        result.detail = printable(rejection->detail);
+        if (replaces_code) {
+            session.exec(note_reason, item.id, result.code, result.detail);
+        }
+        if (result.code == test_pour_code) {
+            result.outcome = "dismissed";
+            mark_dismissed(session, item);
+            // "settled": its row in the journal ends as it would have if it had come here at once.
+            release_to_journal(session, item, "settled");
+        }
+        return result;
+    }
+    const auto* duplicate = std::get_if<Duplicate>(&decision);
+    result.outcome = duplicate != nullptr ? "duplicate" : "settled";
+    result.pour_id = duplicate != nullptr ? duplicate->pour_id : pour_id;
+    if (const auto* charge = std::get_if<Charge>(&decision)) {
+        result.guest_id = charge->guest_id;
+        result.keg_id = charge->keg_id;
+        result.volume_ml = charge->volume_ml;
+        result.amount_cents = charge->amount_cents;
+    }
+    session.exec(take_out, item.id);
+    release_to_journal(session, item, "settled");
+    return result;
+}
+
+/// If a booking is the sum of several pours, giving it to one of them charges the others twice.
+void refuse_booked_sum(const RawPour& row, const Override& instead) {
+    const auto recorded = check_pour(row);
+    const auto* pour = std::get_if<CleanPour>(&recorded);
+    if (pour != nullptr && !instead.separate && instead.volume_ml > pour->volume_ml) {
+        throw Error(
+            ErrorKind::refused,
+            std::string(booking_ambiguous_code),
+            fmt::format(
+                "the tap measured {} ml, and the booking by hand may include other pours",
+                pour->volume_ml
+            ),
+            "resolve each waiting pour without a volume; the guest then pays once for each"
+        );
+    }
+}
+
+Preview resolve_in_transaction(
+    pg::Session& session, std::int64_t id, const Override& instead, const OperatorWord& word
+) {
+    const auto item = lock_waiting_row(session, id);
+    const DecideOptions options = options_of_decision(item, word, &instead);
+    RawPour scratch;
+    const auto& row = translated(item.revision, item.raw, scratch);
+    refuse_settled_twin(session, id, row);
+    if (options.was_ambiguous) {
+        refuse_booked_sum(row, instead);
+    }
+    const auto attempt = settle_item(session, item, repaired_pour(item, instead), instead, options);
+    const auto result = conclude(session, item, attempt, may_replace_code(item, instead));
+    record_decision(session, item, "resolve", word, result);
+    if (const auto* charge = std::get_if<Charge>(&attempt.decision)) {
+        return {
+            result, charge->guest_id, charge->card_uid, charge->volume_ml, charge->amount_cents};
+    }
+    return {result, "", ""};
+}
+
+}  // namespace
+
+std::vector<Candidate> candidates_of(
+    pg::Session& session, std::int64_t id, const OperatorWord& word, const Override& instead
+) {
+    // Looking up a given guest takes a savepoint.
+    std::optional<pg::Transaction> reading;
+    if (!session.in_transaction()) {
+        reading.emplace(session);
+    }
+    const auto item = find_waiting_row(session, id);
+    if (!item) {
+        return {};
+    }
+    const DecideOptions options = options_of_decision(*item, word, &instead);
+    const auto pour = repaired_pour(*item, instead);
+    const PourTime time = time_for(*item, pour);
+    SettleRow row = settle_row_of(*item, pour, time);
+    apply_override(session, row, instead, options);
+    if (item->code == history_missing_code &&
+        (row.given.guest_id.empty() || !row.given.price_cents_per_liter)) {
+        return {};  // what is left of the history may name the wrong guest or price
+    }
+    return find_candidates(session, row, options);
+}
+
+MoveResult retry_quarantined(pg::Session& session, std::int64_t id, const OperatorWord& word) {
+    pg::Transaction transaction(session);
+    const auto item = lock_waiting_row(session, id);
+    RawPour scratch;
+    std::variant<CleanPour, Rejection> pour =
+        check_pour(translated(item.revision, item.raw, scratch));
+    if (item.code == "row_too_large") {
+        // The row was cut: what is left may look whole and isn't.
+        pour = Rejection{item.code, "the row arrived truncated; resolve it by hand"};
+    }
+    const auto attempt =
+        settle_item(session, item, pour, {}, options_of_decision(item, word, nullptr));
+    auto result = conclude(session, item, attempt, true);
+    record_decision(session, item, "retry", word, result);
+    transaction.commit();
+    return result;
+}
+
+void retry_all(
+    pg::Session& session,
+    QuarantineFilter filter,
+    const OperatorWord& word,
+    const std::function<void(const MoveResult&)>& use
+) {
+    // Pages by ascending id; what comes in meanwhile is left for the next call, so there is an end.
+    for (auto page = list_quarantine(session, filter); !page.empty();
+         page = list_quarantine(session, filter)) {
+        for (const auto& item : page) {
+            try {
+                use(retry_quarantined(session, item.id, word));
+            } catch (const Error& error) {
+                if (error.code() != "decided" && error.code() != "dismissed") {
+                    throw;
+                }
+            }
+        }
+        filter.after_id = page.back().id;
+        if (static_cast<std::int64_t>(page.size()) < filter.limit) {
+            break;
+        }
+    }
+}
+
+MoveResult resolve_quarantined(
+    pg::Session& session, std::int64_t id, const Override& instead, const OperatorWord& word
+) {
+    pg::Transaction transaction(session);
+    auto result = resolve_in_transaction(session, id, instead, word).result;
+    transaction.commit();
+    return result;
+}
+
+Preview preview_resolving(
+    pg::Session& session, std::int64_t id, const Override& instead, const OperatorWord& word
+) {
+    const pg::Transaction rolled_back(session);
+    return resolve_in_transaction(session, id, instead, word);
+}
+
+std::optional<Preview> resolve_if(
+    pg::Session& session,
+    std::int64_t id,
+    const Override& instead,
+    const OperatorWord& word,
+    const std::function<bool(const Preview&)>& agrees
+) {
+    pg::Transaction transaction(session);
+    Preview done = resolve_in_transaction(session, id, instead, word);
+    if (!agrees(done)) {
+        return std::nullopt;
+    }
+    transaction.commit();
+    return done;
+}
+
+}  // namespace tapline::settle

@@ -1,0 +1,270 @@
+#include "central/ingest/settle/recovery/gaps.hpp"
+
+#include <algorithm>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "central/db/level/schema_level.hpp"
+#include "central/db/pg/decode.hpp"
+#include "central/db/pg/row_copy.hpp"
+#include "central/ingest/settle/core/flags.hpp"
+#include "central/ingest/settle/core/hold_guard.hpp"
+#include "common/error.hpp"
+#include "common/spdlog.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::settle {
+
+namespace {
+
+// A whole fleet reports the same gap at once.
+constexpr std::string_view lock_gaps_sql =
+    "SELECT pg_advisory_xact_lock(hashtextextended('tapline.gap', 0))";
+
+// $1 whether seen gaps are wanted too, $2 limit
+constexpr std::string_view list_gaps_sql = R"sql(
+SELECT g.gap_id, g.cause,
+    to_char(g.lost_from AT TIME ZONE 'UTC', f.iso), to_char(g.lost_until AT TIME ZONE 'UTC', f.iso),
+    to_char(g.noticed_at AT TIME ZONE 'UTC', f.iso), g.seen_by, to_char(g.seen_at AT TIME ZONE 'UTC', f.iso),
+    n.journals, least(coalesce(n.missing, 0), 1e18)::bigint, least(coalesce(n.outstanding, 0), 1e18)::bigint
+FROM tapline.gap g
+CROSS JOIN (SELECT 'YYYY-MM-DD"T"HH24:MI:SS"Z"' AS iso) f
+CROSS JOIN LATERAL (
+    SELECT count(*) AS journals, sum(j.through_seq - j.after_seq) AS missing,
+        sum(greatest(0, j.through_seq - greatest(j.after_seq,
+            (SELECT max(c.cursor) FROM tapline.cursor c WHERE c.journal_id = j.journal_id AND c.epoch >= j.epoch)))) AS outstanding
+    FROM tapline.gap_journal j WHERE j.gap_id = g.gap_id) n
+WHERE g.cause IN ('restore', 'device') AND (g.seen_at IS NULL OR $1::boolean)
+ORDER BY g.gap_id DESC LIMIT $2::bigint
+)sql";
+
+constexpr std::string_view mark_gap_sql = R"sql(
+UPDATE tapline.gap SET seen_by = $2::text, seen_at = clock_timestamp() WHERE gap_id = $1::bigint AND seen_at IS NULL
+)sql";
+
+// $1 gap, $2 limit, $3 flag_resent, $4 flag_history_lost, $5 flag_resolved. The margin covers
+// transactions that had looked for gaps just before this one was recorded.
+constexpr std::string_view gap_pours_sql = R"sql(
+SELECT count(*) OVER (), r.journal_id, r.epoch, r.seq, r.pour_id, r.guest_id, (r.amount * 100)::bigint,
+    r.flags & $3::int <> 0, r.flags & $4::int <> 0
+FROM tapline.gap g
+JOIN tapline.receipt r ON r.settled_at >= (SELECT lost_from FROM tapline.gap WHERE gap_id = $1::bigint)
+WHERE g.gap_id = $1::bigint AND CASE WHEN r.flags & $4::int <> 0
+    THEN (r.earliest_at > g.seen_at) IS NOT TRUE
+    ELSE r.flags & ($3::int | $5::int) = 0 AND coalesce(r.latest_at, r.settled_at) >= g.lost_from
+        AND r.settled_at <= least(g.lost_until + interval '1 minute', g.seen_at) END
+ORDER BY r.settled_at, r.journal_id, r.seq LIMIT $2::bigint
+)sql";
+
+struct MissingRows {
+    Seq after_seq = 0;
+    Seq through_seq = 0;
+    std::optional<std::string> last_contact;  ///< nullopt if the journal itself was lost
+};
+
+// $1 journal, $2 epoch, $3 acked_through, $4 acked_before. Returns no row if nothing is missing or
+// the loss is already recorded. A new epoch may start below what earlier ones have settled, so
+// acked_before is compared with the highest cursor. An unknown epoch was granted during the gap.
+constexpr pg::Statement find_missing_rows{"gap_missing", R"sql(
+WITH known AS (
+    SELECT max(c.cursor) FILTER (WHERE c.epoch = $2::bigint) AS own, max(c.cursor) AS highest,
+        max(c.updated_at) FILTER (WHERE c.cursor > c.start_seq) AS settled_at
+    FROM tapline.cursor c WHERE c.journal_id = $1::uuid)
+SELECT coalesce(k.own, least(k.highest, m.through_seq)), m.through_seq,
+    greatest(k.settled_at, (SELECT j.reported_at FROM tapline.journal j WHERE j.journal_id = $1::uuid))
+FROM known k CROSS JOIN (SELECT greatest($3::bigint, $4::bigint) AS through_seq) m
+WHERE ($3::bigint > coalesce(k.own, 0) OR $4::bigint > k.highest) AND NOT EXISTS (
+    SELECT FROM tapline.gap_journal j JOIN tapline.gap g USING (gap_id)
+    WHERE j.journal_id = $1::uuid AND j.through_seq >= m.through_seq
+        AND (j.epoch = $2::bigint OR g.seen_at IS NULL OR $3::bigint <= k.own))
+)sql"};
+
+// $1 a time whose writes the database still has, or NULL; $2 whether this is known to be another
+// loss. Further losses extend the unseen gap, so devices can't fill the table. A delayed request
+// may have renewed the first device's last contact after the loss, so others can move the start
+// back.
+constexpr std::string_view extend_gap_sql = R"sql(
+UPDATE tapline.gap
+SET lost_until = CASE WHEN $2::boolean OR $1::timestamptz >= lost_until THEN clock_timestamp() ELSE lost_until END,
+    lost_from = CASE WHEN cause = 'device' AND $1::timestamptz > noticed_at - interval '1 hour'
+        THEN least(lost_from, $1::timestamptz) ELSE lost_from END
+WHERE gap_id = (SELECT max(gap_id) FROM tapline.gap WHERE seen_at IS NULL)
+RETURNING gap_id
+)sql";
+
+// $1 a device's last contact. A device that has been silent since a gap is reporting that gap.
+constexpr std::string_view find_gap_since_sql = R"sql(
+SELECT gap_id FROM tapline.gap WHERE cause IN ('restore', 'device') AND lost_until > $1::timestamptz
+ORDER BY gap_id DESC LIMIT 1
+)sql";
+
+// $1 start, $2 cause. If the start is unknown, the gap starts at the last backup.
+constexpr std::string_view insert_gap_sql = R"sql(
+INSERT INTO tapline.gap (cause, lost_from)
+VALUES ($2::text, least(now(), coalesce($1::timestamptz, (SELECT max(begun_at) FROM tapline.backup),
+    (SELECT min(first_seen) FROM tapline.controller))))
+RETURNING gap_id
+)sql";
+
+constexpr std::string_view insert_missing_rows_sql = R"sql(
+INSERT INTO tapline.gap_journal AS j (gap_id, journal_id, epoch, after_seq, through_seq)
+VALUES ($1::bigint, $2::uuid, $3::bigint, $4::bigint, $5::bigint)
+ON CONFLICT (journal_id, gap_id) DO UPDATE
+SET epoch = excluded.epoch, after_seq = least(j.after_seq, excluded.after_seq), through_seq = excluded.through_seq
+)sql";
+
+// $1 the cursors of the failed database as JSON, $2 cause
+constexpr std::string_view expect_resends_sql = R"sql(
+WITH behind AS (
+    SELECT f.journal_id, max(f.epoch) AS epoch, min(coalesce(c.cursor, 0)) AS after_seq, max(f.cursor) AS through_seq
+    FROM json_to_recordset($1::json) AS f(journal_id uuid, epoch bigint, cursor bigint)
+    LEFT JOIN tapline.cursor c ON c.journal_id = f.journal_id AND c.epoch = f.epoch
+    WHERE f.cursor > coalesce(c.cursor, 0) GROUP BY f.journal_id),
+added AS (
+    INSERT INTO tapline.gap (cause, lost_from, seen_by, seen_at)
+    SELECT $2::text, clock_timestamp(), 'rollback', clock_timestamp() WHERE EXISTS (SELECT FROM behind)
+    RETURNING gap_id)
+INSERT INTO tapline.gap_journal (gap_id, journal_id, epoch, after_seq, through_seq)
+SELECT a.gap_id, b.journal_id, b.epoch, b.after_seq, b.through_seq FROM added a CROSS JOIN behind b
+)sql";
+
+std::string table_as_json(pg::Session& session, std::string_view table) {
+    const auto select = fmt::format("SELECT coalesce(json_agg(t), '[]') FROM {} t", table);
+    return std::string(session.run(select)[0].text(0));
+}
+
+void copy_gaps(pg::Session& failed, pg::Session& restored) {
+    restored.run("DELETE FROM tapline.gap");
+    for (const char* table : {"tapline.gap", "tapline.gap_journal"}) {
+        const pg::SharedTable shared = pg::shared_table(failed, restored, table);
+        restored.query(
+            pg::insert_sql(shared, "json_array_elements($1::json) AS j", "j"),
+            table_as_json(failed, table)
+        );
+    }
+    pg::pass_sequences(restored, "tapline.gap");
+}
+
+}  // namespace
+
+std::vector<Gap> list_gaps(pg::Session& session, GapFilter filter) {
+    return pg::decode_all<Gap>(
+        session.query(list_gaps_sql, filter == GapFilter::all, max_listed_gaps)
+    );
+}
+
+std::string describe_gap(const Gap& gap) {
+    return fmt::format(
+        "The database lost writes made between {} and {}, in a restore or a failover. Top-ups, "
+        "corrections, and changes of cards, kegs and prices of that period may be missing.",
+        gap.lost_from,
+        gap.lost_until
+    );
+}
+
+bool mark_gap_seen(pg::Session& session, std::int64_t id, const std::string& who) {
+    pg::Transaction transaction(session);
+    begin_writing(session);
+    if (session.query(mark_gap_sql, id, who).affected() > 0) {
+        transaction.commit();
+        return true;
+    }
+    if (session.query("SELECT 1 FROM tapline.gap WHERE gap_id = $1::bigint", id).empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "unknown_gap",
+            fmt::format("there is no gap {}", id),
+            "`tapline-central reconcile` lists the gaps"
+        );
+    }
+    return false;
+}
+
+GapPours list_gap_pours(pg::Session& session, std::int64_t id, std::int64_t limit) {
+    GapPours pours;
+    // The total comes with the rows, so one is read even if none is wanted.
+    const std::int64_t rows = std::max<std::int64_t>(limit, 1);
+    for (const pg::Row row :
+         session.query(gap_pours_sql, id, rows, flag_resent, flag_history_lost, flag_resolved)) {
+        pg::decode_into(row, pours.total, pours.first.emplace_back());
+    }
+    if (limit <= 0) {
+        pours.first.clear();
+    }
+    return pours;
+}
+
+void notice_gap(pg::Session& session, const AckClaim& claim) {
+    const pg::Result found = session.exec(
+        find_missing_rows, claim.journal_id, claim.epoch, claim.acked_through, claim.acked_before
+    );
+    if (found.empty()) {
+        return;
+    }
+    const auto missing = pg::decode<MissingRows>(found[0]);
+    session.run(lock_gaps_sql);
+    pg::Result gap = session.query(extend_gap_sql, missing.last_contact, false);
+    if (gap.empty()) {
+        gap = session.query(find_gap_since_sql, missing.last_contact);
+    }
+    if (gap.empty()) {
+        gap = session.query(insert_gap_sql, missing.last_contact, "device");
+    }
+    session.query(
+        insert_missing_rows_sql,
+        gap[0].integer(0),
+        claim.journal_id,
+        claim.epoch,
+        missing.after_seq,
+        missing.through_seq
+    );
+    log_gap(claim.journal_id, missing.after_seq, missing.through_seq);
+}
+
+void log_gap(const std::string& journal_id, Seq cursor, Seq acked_through) {
+    spdlog::warn(
+        "the database has lost time: journal {} was acknowledged through pour {}, but its cursor "
+        "is at {}. The pours are resent; top-ups and corrections of that period may be missing "
+        "(docs/runbooks/restore.md)",
+        journal_id,
+        acked_through,
+        cursor
+    );
+}
+
+bool record_restore(pg::Session& restored, const std::string& backup_taken_at) {
+    pg::Transaction transaction(restored, "SET LOCAL synchronous_commit = on");
+    if (!level::has(restored, level::Feature::gaps)) {
+        return false;
+    }
+    restored.run(lock_gaps_sql);
+    if (restored.query(extend_gap_sql, backup_taken_at, true).empty()) {
+        restored.query(insert_gap_sql, backup_taken_at, "restore");
+    }
+    transaction.commit();
+    return true;
+}
+
+void expect_resends(pg::Session& failed, pg::Session& restored, bool charge_again) {
+    if (!level::has(restored, level::Feature::gaps)) {
+        return;
+    }
+    if (level::has(failed, level::Feature::gaps)) {
+        copy_gaps(failed, restored);
+    }
+    const pg::SharedTable receipts = pg::shared_table(failed, restored, "tapline.receipt");
+    if (receipts.columns.empty()) {
+        return;
+    }
+    // After a key conversion, evidence names keys that the restored database doesn't have.
+    const bool rekeyed =
+        has_item(receipts.retyped, "guest_id") || has_item(receipts.retyped, "keg_id");
+    restored.query(
+        expect_resends_sql,
+        table_as_json(failed, "tapline.cursor"),
+        charge_again || rekeyed ? "charge_again" : "rollback"
+    );
+}
+
+}  // namespace tapline::settle

@@ -1,0 +1,246 @@
+#include "central/ingest/settle/recovery/resend.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/db/pg/decode.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/settle/core/stored_hash.hpp"
+#include "common/json_text.hpp"
+
+namespace tapline::settle {
+
+namespace {
+
+/// These say how the first charge was decided. The other flags are worked out again.
+constexpr Flags inherited_flags =
+    flag_assignment_uncertain | flag_history_lost | flag_resolved | flag_price_from_journal;
+
+// $1 journals. Returns one row with the key even if there is no gap.
+constexpr pg::Statement find_key_and_gaps{"resend_gaps", R"sql(
+SELECT (SELECT k.secret FROM tapline.evidence_key k), g.gap_id,
+    coalesce((extract(epoch FROM g.lost_from) * 1000000)::bigint, 0), (extract(epoch FROM g.seen_at) * 1000000)::bigint,
+    j.journal_id, (g.cause IN ('rollback', 'charge_again')) IS TRUE, (g.cause = 'charge_again') IS TRUE,
+    coalesce(j.epoch, 0), coalesce(j.after_seq, 0), coalesce(j.through_seq, 0)
+FROM (SELECT) one
+LEFT JOIN tapline.gap g ON true
+LEFT JOIN tapline.gap_journal j ON j.gap_id = g.gap_id AND j.journal_id = ANY ($1::uuid[])
+ORDER BY g.gap_id DESC
+)sql"};
+
+constexpr pg::Statement find_unreliable_periods{"resend_periods", R"sql(
+SELECT (extract(epoch FROM g.lost_from) * 1000000)::bigint, (extract(epoch FROM g.seen_at) * 1000000)::bigint
+FROM tapline.gap g WHERE g.cause IN ('restore', 'device')
+)sql"};
+
+// The epoch leaves out rows that have been waiting since an earlier epoch, and so were never lost.
+constexpr pg::Statement store_waiting_resends{"resend_store", R"sql(
+UPDATE tapline.quarantine AS q SET resend_flags = i.flags, first_charge = i.first_charge
+FROM unnest($1::uuid[], $2::bigint[], $3::bytea[], $4::int[], $5::jsonb[]) AS i(journal_id, epoch, row_hash, flags, first_charge)
+WHERE q.journal_id = i.journal_id AND q.row_hash = i.row_hash AND q.epoch = i.epoch
+)sql"};
+
+struct WaitingResend {
+    bool has_first_charge = false;
+    bool waits_for_visit = false;
+    FirstCharge first;  ///< its flags are those for the new receipt, and are always set
+};
+
+constexpr pg::Statement find_waiting_resend{"resend_recall", R"sql(
+SELECT q.first_charge IS NOT NULL, q.code = 'unknown_visit', c.guest_id, c.keg_id, c.visit_id,
+    coalesce(c.volume_ml, 0), coalesce(c.amount_cents, 0), coalesce(c.price_cents_per_liter, 0), q.resend_flags
+FROM tapline.quarantine q
+LEFT JOIN LATERAL jsonb_to_record(q.first_charge)
+    AS c(guest_id text, keg_id text, visit_id text, volume_ml bigint, amount_cents bigint, price_cents_per_liter bigint) ON true
+WHERE q.journal_id = $1::uuid AND q.row_hash = $2::bytea AND q.resend_flags IS NOT NULL
+)sql"};
+
+// Whether the row waited during a gap, which may have lost a decision on it. A row with a first
+// charge may itself have revealed the gap, and is then dated just before its end.
+constexpr pg::Statement find_wait_during_gap{"resend_waited", R"sql(
+SELECT EXISTS (SELECT FROM tapline.quarantine q, tapline.gap g
+    WHERE q.journal_id = $1::uuid AND q.row_hash = $2::bytea AND g.cause IN ('restore', 'device')
+    AND q.created_at <= CASE WHEN q.first_charge IS NULL THEN g.lost_until ELSE g.lost_from END)
+)sql"};
+
+std::string first_charge_json(const FirstCharge& first) {
+    return json_text(nlohmann::json{
+        {"guest_id", first.guest_id},
+        {"keg_id", first.keg_id},
+        {"visit_id", first.visit_id},
+        {"volume_ml", first.volume_ml},
+        {"amount_cents", first.amount_cents},
+        {"price_cents_per_liter", first.price_cents_per_liter}});
+}
+
+bool may_fall_within(const PourTime& time, const std::vector<UnreliablePeriod>& periods) {
+    const auto earliest_us = time.latest_us ? time.earliest_us : time.assignment_us();
+    const auto latest_us = time.latest_us ? time.latest_us : time.assignment_us();
+    return std::ranges::any_of(periods, [&](const UnreliablePeriod& period) {
+        return latest_us.value_or(INT64_MAX) >= period.from_us &&
+               earliest_us.value_or(INT64_MIN) <= period.until_us.value_or(INT64_MAX);
+    });
+}
+
+std::string_view evidence_for_seq(const wire::Batch& batch, Seq seq) {
+    const auto found =
+        std::ranges::lower_bound(batch.evidence, seq, {}, &wire::ChargeEvidence::seq);
+    return found != batch.evidence.end() && found->seq == seq ? found->bytes : std::string_view();
+}
+
+void prescribe_first_charge(
+    SettleRow& row, const FirstCharge& first, bool operator_decided, RecalledParts parts
+) {
+    const auto* pour = std::get_if<CleanPour>(row.pour);
+    if (pour == nullptr) {
+        return;
+    }
+    Assignment& given = row.given;
+    given.basis = operator_decided ? Basis::by_operator : Basis::first_charge;
+    if (parts.guest && given.guest_id.empty()) {
+        given.guest_id = first.guest_id;
+    }
+    if (parts.guest && !given.visit_id && !first.visit_id.empty()) {
+        given.visit_id = first.visit_id;
+    }
+    if (parts.keg && given.keg_id.empty()) {
+        given.keg_id = first.keg_id;
+    }
+    // The price also holds for a keg that the operator names, which was entered under a new key.
+    if (parts.keg && !given.price_cents_per_liter) {
+        given.price_cents_per_liter = first.price_cents_per_liter;
+    }
+    const bool same_volume = pour->volume_ml == first.volume_ml;
+    if (same_volume && given.price_cents_per_liter == first.price_cents_per_liter) {
+        given.amount_cents = given.amount_cents.value_or(first.amount_cents);
+    }
+    if (!same_volume && !operator_decided) {
+        row.hold_back = Rejection{
+            std::string(first_volume_differs_code),
+            fmt::format(
+                "the tap measured {} ml, but an operator had charged {} ml before the database "
+                "lost this pour",
+                pour->volume_ml,
+                first.volume_ml
+            )};
+    }
+}
+
+}  // namespace
+
+pg::Pending queue_key_and_gaps(pg::Session& session, const std::vector<const Prepared*>& batches) {
+    pg::ArrayBuilder journals;
+    for (const Prepared* batch : batches) {
+        journals.plain(batch->batch.journal_id);
+    }
+    return pg::enqueue(session, find_key_and_gaps, journals);
+}
+
+Resends::Resends(const pg::Result& key_and_gaps) : has_tables_(true) {
+    pg::Bytes secret;
+    std::optional<std::int64_t> previous_gap;
+    for (const pg::Row row : key_and_gaps) {
+        std::optional<std::int64_t> gap;
+        UnreliablePeriod period;
+        std::string journal_id;
+        MissingRange range;
+        pg::decode_into(row, secret, gap, period, journal_id, range);
+        if (std::exchange(previous_gap, gap) != gap && !range.by_rollback) {
+            periods_.push_back(period);
+        }
+        if (!journal_id.empty()) {
+            ranges_.emplace(std::move(journal_id), range);
+        }
+    }
+    if (!secret.value.empty()) {
+        signer_.emplace(secret.value);
+    }
+}
+
+const Resends::MissingRange* Resends::range_of(const SettleRow& row) const {
+    const auto [begin, end] = ranges_.equal_range(*row.journal_id);
+    for (auto entry = begin; entry != end; ++entry) {
+        const MissingRange& range = entry->second;
+        // If a rollback has lost a journal's epoch, its rows come again in the next one.
+        const bool same_rows =
+            row.epoch == range.epoch || (range.by_rollback && row.epoch == range.epoch + 1);
+        if (same_rows && row.raw->seq > range.after_seq && row.raw->seq <= range.through_seq) {
+            return &range;
+        }
+    }
+    return nullptr;
+}
+
+void Resends::prepare_row(SettleRow& row, const wire::Batch& batch) {
+    const MissingRange* range = range_of(row);
+    std::optional<FirstCharge> first;
+    if (signer_ && (range == nullptr || !range->charge_again)) {
+        first = signer_->verify(batch.journal_id, *row.hash, evidence_for_seq(batch, row.raw->seq));
+    }
+    row.was_acknowledged = first || range != nullptr || row.raw->seq <= batch.acked_before;
+    row.extra_flags |= row.was_acknowledged ? flag_resent : 0;
+    if (first) {
+        row.extra_flags |= first->flags & inherited_flags;
+        prescribe_first_charge(row, *first, false, {});
+        first_charges_[row.raw] = std::move(*first);
+        return;
+    }
+    // A rollback has already told the operator what its resent pours will cost.
+    const bool expected = range != nullptr && range->by_rollback;
+    if ((row.was_acknowledged && !expected) || may_fall_within(*row.time, periods_)) {
+        row.extra_flags |= flag_history_lost;
+    }
+}
+
+void Resends::remember_waiting(pg::Session& session, const std::vector<SettleRow>& rows) const {
+    pg::ArrayBuilder journals, epochs, hashes, flags, charges;
+    for (const SettleRow& row : rows) {
+        if (!row.was_acknowledged || !std::holds_alternative<Rejection>(*row.decision)) {
+            continue;
+        }
+        journals.plain(*row.journal_id);
+        epochs.integer(row.epoch);
+        hashes.bytes(hash_bytes(*row.hash));
+        flags.integer(row.extra_flags);
+        const auto first = first_charges_.find(row.raw);
+        first == first_charges_.end() ? charges.null()
+                                      : charges.text(first_charge_json(first->second));
+    }
+    if (has_tables_ && !journals.empty()) {
+        session.exec(store_waiting_resends, journals, epochs, hashes, flags, charges);
+    }
+}
+
+void recall_resend(
+    pg::Session& session, SettleRow& row, bool operator_decided, RecalledParts parts
+) {
+    if (!bar::has_charge_records(session)) {
+        return;
+    }
+    const auto stored = session.exec(find_waiting_resend, *row.journal_id, bytea_of(*row.hash));
+    auto resend = stored.empty() ? WaitingResend{} : pg::decode<WaitingResend>(stored[0]);
+    const auto periods = pg::decode_all<UnreliablePeriod>(session.exec(find_unreliable_periods));
+    const auto is_open = [](const UnreliablePeriod& period) { return !period.until_us; };
+    // Nobody reopens the visit of a guest who has left, so marking the gap ends the wait for it.
+    if (resend.waits_for_visit && !operator_decided && std::ranges::none_of(periods, is_open)) {
+        resend.first.visit_id.clear();
+    }
+    Flags flags = resend.first.flags;
+    if (resend.has_first_charge) {
+        prescribe_first_charge(row, resend.first, operator_decided, parts);
+    } else {
+        flags |= may_fall_within(*row.time, periods) ? flag_history_lost : 0;
+    }
+    if (!periods.empty() && !operator_decided &&
+        session.exec(find_wait_during_gap, *row.journal_id, bytea_of(*row.hash))[0].boolean(0)) {
+        flags |= flag_history_lost;
+    }
+    // An operator who resolves a pour sees its charge, so no flag needs to point it out.
+    row.extra_flags |= operator_decided ? flags & flag_resent : flags;
+}
+
+}  // namespace tapline::settle
