@@ -3,11 +3,11 @@
 #include <algorithm>
 
 #include "central/ingest/pours/input.hpp"
-#include "central/web/auth_middleware.hpp"
-#include "central/web/charge_views.hpp"
-#include "central/web/read.hpp"
-#include "central/web/read_labels.hpp"
-#include "central/web/search_input.hpp"
+#include "central/web/data/read.hpp"
+#include "central/web/forms/auth_middleware.hpp"
+#include "central/web/forms/read_labels.hpp"
+#include "central/web/text/search_input.hpp"
+#include "central/web/views/charge_views.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::page {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "central/db/pg/session.hpp"
-#include "central/web/view.hpp"
+#include "central/web/views/view.hpp"
 
 namespace tapline::page {
 

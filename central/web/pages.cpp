@@ -5,13 +5,13 @@
 
 #include "central/db/access/environment.hpp"
 #include "central/ingest/fleet/bars.hpp"
-#include "central/web/changes.hpp"
 #include "central/web/charge_pages.hpp"
-#include "central/web/exports.hpp"
-#include "central/web/passwords.hpp"
-#include "central/web/read.hpp"
-#include "central/web/read_labels.hpp"
-#include "central/web/views.hpp"
+#include "central/web/data/changes.hpp"
+#include "central/web/data/exports.hpp"
+#include "central/web/data/read.hpp"
+#include "central/web/forms/passwords.hpp"
+#include "central/web/forms/read_labels.hpp"
+#include "central/web/views/views.hpp"
 #include "common/revision/embedded.hpp"
 
 namespace tapline::page {

@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "central/ops/health/idle_taps.hpp"
-#include "central/web/auth_middleware.hpp"
+#include "central/web/forms/auth_middleware.hpp"
 #include "common/system/clock.hpp"
 
 namespace tapline::page {

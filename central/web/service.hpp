@@ -12,7 +12,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/metrics/gauge.hpp"
-#include "central/web/options.hpp"
+#include "central/web/data/options.hpp"
 
 namespace tapline::page {
 

@@ -4,10 +4,10 @@
 
 #include "central/ingest/fleet/bars.hpp"
 #include "central/ingest/pours/takings_csv.hpp"
-#include "central/web/read.hpp"
-#include "central/web/search_input.hpp"
-#include "central/web/view_takings.hpp"
-#include "central/web/views.hpp"
+#include "central/web/data/read.hpp"
+#include "central/web/text/search_input.hpp"
+#include "central/web/views/view_takings.hpp"
+#include "central/web/views/views.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::page {

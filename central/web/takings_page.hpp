@@ -1,7 +1,7 @@
 // Answers the requests for takings, as a page or as CSV. Blocking.
 #pragma once
 
-#include "central/web/auth_middleware.hpp"
+#include "central/web/forms/auth_middleware.hpp"
 
 namespace tapline::page {
 

@@ -13,7 +13,7 @@
 #include "central/ingest/gateway/limits.hpp"
 #include "central/ops/alerts/settings.hpp"
 #include "central/ops/plan/settings.hpp"
-#include "central/web/settings.hpp"
+#include "central/web/data/settings.hpp"
 #include "common/command_line.hpp"
 #include "common/config.hpp"
 

@@ -2,8 +2,8 @@
 
 #include "central/cli/support/credentials.hpp"
 #include "central/service/service.hpp"
-#include "central/web/base_path.hpp"
-#include "central/web/people.hpp"
+#include "central/web/data/people.hpp"
+#include "central/web/text/base_path.hpp"
 #include "common/system/files.hpp"
 
 namespace tapline::cli {

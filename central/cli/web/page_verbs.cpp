@@ -9,7 +9,7 @@
 
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/revision/ledger.hpp"
-#include "central/web/people.hpp"
+#include "central/web/data/people.hpp"
 #include "common/command_line.hpp"
 #include "common/json_mapping.hpp"
 #include "common/text_table.hpp"

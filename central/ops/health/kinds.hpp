@@ -1,5 +1,5 @@
 // The kinds of problems that central finds. Their severities and remedies are in
-// common/problem_catalog.hpp, and their translations in central/web/i18n.
+// common/problem_catalog.hpp, and their translations in central/web/text/i18n.
 #pragma once
 
 #include <array>

@@ -1,8 +1,8 @@
-#include "central/web/base_path.hpp"
+#include "central/web/text/base_path.hpp"
 
 #include <catch2/catch.hpp>
 
-#include "central/web/html.hpp"
+#include "central/web/text/html.hpp"
 
 namespace tapline::page {
 

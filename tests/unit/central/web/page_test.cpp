@@ -1,8 +1,8 @@
 // The pure parts of the page.
 #include <catch2/catch.hpp>
 
-#include "central/web/exports.hpp"
-#include "central/web/views.hpp"
+#include "central/web/data/exports.hpp"
+#include "central/web/views/views.hpp"
 #include "common/natural_order.hpp"
 
 namespace tapline::page {

@@ -1,9 +1,9 @@
-#include "central/web/search_input.hpp"
+#include "central/web/text/search_input.hpp"
 
 #include <catch2/catch.hpp>
 
 #include "central/ingest/pours/flags.hpp"
-#include "central/web/i18n.hpp"
+#include "central/web/text/i18n.hpp"
 #include "common/error.hpp"
 
 namespace tapline::page {

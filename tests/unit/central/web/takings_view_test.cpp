@@ -1,6 +1,6 @@
 #include <catch2/catch.hpp>
 
-#include "central/web/view_takings.hpp"
+#include "central/web/views/view_takings.hpp"
 
 namespace tapline::page {
 

@@ -1,0 +1,102 @@
+#include "central/web/data/exports.hpp"
+
+#include <fmt/format.h>
+
+#include "central/ingest/pours/takings_csv.hpp"
+
+namespace tapline::page {
+
+namespace {
+
+void add_value(metrics::Gauge& gauge, const std::string& key, std::int64_t value, double per = 1) {
+    if (gauge.values.size() < max_labelled_bars) {
+        gauge.values[key] += static_cast<double>(value) / per;
+    }
+}
+
+metrics::Gauge time_gauge(const char* name, const char* help, When when) {
+    return {name, help, "", {{"", static_cast<double>(when.utc_s)}}};
+}
+
+}  // namespace
+
+std::string takings_csv(const DashboardData& dashboard) {
+    // Without the byte order mark, Excel reads Russian names in the machine's code page.
+    std::string text =
+        "\uFEFFday,bar,poured_ml,charged_ml,charged_cents,drawn_ml,difference_ml\r\n";
+    for (const auto& [name, one] : dashboard.takings) {
+        text += fmt::format(
+            "{},{},{},{},{},{},{}\r\n",
+            one.day,
+            pours::csv_cell(name),
+            one.poured_ml(),
+            one.charged_ml,
+            one.charged_cents,
+            one.drawn_ml,
+            one.difference_ml()
+        );
+    }
+    return text;
+}
+
+std::vector<metrics::Gauge> gauges_of(const DashboardData& dashboard, const Findings& findings) {
+    metrics::Gauge alerts{"tapline_needs", "Problems that need attention.", "kind", {}};
+    for (const auto& [kind, count] : findings.counts) {
+        add_value(alerts, kind, count);
+    }
+    metrics::Gauge troubled{
+        "tapline_bar_troubled_devices", "Devices that need attention.", "bar", {}};
+    for (const BarState& state : findings.bars) {
+        add_value(troubled, state.name, std::ssize(state.troubled));
+    }
+    metrics::Gauge kegs{"tapline_keg_lasts_seconds", "Time until the keg is empty.", "tap", {}};
+    for (const Keg& keg : dashboard.kegs) {
+        if (const auto seconds = keg.lasts_s()) {
+            kegs.values.emplace(keg.tap, static_cast<double>(*seconds));
+        }
+    }
+    metrics::Gauge poured{"tapline_yesterday_poured_litres", "Poured yesterday.", "bar", {}};
+    metrics::Gauge money{"tapline_yesterday_charged_money", "Charged for yesterday.", "bar", {}};
+    metrics::Gauge open{
+        "tapline_yesterday_difference_litres", "Poured but not charged.", "bar", {}};
+    for (const auto& [name, one] : dashboard.takings) {
+        add_value(poured, name, one.poured_ml(), 1'000);
+        add_value(money, name, one.charged_cents, 100);
+        add_value(open, name, one.difference_ml(), 1'000);
+    }
+    metrics::Gauge arrived{
+        "tapline_recent_pours", "Settled pours of the last 24 hours.", "delay", {}};
+    for (const Hour& hour : dashboard.hours) {
+        for (std::size_t i = 0; i < delays.size(); ++i) {
+            add_value(arrived, delays[i], hour.pours[i]);
+        }
+    }
+    metrics::Gauge backup = time_gauge(
+        "tapline_backup_timestamp_seconds", "The last verified backup; 0: none.", dashboard.backup
+    );
+    metrics::Gauge window = time_gauge(
+        "tapline_window_timestamp_seconds",
+        "The next change window; 0: none.",
+        dashboard.window_from
+    );
+    // A zero would say that there is none.
+    if (dashboard.unread.contains("safety")) {
+        backup.values.clear();
+        window.values.clear();
+    }
+    return {
+        alerts,
+        troubled,
+        kegs,
+        poured,
+        money,
+        open,
+        arrived,
+        backup,
+        window,
+        time_gauge(
+            "tapline_page_read_timestamp_seconds", "When these figures were read.", dashboard.now
+        )};
+}
+
+}  // namespace tapline::page

@@ -1,0 +1,19 @@
+// The morning's figures for spreadsheets and for Prometheus. Pure.
+#pragma once
+
+#include "central/metrics/gauge.hpp"
+#include "central/web/data/alerts.hpp"
+
+namespace tapline::page {
+
+/// More bars than this get no series of their own.
+inline constexpr std::size_t max_labelled_bars = 1'000;
+
+/// RFC 4180, in whole millilitres and cents. No cell can be taken for a formula.
+[[nodiscard]] std::string takings_csv(const DashboardData& dashboard);
+
+[[nodiscard]] std::vector<metrics::Gauge> gauges_of(
+    const DashboardData& dashboard, const Findings& findings
+);
+
+}  // namespace tapline::page

@@ -1,0 +1,33 @@
+// What the page's handlers know about the central that serves them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "central/ops/health/when.hpp"
+#include "central/ops/plan/settings.hpp"
+#include "central/web/data/settings.hpp"
+#include "common/row_hash.hpp"
+
+namespace tapline::page {
+
+using health::When;
+
+struct Options {
+    Settings settings;  ///< its database_url is set
+    change::Settings change;
+    std::string host;
+    std::uint16_t port = 0;
+    std::string tls_key;  ///< PEM, as the next two; empty: plain HTTP
+    std::string tls_chain;
+    std::string proxy_roots;
+    bool loopback = false;
+    bool price_from_journal = false;
+    bool guess_uncertain = false;
+    bool gauges = false;                ///< the figures are read for /metrics, too
+    std::optional<RowHash> fleet_root;  ///< for enrolment tokens; absent: the fleet has no TLS
+    When fleet_certificate_ends;
+};
+
+}  // namespace tapline::page

@@ -1,0 +1,117 @@
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/db/pg/array.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/hold/hold.hpp"
+#include "central/ingest/pours/settled_pour.hpp"
+#include "central/ops/health/columns.hpp"
+#include "central/web/data/read.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+
+namespace tapline::page {
+
+namespace {
+
+constexpr std::string_view device_sql = R"sql(
+SELECT c.agent_version,
+    (SELECT string_agg(tap_id::text, ', ' ORDER BY tap_id) FROM tapline.controller_tap WHERE controller = c.name),
+    (SELECT max(not_after) FROM tapline.certificate WHERE controller = c.name AND state = 'valid'),
+    (SELECT count(*) FROM tapline.quarantine q JOIN tapline.journal j ON j.journal_id = q.journal_id
+     WHERE j.controller = c.name AND q.state = 'waiting'),
+    tapline.hold_reason() IS NOT NULL, c.examined_at
+FROM tapline.controller c WHERE c.name = $1
+)sql";
+
+constexpr std::string_view journals_sql = R"sql(
+SELECT journal_id, revision, reported_at FROM tapline.journal WHERE controller = $1
+ORDER BY reported_at DESC NULLS LAST LIMIT 50
+)sql";
+
+constexpr std::string_view last_pours_sql = R"sql(
+SELECT j.journal_id, r.epoch, r.seq, r.corrected_at, r.settled_at, r.volume_ml, (r.amount * 100)::bigint FROM tapline.journal j,
+LATERAL (SELECT epoch, seq, corrected_at, settled_at, volume_ml, amount FROM {} r
+    WHERE journal_id = j.journal_id ORDER BY epoch DESC, seq DESC LIMIT 10) r
+WHERE j.controller = $1 ORDER BY coalesce(r.corrected_at, r.settled_at) DESC NULLS LAST, r.seq DESC LIMIT 10
+)sql";
+
+// The journal of a replaced SD card has stopped reporting, and is left out.
+constexpr std::string_view versions_sql = R"sql(
+SELECT c.name, left(c.agent_version, 100), string_agg(DISTINCT j.revision, ', ') FROM tapline.controller c
+LEFT JOIN tapline.journal j ON j.controller = c.name AND j.reported_at > c.last_seen - interval '2 hours'
+WHERE c.name = ANY ($1::text[]) GROUP BY c.name
+)sql";
+
+}  // namespace
+
+DeviceVersions read_versions(pg::Session& session, const std::vector<std::string>& names) {
+    pg::ArrayBuilder wanted;
+    for (const std::string& name : names) {
+        wanted.text(name);
+    }
+    DeviceVersions versions;
+    for (const pg::Row row : session.query(versions_sql, wanted)) {
+        versions[std::string(row.text(0))] = {std::string(row.text(1)), std::string(row.text(2))};
+    }
+    return versions;
+}
+
+KeepTimes read_keep_times(pg::Session& session, const std::vector<std::string>& names) {
+    KeepTimes times;
+    for (const hold::Keeper& keeper : hold::keepers_of(session, names)) {
+        if (keeper.buffer_seconds) {
+            auto& least = times.emplace(keeper.controller, *keeper.buffer_seconds).first->second;
+            least = std::min(least, *keeper.buffer_seconds);
+        }
+    }
+    return times;
+}
+
+DeviceDetails read_device(
+    pg::Session& session, const std::string& name, health::IdleTapFinder& idle_taps
+) {
+    std::vector<Device> found = health::read_devices(session, name);
+    const pg::Result more = session.query(device_sql, name);
+    if (found.empty() || more.empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "not_found",
+            "there is no device " + printable(name),
+            "look in the list of devices"
+        );
+    }
+    idle_taps.mark(session, read_now(session), found);
+    DeviceDetails details;
+    details.device = found.front();
+    pg::decode_into(
+        more[0],
+        details.agent_version,
+        details.taps,
+        details.certificate_until,
+        details.quarantined,
+        details.held,
+        details.examined
+    );
+    details.keeps = read_keep_times(session, {name});
+    details.journals = pg::decode_all<JournalLine>(session.query(journals_sql, name));
+    const bool has_records = bar::has_charge_records(session);
+    const std::string sql =
+        fmt::format(last_pours_sql, corrected_receipts_sql(has_records, "text"));
+    for (const pg::Row row : session.query(sql, name)) {
+        PourLine& line = details.pours.emplace_back();
+        pours::ReceiptId receipt;
+        pg::decode_into(row, receipt, line.poured, line.arrived, line.volume_ml, line.cents);
+        line.id = receipt.seq;
+        line.receipt = has_records ? pours::to_string(receipt) : "";
+    }
+    const auto taps = pg::decode_all<std::int64_t>(
+        session.query("SELECT tap_id FROM tapline.controller_tap WHERE controller = $1", name)
+    );
+    details.shared_taps = fleet::find_shared_taps(session, name, taps);
+    details.rollout = health::read_rollout(session);
+    return details;
+}
+
+}  // namespace tapline::page

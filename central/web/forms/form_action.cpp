@@ -1,0 +1,91 @@
+#include "central/web/forms/form_action.hpp"
+
+#include <map>
+
+#include "central/ingest/pours/input.hpp"
+#include "central/web/forms/read_labels.hpp"
+#include "common/log.hpp"
+
+namespace tapline::page {
+
+namespace {
+
+constexpr std::size_t max_reason_bytes = 1'000;
+
+Page guest_choice_page(const Action& action, const pours::NamesByKey& guests) {
+    const View& view = action.context.view;
+    std::multimap<std::string, std::string> by_name;
+    for (const auto& [id, name] : guests) {
+        by_name.emplace(name, id);
+    }
+    Html choices;
+    for (const auto& [name, id] : by_name) {
+        // The link leads to the guest's pours, which tell namesakes apart.
+        choices +=
+            radio_button("guest", id, html("<b>{}</b><br>{}", {name, guest_link(view, id, "")}));
+    }
+    const Html fields = html(
+        "<fieldset><legend>{}</legend>{}</fieldset>",
+        {view.translate("guest.several", {action.fields.trimmed("guest")}), choices}
+    );
+    return {
+        view.translate("guest.choose"),
+        html(
+            "<section>{}</section>", {repeated_form(action, fields, view.translate("preview.show"))}
+        )};
+}
+
+}  // namespace
+
+std::string required_reason(const Action& action) {
+    const std::string reason = action.fields.trimmed("reason");
+    if (reason.empty() || reason.size() > max_reason_bytes) {
+        refuse("bad_reason");
+    }
+    return printable(reason, max_reason_bytes);
+}
+
+std::optional<std::int64_t> cents_field(const Action& action, const char* name) {
+    const std::string typed = action.fields.trimmed(name);
+    return typed.empty() ? std::nullopt : std::optional(pours::parse_cents(typed));
+}
+
+Html repeated_form(const Action& action, Html fields, const Html& button) {
+    for (const char* name :
+         {"id",
+          "code",
+          "through",
+          "reason",
+          "card",
+          "tap",
+          "keg",
+          "volume",
+          "separate",
+          "price",
+          "amount",
+          "candidate"}) {
+        if (action.fields.has(name)) {
+            fields += hidden(name, action.fields.text(name));
+        }
+    }
+    return form(action.context.view, action.context.request.target, fields, button);
+}
+
+std::variant<std::string, Page> choose_guest(const Action& action) {
+    std::string typed = action.fields.trimmed("guest");
+    const bar::Rules* rules =
+        typed.empty() ? nullptr : rules_for(action.context.view, action.session);
+    if (rules == nullptr || rules->guests.empty()) {
+        return typed;
+    }
+    const pours::NamesByKey guests = pours::find_guests(action.session, *rules, typed);
+    if (guests.empty()) {
+        refuse("unknown_guest");
+    }
+    if (guests.size() > 1) {
+        return guest_choice_page(action, guests);
+    }
+    return guests.begin()->first;
+}
+
+}  // namespace tapline::page

@@ -1,0 +1,127 @@
+#include "central/web/text/i18n.hpp"
+
+#include <algorithm>
+#include <cstdlib>
+
+#include "central/ops/health/kinds.hpp"
+#include "central/ops/health/when.hpp"
+#include "central/web/text/web.hpp"
+#include "common/error.hpp"
+#include "common/problem_catalog.hpp"
+#include "common/revision/embedded.hpp"
+
+namespace tapline::page {
+
+std::span<const revision::EmbeddedFile> embedded_words();
+
+Translations::Translations(std::string_view language, std::string_view file) : language_(language) {
+    while (!file.empty()) {
+        std::string_view line = take_until(file, '\n');
+        if (const std::string_view key = take_until(line, '='); !key.empty()) {
+            texts_[std::string(key)] = take_until(line, '\n');
+        }
+    }
+    if (language == "en") {
+        add_problem_texts();
+    }
+}
+
+/// The file keeps its own remedy where the page offers more than a command. For quarantine, it has
+/// one for each code.
+void Translations::add_problem_texts() {
+    for (const health::Kind& kind : health::all_kinds()) {
+        const std::string name(kind.name);
+        texts_.emplace("need." + name, kind.summary);
+        if (const ProblemType* type = find_problem_type(kind.code);
+            type != nullptr && name != "quarantine") {
+            texts_.emplace("help." + name, type->advice);
+        }
+    }
+}
+
+Html Translations::operator()(std::string_view key, std::initializer_list<Html> parts) const {
+    const auto found = texts_.find(key);
+    if (found == texts_.end()) {
+        throw Error(
+            ErrorKind::bug, "page_text", "there is no text " + std::string(key), "report it"
+        );
+    }
+    return Html(found->second).filled(parts);
+}
+
+Html Translations::term(const std::string& prefix, const std::string& word) const {
+    return has(prefix + word) ? (*this)(prefix + word) : Html(word);
+}
+
+Html Translations::number(std::int64_t value, std::size_t decimals) const {
+    std::string digits = std::to_string(value).substr(value < 0 ? 1 : 0);
+    digits.insert(0, std::max(digits.size(), decimals + 1) - digits.size(), '0');
+    std::size_t whole = digits.size() - decimals;
+    if (decimals > 0) {
+        digits.insert(whole, texts_.at("decimal_mark"));
+    }
+    while (whole > 3) {
+        whole -= 3;
+        digits.insert(whole, "\u202F");
+    }
+    return value < 0 ? "−" + digits : digits;
+}
+
+Html Translations::litres(std::int64_t ml) const {
+    const std::int64_t cl = ml == 0 ? 0 : std::max<std::int64_t>(1, (std::abs(ml) + 5) / 10);
+    return (*this)("unit.litres", {number(ml < 0 ? -cl : cl, 2)});
+}
+
+Html Translations::duration(std::int64_t seconds) const {
+    if (seconds >= 2 * health::day_s) {
+        return (*this)("unit.days", {number(seconds / health::day_s)});
+    }
+    if (seconds >= 2 * health::hour_s) {
+        return (*this)("unit.hours", {seconds / health::hour_s});
+    }
+    return (*this)("unit.minutes", {seconds < 60 ? Html("<1") : Html(seconds / 60)});
+}
+
+const std::vector<Translations>& all_languages() {
+    static const std::vector<Translations> all = [] {
+        std::vector<Translations> read;
+        for (const auto& file : embedded_words()) {
+            read.emplace_back(file.name.substr(0, file.name.find('.')), file.body);
+        }
+        return read;
+    }();
+    return all;
+}
+
+const Translations& translations_for(std::string_view wishes) {
+    while (!wishes.empty()) {
+        const std::string_view wish = take_until(wishes, ',');
+        for (const Translations& words : all_languages()) {
+            if (words.language() == wish.substr(0, wish.find_first_of("-;"))) {
+                return words;
+            }
+        }
+    }
+    return translations_for("en");
+}
+
+std::string fold_case(std::string text) {
+    for (std::size_t at = 0; at < text.size(); ++at) {
+        const auto lead = static_cast<unsigned char>(text[at]);
+        if (lead >= 'A' && lead <= 'Z') {
+            text[at] = static_cast<char>(lead - 'A' + 'a');
+        } else if ((lead == 0xC3 || lead == 0xD0) && at + 1 < text.size()) {
+            int letter = (lead & 0x1F) << 6 | (text[at + 1] & 0x3F);
+            if ((letter >= u'À' && letter <= u'Þ') || (letter >= u'А' && letter <= u'Я')) {
+                letter += u'а' - u'А';
+            } else if (letter >= u'Ѐ' && letter <= u'Џ') {
+                letter += u'ё' - u'Ё';
+            }
+            text[at] = static_cast<char>(0xC0 | letter >> 6);
+            text[++at] = static_cast<char>(0x80 | (letter & 0x3F));
+        }
+    }
+    return text;
+}
+
+}  // namespace tapline::page

@@ -1,0 +1,55 @@
+// The page's texts and numbers in one language. Each file in i18n/ is a language, with one
+// "key = text" a line. Texts put counts after a colon, so that none needs plural forms. The
+// English texts of problems, need.KIND and help.KIND, are those that the commands print. Pure.
+#pragma once
+
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "central/web/text/html.hpp"
+
+namespace tapline::page {
+
+class Translations {
+  public:
+    Translations(std::string_view language, std::string_view file);
+
+    /// Error{bug, "page_text"} if there is no such key.
+    [[nodiscard]] Html operator()(std::string_view key, std::initializer_list<Html> parts = {})
+        const;
+
+    /// For a word that the database supplies: the text of prefix + word, else the word itself.
+    [[nodiscard]] Html term(const std::string& prefix, const std::string& word) const;
+
+    [[nodiscard]] bool has(std::string_view key) const { return texts_.contains(key); }
+
+    [[nodiscard]] const auto& texts() const noexcept { return texts_; }
+
+    [[nodiscard]] std::string_view language() const noexcept { return language_; }
+
+    /// value: in units of the last decimal. A space groups thousands in every language, because
+    /// 1,250 means two things to a mixed team.
+    [[nodiscard]] Html number(std::int64_t value, std::size_t decimals = 0) const;
+    /// Rounded to centilitres, but never to zero.
+    [[nodiscard]] Html litres(std::int64_t ml) const;
+    /// Rounded down to minutes, hours or days.
+    [[nodiscard]] Html duration(std::int64_t seconds) const;
+
+  private:
+    void add_problem_texts();
+
+    std::string_view language_;
+    std::map<std::string, std::string_view, std::less<>> texts_;
+};
+
+[[nodiscard]] const std::vector<Translations>& all_languages();
+
+/// wishes: as in Accept-Language, the preferred one first. English if none of them is there.
+[[nodiscard]] const Translations& translations_for(std::string_view wishes);
+
+/// Lowers the letters of the page's languages: ASCII, Latin-1 and Cyrillic, in UTF-8.
+[[nodiscard]] std::string fold_case(std::string text);
+
+}  // namespace tapline::page

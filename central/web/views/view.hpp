@@ -1,0 +1,100 @@
+// The frame of every page, and the parts that pages share. Pure.
+#pragma once
+
+#include <span>
+
+#include "central/web/data/alerts.hpp"
+#include "central/web/data/people.hpp"
+#include "central/web/text/i18n.hpp"
+#include "central/web/text/web.hpp"
+
+namespace tapline::page {
+
+/// Who looks at which address, and in which language.
+struct View {
+    const Translations& translate;
+    std::string path = "/";
+    Fields query{};
+    std::string zone{};
+    When now{};  ///< when the figures were read
+    std::optional<Account> account{};
+    bool admitted = false;  ///< also without an account, on the loopback
+    bool by_proxy = false;
+    std::string form_token{};
+
+    [[nodiscard]] bool may(Role role) const { return account && account->role >= role; }
+
+    /// The same address with one field of its query changed.
+    [[nodiscard]] std::string here_with(const std::string& name, const std::string& value) const {
+        return path + query.query_with(name, value);
+    }
+};
+
+struct Page {
+    Html title;
+    Html body;
+    bool refreshes = false;  ///< never with fields to fill: it would discard what was typed
+    int status = 200;
+};
+
+[[nodiscard]] std::string document(const View& view, const Page& page);
+
+/// On a phone each row becomes a card, so every cell carries its heading.
+class Table {
+  public:
+    /// headings: keys of texts; '#' in front of one aligns its column as numbers.
+    Table(const View& view, std::initializer_list<std::string_view> headings);
+    void add(std::initializer_list<Html> cells);
+    /// strip_error_detail: the key of the sentence that stands for an empty table.
+    [[nodiscard]] Html whole(std::string_view strip_error_detail) const;
+
+  private:
+    const View& view_;
+    std::vector<std::pair<Html, Html>> columns_;  ///< heading and class
+    Html rows_;
+};
+
+[[nodiscard]] Html paragraph(const Html& text);
+[[nodiscard]] Html note(const Html& text);
+[[nodiscard]] Html warning(const Html& text);
+[[nodiscard]] Html link_to(const std::string& address, const Html& text);
+[[nodiscard]] Html device_link(const std::string& name);
+/// name: its id, and the key of its heading after "part.".
+[[nodiscard]] Html section(const View& view, const std::string& name, const Html& body);
+/// Replaces <details> on pages that refresh, because a reload would close that. The field `open` of
+/// the query lists the ids that are open, so an id must not contain a dot.
+[[nodiscard]] Html disclosure(
+    const View& view, const std::string& id, const Html& summary, const Html& body
+);
+[[nodiscard]] bool is_disclosed(const View& view, const std::string& id);
+/// One entry of a <dl>.
+[[nodiscard]] Html fact(const Html& name, const Html& value);
+/// What the commands say, which is English in every language.
+[[nodiscard]] Html verbatim(const std::string& text);
+
+[[nodiscard]] Html bar_name(const View& view, const std::string& name);
+[[nodiscard]] Html time_of(When when);
+/// With its age; "never" if it isn't known.
+[[nodiscard]] Html time_ago(const View& view, When when);
+[[nodiscard]] Html keep_time(const View& view, const KeepTimes& keeps, const std::string& device);
+/// Why a pour with this code waits (part "why"), or what helps (part "fix").
+[[nodiscard]] Html code_text(const View& view, const std::string& part, const std::string& code);
+
+[[nodiscard]] Html form(
+    const View& view, const std::string& action, const Html& fields, const Html& button
+);
+[[nodiscard]] Html hidden(const char* name, const Html& value);
+[[nodiscard]] Html input(const Html& label, const char* name, Literal attributes);
+/// Says why a form isn't offered.
+[[nodiscard]] Html needs_role(const View& view, Role role);
+
+/// The rows of a list that the field `from` of the query selects, and links to the others.
+struct Slice {
+    std::size_t begin = 0;
+    std::size_t end = 0;
+    Html links{};
+};
+
+[[nodiscard]] Slice slice_of(const View& view, std::size_t rows);
+
+}  // namespace tapline::page

@@ -1,0 +1,91 @@
+#include <algorithm>
+
+#include "central/web/views/views.hpp"
+
+namespace tapline::page {
+
+namespace {
+
+constexpr std::size_t dashboard_kegs = 4;
+
+/// It is SVG because the content security policy forbids a width in a style attribute.
+Html keg_gauge(const View& view, const Keg& keg) {
+    const std::int64_t full_ml = keg.size_ml > 0 ? keg.size_ml : usual_keg_ml;
+    const std::int64_t percent =
+        keg.left_ml <= 0 ? 0 : std::clamp<std::int64_t>(keg.left_ml * 100 / full_ml, 1, 100);
+    return html(
+        "<span class='gauge'><svg aria-hidden='true'><rect width='{}%' "
+        "height='100%'/></svg><span>{}</span></span>",
+        {percent, view.translate.litres(keg.left_ml)}
+    );
+}
+
+Html keg_estimate(const View& view, const Keg& keg) {
+    const auto& translate = view.translate;
+    const auto lasts_s = keg.lasts_s();
+    if (keg.left_ml <= 0) {
+        return html("<span class='badge warning'>{}</span>", {translate("kegs.empty")});
+    }
+    const Html text =
+        lasts_s ? translate("kegs.in", {translate.duration(*lasts_s)}) : translate("kegs.idle");
+    return keg.is_low ? html("<span class='badge notice'>{}</span>", {text}) : text;
+}
+
+Html kegs_table(const View& view, const DashboardData& dashboard) {
+    const auto& translate = view.translate;
+    if (!dashboard.kegs_on_tap) {
+        return paragraph(translate("kegs.no_rules"));
+    }
+    const Slice slice = slice_of(view, dashboard.kegs.size());
+    Table table(
+        view,
+        {"column.tap",
+         "column.beer",
+         "column.bar",
+         "column.left",
+         "column.empty",
+         "#column.last_day",
+         "column.keg"}
+    );
+    for (std::size_t i = slice.begin; i < slice.end; ++i) {
+        const Keg& keg = dashboard.kegs[i];
+        // The form that resolves a pour asks for the id.
+        table.add(
+            {keg.tap,
+             keg.beer,
+             keg.bar,
+             keg_gauge(view, keg),
+             keg_estimate(view, keg),
+             translate.litres(keg.day_ml),
+             html("<code>{}</code>", {keg.id})}
+        );
+    }
+    const Html about = note(translate("kegs.about", {translate.number(*dashboard.kegs_on_tap)}));
+    return (dashboard.kegs.empty() ? Html() : about) + table.whole("kegs.none") + slice.links;
+}
+
+}  // namespace
+
+Html keg_summary(const View& view, const DashboardData& dashboard) {
+    if (!dashboard.kegs_on_tap) {
+        return paragraph(view.translate("kegs.no_rules"));
+    }
+    Table table(view, {"column.tap", "column.beer", "column.bar", "column.left", "column.empty"});
+    for (const Keg& keg :
+         std::span(dashboard.kegs).first(std::min(dashboard.kegs.size(), dashboard_kegs))) {
+        table.add({keg.tap, keg.beer, keg.bar, keg_gauge(view, keg), keg_estimate(view, keg)});
+    }
+    return html(
+        "<a class='all' href='/kegs'>{}</a>{}",
+        {view.translate("list.all", {view.translate.number(*dashboard.kegs_on_tap)}),
+         table.whole("kegs.none")}
+    );
+}
+
+Page kegs_page(const View& view, const DashboardData& dashboard) {
+    const Html body = dashboard.unread.contains("kegs") ? warning(view.translate("frame.unread"))
+                                                        : kegs_table(view, dashboard);
+    return {view.translate("part.kegs"), html("<section id='kegs'>{}</section>", {body}), true};
+}
+
+}  // namespace tapline::page

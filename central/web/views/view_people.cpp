@@ -1,0 +1,81 @@
+#include "central/web/views/views.hpp"
+
+namespace tapline::page {
+
+Page login_page(const View& view, const std::string& next, const Html& problem) {
+    const auto& translate = view.translate;
+    const Html fields = hidden("next", next) +
+                        input(
+                            translate("login.name"),
+                            "name",
+                            "required autocomplete='username' autocapitalize='none'"
+                        ) +
+                        input(
+                            translate("login.password"),
+                            "password",
+                            "required type='password' autocomplete='current-password'"
+                        );
+    return {
+        translate("login.in"),
+        html(
+            "<section>{}{}<p class='note'>{} <code>tapline-central people</code></p></section>",
+            {problem, form(view, "/login", fields, translate("login.in")), translate("login.about")}
+        )};
+}
+
+Page record_page(const View& view, const std::vector<AuditEntry>& entries) {
+    Table table(
+        view,
+        {"column.time",
+         "column.who",
+         "column.address",
+         "column.action",
+         "column.remark",
+         "column.outcome"}
+    );
+    for (const AuditEntry& entry :
+         std::span(entries).first(std::min(entries.size(), rows_per_page))) {
+        table.add(
+            {time_of(when_of(entry.at)),
+             entry.who,
+             entry.address,
+             entry.action,
+             entry.detail,
+             entry.outcome == "done" || entry.outcome == "previewed" || entry.outcome == "unchanged"
+                 ? view.translate("outcome." + entry.outcome)
+                 : warning(entry.outcome)}
+        );
+    }
+    Html list = table.whole("list.none");
+    if (entries.size() > rows_per_page) {
+        list += paragraph(link_to(
+            view.here_with("before", std::to_string(entries[rows_per_page - 1].id)),
+            view.translate("list.next")
+        ));
+    }
+    return {view.translate("part.record"), html("<section>{}</section>", {list}), true};
+}
+
+Html error_text(const View& view, const Error& error) {
+    const std::string key = "error." + error.code();
+    const bool translated = view.translate.has(key);
+    const bool refused = error.kind() == ErrorKind::usage || error.kind() == ErrorKind::refused;
+    const Html sentence = view.translate(
+        translated ? key
+        : refused  ? "error.refused"
+                   : "error.failed"
+    );
+    // What PostgreSQL says names hosts and roles, which are nothing for strangers.
+    // These two messages name the kegs to choose from, and the table that needs a grant.
+    const bool adds_facts =
+        error.code() == "keg_uncertain" || error.code() == "insufficient_privilege";
+    const Html details = view.admitted && (!translated || adds_facts)
+                             ? verbatim(error.what() + ("\n" + error.hint()))
+                             : Html();
+    return html(
+        "<p role='alert'>{} <code id='error'>{}</code></p>{}",
+        {warning(sentence), error.code(), details}
+    );
+}
+
+}  // namespace tapline::page

@@ -1,0 +1,398 @@
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/ingest/settle/core/decide.hpp"
+#include "central/web/views/views.hpp"
+#include "common/row_hash.hpp"
+
+namespace tapline::page {
+
+namespace {
+
+Html pour_link(std::int64_t id) {
+    return link_to("/pour?id=" + std::to_string(id), "№\u00A0" + std::to_string(id));
+}
+
+Html why_it_waits(const View& view, const std::string& code) {
+    return html("{} <code>{}</code>", {code_text(view, "why", code), code});
+}
+
+/// The pours that a form decides on.
+struct Selection {
+    Html fields;  ///< hidden
+    std::string code;
+    std::int64_t pours = 1;
+};
+
+Html decision_fields(
+    const View& view, const std::string& command, const std::string& code, const Labels& labels
+) {
+    const auto& translate = view.translate;
+    const Html beer = input(translate("decide.tap"), "tap", "inputmode='numeric'") +
+                      keg_input(view) +
+                      input(translate("decide.volume"), "volume", "inputmode='numeric'");
+    if (command != "resolve") {
+        return command == "write-off" ? beer : Html();
+    }
+    Html fields = input(translate("decide.card"), "card", "autocomplete='off'") +
+                  guest_input(view, labels) + beer +
+                  input(translate("decide.price"), "price", "inputmode='decimal'");
+    if (code == settle::booking_ambiguous_code || code == settle::booking_volume_differs_code) {
+        fields += input(translate("decide.separate"), "separate", "type='checkbox'");
+    }
+    return fields;
+}
+
+/// Each command has a form of its own, so that Enter in a field can't trigger another one.
+Html decision_forms(
+    const View& view, const Selection& selection, const Labels& labels, bool production
+) {
+    const auto& translate = view.translate;
+    if (!view.may(Role::settle)) {
+        return section(view, "decide", needs_role(view, Role::settle));
+    }
+    const auto& [which, code, pours] = selection;
+    Html forms = keg_suggestions(labels);
+    for (const std::string command : {"retry", "resolve", "write-off", "dismiss"}) {
+        if (command == "dismiss" && production) {
+            continue;
+        }
+        const Html fields =
+            which + decision_fields(view, command, code, labels) + reason_input(view);
+        const Html title = pours == 1
+                               ? translate("decide." + command)
+                               : translate("decide_all." + command, {translate.number(pours)});
+        Html button = title;
+        if (command == "resolve") {
+            button = translate("preview.show");
+        } else if (pours > max_decided_at_once) {
+            button = translate("decide." + command) + " " +
+                     translate("decide.count", {max_decided_at_once});
+        }
+        forms += html(
+            "<details id='{}'><summary>{}</summary>{}{}</details>",
+            {command,
+             title,
+             paragraph(translate("about." + command)),
+             form(view, "/quarantine/" + command, fields, button)}
+        );
+    }
+    return section(view, "decide", forms);
+}
+
+Html candidate_text(const View& view, const settle::Candidate& candidate, const Labels& labels) {
+    const auto& translate = view.translate;
+    const Html guest =
+        guest_link(view, candidate.guest_id, name_of(labels.guests, candidate.guest_id));
+    const Html keg = keg_label(candidate.keg_id, name_of(labels.beers, candidate.keg_id));
+    return html(
+        "<b>{}</b><br> {}<br> <span class='note'>{}</span>",
+        {translate("effect.pays", {guest, translate.number(candidate.amount_cents, 2)}),
+         translate("candidate.keg", {keg, translate.number(candidate.price_cents_per_liter, 2)}),
+         translate(
+             candidate.from_us ? "candidate.between" : "candidate.before",
+             {precise_time(labels.times, candidate.from_us),
+              precise_time(labels.times, candidate.until_us)}
+         )}
+    );
+}
+
+Html candidates_section(const View& view, const PourStory& story) {
+    if (story.candidates.empty()) {
+        return {};
+    }
+    const bool chooses = view.may(Role::settle);
+    Html list;
+    for (const settle::Candidate& candidate : story.candidates) {
+        const Html text = candidate_text(view, candidate, story.labels);
+        list +=
+            chooses ? radio_button("candidate", candidate_key(candidate), text) : paragraph(text);
+    }
+    if (chooses) {
+        const Html fields = html(
+            "<fieldset><legend>{}</legend>{}</fieldset>{}{}",
+            {view.translate("candidate.choose"),
+             list,
+             hidden("id", story.item.id),
+             reason_input(view)}
+        );
+        list = form(view, "/quarantine/resolve", fields, view.translate("preview.show"));
+    }
+    return section(view, "candidates", list);
+}
+
+/// The whole id stays, for the search in the bar's own program.
+Html name_and_id(const Labels& labels, const std::string& guest_id) {
+    const std::string name = name_of(labels.guests, guest_id);
+    return name.empty() ? Html(guest_id) : html("<b>{}</b><br> {}", {name, guest_id});
+}
+
+bool is_write_off(const settle::PastDecision& decision) {
+    return decision.action == "write_off";
+}
+
+Html decisions_section(const View& view, const std::vector<settle::PastDecision>& decisions) {
+    Table table(
+        view, {"column.time", "column.who", "column.action", "column.reason", "column.outcome"}
+    );
+    for (const settle::PastDecision& past : decisions) {
+        table.add(
+            {time_of(when_of(past.decided_at)),
+             past.who,
+             view.translate.term("decide.", is_write_off(past) ? "write-off" : past.action),
+             past.reason,
+             view.translate.term("outcome.", is_write_off(past) ? "written_off" : past.outcome)}
+        );
+    }
+    return section(view, "history", table.whole("list.none"));
+}
+
+Html waiting_table(const View& view, const std::vector<PourLine>& pours) {
+    Table table(
+        view,
+        {"column.pour",
+         "column.poured_at",
+         "column.device",
+         "column.tap",
+         "column.card",
+         "#column.ml",
+         "column.why"}
+    );
+    for (const PourLine& pour : std::span(pours).first(std::min(pours.size(), rows_per_page))) {
+        table.add(
+            {pour_link(pour.id),
+             time_of(pour.poured),
+             device_link(pour.device),
+             pour.tap,
+             pour.card,
+             pour.volume_ml,
+             code_text(view, "why", pour.code)}
+        );
+    }
+    Html list = table.whole("quarantine.none");
+    if (pours.size() > rows_per_page) {
+        list += paragraph(link_to(
+            view.here_with("after", std::to_string(pours[rows_per_page - 1].id)),
+            view.translate("list.next")
+        ));
+    }
+    return section(view, "waiting", list);
+}
+
+}  // namespace
+
+std::string candidate_key(const settle::Candidate& candidate) {
+    const std::string values = fmt::format(
+        "{}\n{}\n{}\n{}",
+        candidate.guest_id,
+        candidate.visit_id.value_or(""),
+        candidate.keg_id,
+        candidate.price_cents_per_liter
+    );
+    return to_hex(sha256(values)).substr(0, 16);
+}
+
+Page quarantine_page(
+    const View& view,
+    const std::vector<QuarantineKind>& kinds,
+    const std::vector<PourLine>& pours,
+    const Labels& labels,
+    bool production
+) {
+    const auto& translate = view.translate;
+    const std::string code = view.query.text("code");
+    Table table(view, {"column.why", "#column.pours", "column.since", "column.fix"});
+    Html forms;
+    for (const QuarantineKind& kind : kinds) {
+        if (code.empty() || kind.code == code) {
+            const Html why = link_to(
+                "/quarantine?code=" + url_encoded(kind.code), code_text(view, "why", kind.code)
+            );
+            table.add(
+                {html("{} <code>{}</code>", {why, kind.code}),
+                 translate.number(kind.pours),
+                 time_ago(view, kind.since),
+                 code_text(view, "fix", kind.code)}
+            );
+        }
+        if (kind.code == code) {
+            // What arrives after the person has looked isn't part of the decision.
+            forms = decision_forms(
+                view,
+                {hidden("code", code) + hidden("through", kind.newest_id), code, kind.pours},
+                labels,
+                production
+            );
+        }
+    }
+    const Html body = section(
+        view, "causes", note(translate("quarantine.about")) + table.whole("quarantine.none")
+    );
+    return {
+        translate("part.quarantine"),
+        body + forms + (pours.empty() ? Html() : waiting_table(view, pours)),
+        code.empty()};
+}
+
+Page pour_page(const View& view, const PourStory& story, bool production) {
+    const auto& [item, line, decisions, charges, candidates, shared_taps, labels] = story;
+    const auto& translate = view.translate;
+    const bool waits = item.state == "waiting";
+    const std::string state =
+        std::ranges::any_of(decisions, is_write_off) ? "written_off" : item.state;
+    Html facts = fact(translate("column.state"), translate.term("outcome.", state));
+    for (const auto& [id, charge] : charges) {
+        facts += fact(translate("charged.guest"), name_and_id(labels, charge.guest)) +
+                 fact(translate("charged.ml"), translate.number(charge.volume_ml)) +
+                 fact(translate("charged.money"), translate.number(charge.cents, 2));
+        if (!charge.receipt.empty()) {
+            facts += fact(
+                translate("part.corrections"),
+                link_to(charge_address(charge.receipt), translate("charged.open"))
+            );
+        }
+    }
+    facts += fact(
+        translate(waits ? "column.why" : "column.had_waited"),
+        why_it_waits(view, item.code) + (candidates.empty() ? verbatim(item.detail) : Html())
+    );
+    if (waits) {
+        facts += fact(
+            translate("column.fix"),
+            code_text(view, "fix", item.code) + shared_tap_warnings(view, shared_taps)
+        );
+        facts += fact(translate("column.poured_at"), time_of(line.poured));
+        facts += fact(translate("column.since"), time_ago(view, line.arrived));
+    }
+    facts += fact(translate("column.device"), device_link(item.controller));
+    const bool by_word =
+        item.state == "settled" && !decisions.empty() && decisions.back().action == "resolve";
+    const auto written = [&translate, by_word](std::string_view key, const std::string& value) {
+        return fact(
+            by_word ? translate("quarantine.written", {translate(key)}) : translate(key), value
+        );
+    };
+    facts += written("column.tap", line.tap) + written("column.card", line.card) +
+             written("column.ml", line.volume_ml);
+    Html body = html(
+        "<section>{}<dl>{}</dl><details><summary>{}</summary>{}</details></section>",
+        {by_word && charges.empty() ? paragraph(warning(translate("quarantine.replaced"))) : Html(),
+         facts,
+         translate("quarantine.raw"),
+         verbatim(item.raw)}
+    );
+    if (waits) {
+        body += candidates_section(view, story) +
+                decision_forms(view, {hidden("id", item.id), item.code}, labels, production);
+    }
+    return {translate("column.pour") + " № " + item.id, body + decisions_section(view, decisions)};
+}
+
+Page preview_page(
+    const View& view,
+    const std::vector<settle::Preview>& previews,
+    const Labels& labels,
+    const Html& next
+) {
+    const auto& translate = view.translate;
+    Table table(
+        view,
+        {"column.pour",
+         "column.card",
+         "preview.guest",
+         "#column.ml",
+         "#preview.amount",
+         "column.remark"}
+    );
+    std::int64_t charged = 0;
+    std::int64_t cents = 0;
+    for (const settle::Preview& one : previews) {
+        const settle::MoveResult& result = one.result;
+        const Html link = pour_link(result.id);
+        if (result.outcome == "settled") {
+            ++charged;
+            cents += one.amount_cents;
+            const Html amount = translate.number(one.amount_cents, 2);
+            table.add(
+                {link,
+                 one.card_uid,
+                 name_and_id(labels, one.guest_id),
+                 translate.number(one.volume_ml),
+                 amount,
+                 keg_label(result.keg_id, name_of(labels.beers, result.keg_id))}
+            );
+        } else {
+            // The detail names the card or tap that was typed.
+            const Html why = result.code.empty()
+                                 ? Html()
+                                 : why_it_waits(view, result.code) + verbatim(result.detail);
+            table.add(
+                {link, "", "", "", "", warning(translate("preview." + result.outcome)) + " " + why}
+            );
+        }
+    }
+    const Html sum =
+        charged == 0
+            ? warning(translate("preview.none"))
+            : translate("preview.sum", {translate.number(charged), translate.number(cents, 2)});
+    return {
+        translate("preview.title"),
+        html(
+            "<section><p><b>{}</b></p>{}{}{}{}</section>",
+            {translate("preview.not_yet"),
+             paragraph(sum) +
+                 (charged == 0 || labels.shows_names ? Html() : note(translate("preview.names"))),
+             table.whole("quarantine.none"),
+             next,
+             paragraph(link_to("/quarantine", translate("quarantine.back")))}
+        )};
+}
+
+Page decided_page(
+    const View& view,
+    const std::vector<settle::MoveResult>& results,
+    const Charges& charges,
+    const Html& more
+) {
+    const auto& translate = view.translate;
+    std::map<std::string, std::int64_t> counts;
+    Table table(view, {"column.pour", "column.outcome", "column.remark"});
+    for (const settle::MoveResult& result : results) {
+        ++counts[result.outcome];
+        Html remark = result.code.empty() ? Html() : why_it_waits(view, result.code);
+        if (const auto found = charges.find(result.id); found != charges.end()) {
+            const Charge& charge = found->second;
+            remark = translate(
+                "charged.line",
+                {charge.card, translate.number(charge.volume_ml), translate.number(charge.cents, 2)}
+            );
+        }
+        if (result.outcome == "written_off") {
+            remark = result.keg_id.empty()
+                         ? translate("write_off.no_keg")
+                         : translate(
+                               "effect.drawn",
+                               {keg_label(result.keg_id, ""), translate.number(result.volume_ml)}
+                           );
+        }
+        table.add({pour_link(result.id), translate.term("outcome.", result.outcome), remark});
+    }
+    Html sums;
+    for (const auto& [outcome, count] : counts) {
+        const Html sum =
+            translate.term("outcome.", outcome) + " " + translate("decide.count", {count});
+        sums += paragraph(outcome == "waiting" ? warning(sum) : html("<b>{}</b>", {sum}));
+    }
+    return {
+        translate("column.outcome"),
+        html(
+            "<section>{}{}{}{}</section>",
+            {sums,
+             more,
+             paragraph(link_to("/quarantine", translate("quarantine.back"))),
+             table.whole("quarantine.none")}
+        )};
+}
+
+}  // namespace tapline::page
