@@ -7,7 +7,7 @@
 
 #include "agent/cli/journal_output.hpp"
 #include "agent/cli/json_output.hpp"
-#include "agent/journal/schema/schema_diff.hpp"
+#include "agent/journal/schema/sql/schema_diff.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {

@@ -11,7 +11,7 @@
 #include "agent/cli/json_output.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/cli/writer_sql.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "common/command_line.hpp"
 #include "common/revision/errors.hpp"
 

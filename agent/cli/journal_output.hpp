@@ -12,8 +12,8 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include "agent/journal/file/difference.hpp"
-#include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/schema.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
 
 namespace tapline::cli {
 

@@ -4,7 +4,7 @@
 
 #include "agent/doctor/card_bench.hpp"
 #include "agent/journal/file/difference.hpp"
-#include "agent/journal/schema/extras.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
 #include "agent/journal/stats.hpp"
 #include "agent/salvage/salvage.hpp"
 #include "common/json_mapping.hpp"

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/schema/writer_statements.hpp"
+#include "agent/journal/schema/sql/writer_statements.hpp"
 #include "agent/service/settings.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"

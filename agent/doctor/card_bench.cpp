@@ -21,7 +21,7 @@
 #include "agent/journal/file/mount.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/pours/test_pour.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/system/file_descriptor.hpp"

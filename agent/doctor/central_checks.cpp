@@ -18,7 +18,7 @@
 #include "agent/journal/journal.hpp"
 #include "agent/journal/pours/clock_reading.hpp"
 #include "agent/journal/pours/identity.hpp"
-#include "agent/journal/schema/raise.hpp"
+#include "agent/journal/schema/adoption/raise.hpp"
 #include "agent/service/living.hpp"
 #include "agent/sync/attempt_record.hpp"
 #include "agent/sync/client.hpp"

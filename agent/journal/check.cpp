@@ -4,11 +4,11 @@
 
 #include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/owner.hpp"
-#include "agent/journal/schema/compare_texts.hpp"
+#include "agent/journal/schema/adoption/inspect.hpp"
+#include "agent/journal/schema/adoption/raise.hpp"
 #include "agent/journal/schema/drift_log.hpp"
-#include "agent/journal/schema/inspect.hpp"
-#include "agent/journal/schema/own_objects.hpp"
-#include "agent/journal/schema/raise.hpp"
+#include "agent/journal/schema/repair/own_objects.hpp"
+#include "agent/journal/schema/sql/compare_texts.hpp"
 #include "common/system/shell.hpp"
 
 namespace tapline::journal {

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "agent/journal/file/difference.hpp"
-#include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/ledger.hpp"
-#include "agent/journal/schema/totals.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
+#include "agent/journal/schema/sql/totals.hpp"
 
 namespace tapline::journal {
 

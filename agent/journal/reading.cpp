@@ -10,8 +10,8 @@
 #include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/rows.hpp"
+#include "agent/journal/schema/adoption/raise.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
-#include "agent/journal/schema/raise.hpp"
 #include "common/error.hpp"
 #include "common/system/shell.hpp"
 

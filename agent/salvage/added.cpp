@@ -8,7 +8,7 @@
 
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/pours/evidence_tables.hpp"
-#include "agent/journal/schema/extras.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 

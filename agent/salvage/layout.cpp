@@ -7,10 +7,10 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/database.hpp"
-#include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/flipped.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/schema.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::salvage {

@@ -6,10 +6,10 @@
 
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/file/owner.hpp"
-#include "agent/journal/schema/adopt.hpp"
-#include "agent/journal/schema/altered_table.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
+#include "agent/journal/schema/repair/altered_table.hpp"
+#include "agent/journal/schema/repair/take_back.hpp"
 #include "agent/journal/schema/step_tables.hpp"
-#include "agent/journal/schema/take_back.hpp"
 #include "agent/salvage/salvage.hpp"
 
 namespace tapline::salvage {

@@ -26,7 +26,7 @@
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/file/wal_mode.hpp"
-#include "agent/journal/schema/inspect.hpp"
+#include "agent/journal/schema/adoption/inspect.hpp"
 #include "agent/salvage/new_journal.hpp"
 #include "agent/salvage/scan.hpp"
 #include "common/error.hpp"

@@ -10,8 +10,8 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/owner.hpp"
-#include "agent/journal/schema/damage_check.hpp"
-#include "agent/journal/schema/take_back.hpp"
+#include "agent/journal/schema/repair/damage_check.hpp"
+#include "agent/journal/schema/repair/take_back.hpp"
 #include "agent/salvage/salvage.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"

@@ -11,7 +11,7 @@
 #include "agent/journal/reading.hpp"
 #include "agent/journal/revisions/revision_log.hpp"
 #include "agent/journal/schema/drift_log.hpp"
-#include "agent/journal/schema/extras.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
 #include "agent/sync/wal_marker.hpp"
 #include "common/refusal_row.hpp"
 #include "common/test_pour.hpp"

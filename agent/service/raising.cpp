@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "agent/journal/file/owner.hpp"
-#include "agent/journal/schema/adopt.hpp"
-#include "agent/journal/schema/raise.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
+#include "agent/journal/schema/adoption/raise.hpp"
 
 namespace tapline::service {
 

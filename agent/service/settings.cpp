@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 
 #include "agent/identity/identity.hpp"
-#include "agent/journal/schema/writer_statements.hpp"
+#include "agent/journal/schema/sql/writer_statements.hpp"
 #include "agent/sync/https_transport.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"

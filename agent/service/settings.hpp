@@ -39,7 +39,7 @@ struct Settings {
     std::string status_file;  ///< empty: chosen by itself
     std::string state_dir;    ///< key and certificate; /var/lib/tapline, or where systemd says
     /// SQL on pours that the tap's program sends, besides that of its releases: rehearsed before a
-    /// migration (agent/journal/schema/writer_statements.hpp). Only in the file.
+    /// migration (agent/journal/schema/sql/writer_statements.hpp). Only in the file.
     std::vector<std::string> writer_statements;
     BackoffLimits backoff;
     std::chrono::seconds keep_pours{30 * 86'400};  ///< how long acked pours stay at least

@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "tests/faults/faulty_disk.hpp"
 #include "tests/sqlite/files.hpp"
 

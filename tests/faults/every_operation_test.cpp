@@ -7,7 +7,7 @@
 #include <catch2/catch.hpp>
 
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "agent/salvage/salvage.hpp"
 #include "tests/faults/campaign.hpp"
 #include "tests/sqlite/damage.hpp"

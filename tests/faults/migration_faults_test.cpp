@@ -10,9 +10,9 @@
 
 #include "agent/journal/file/backup.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
+#include "agent/journal/schema/adoption/raise.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
-#include "agent/journal/schema/raise.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "tests/faults/campaign.hpp"
 

@@ -10,7 +10,7 @@
 
 #include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "tests/faults/slow_disk.hpp"
 #include "tests/sqlite/files.hpp"
 

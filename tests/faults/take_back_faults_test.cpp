@@ -4,8 +4,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "agent/journal/schema/adopt.hpp"
-#include "agent/journal/schema/take_back.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
+#include "agent/journal/schema/repair/take_back.hpp"
 #include "tests/faults/campaign.hpp"
 
 namespace tapline::test {

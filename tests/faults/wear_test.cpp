@@ -9,7 +9,7 @@
 
 #include "agent/journal/file/disk_use.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "tests/faults/shim_vfs.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/sqlite/test_boot.hpp"

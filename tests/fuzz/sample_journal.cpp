@@ -4,7 +4,7 @@
 
 #include "agent/journal/export.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/sqlite/test_boot.hpp"
 

@@ -1,5 +1,5 @@
 // How far a journal goes up and down, with two revisions that no release has yet.
-#include "agent/journal/schema/raise.hpp"
+#include "agent/journal/schema/adoption/raise.hpp"
 
 #include <algorithm>
 #include <filesystem>
@@ -14,7 +14,7 @@
 #include "agent/journal/check.hpp"
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "agent/journal/schema/ledger.hpp"
 #include "agent/salvage/salvage.hpp"
 #include "common/error.hpp"

@@ -12,7 +12,7 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "agent/service/mending.hpp"
 #include "tests/pg/ingest/bar.hpp"
 #include "tests/sim/sim_fleet.hpp"

@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include "agent/journal/schema/writer_statements.hpp"
+#include "agent/journal/schema/sql/writer_statements.hpp"
 #include "common/pour.hpp"
 
 namespace tapline::test {

@@ -1,4 +1,4 @@
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 
 #include <fstream>
 

@@ -1,5 +1,5 @@
 // The check beside a journal that is open: what it finds, and that nobody waits for it.
-#include "agent/journal/schema/damage_check.hpp"
+#include "agent/journal/schema/repair/damage_check.hpp"
 
 #include <future>
 #include <thread>

@@ -11,7 +11,7 @@
 #include "agent/journal/journal.hpp"
 #include "agent/journal/pours/clock_notes.hpp"
 #include "agent/journal/pours/clock_tracker.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "agent/journal/schema/schema.hpp"
 #include "agent/salvage/salvage.hpp"
 #include "tests/sqlite/damage.hpp"

@@ -1,7 +1,7 @@
 #include <catch2/catch.hpp>
 #include <sqlite3.h>
 
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 
 using namespace tapline;

@@ -1,9 +1,9 @@
 // tapline's own triggers, read from the revisions: also from those of releases to come.
 #include <catch2/catch.hpp>
 
-#include "agent/journal/schema/create_parts.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
-#include "agent/journal/schema/own_objects.hpp"
+#include "agent/journal/schema/repair/own_objects.hpp"
+#include "agent/journal/schema/sql/create_parts.hpp"
 
 using namespace tapline;
 

@@ -6,7 +6,7 @@
 
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/file/restored.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 
 namespace fs = std::filesystem;

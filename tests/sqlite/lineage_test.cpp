@@ -7,7 +7,7 @@
 #include "agent/journal/check.hpp"
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/ledger.hpp"
 #include "common/revision/digest.hpp"

@@ -7,7 +7,7 @@
 
 #include "agent/journal/journal.hpp"
 #include "agent/journal/reading.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "agent/salvage/salvage.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/sqlite/salvage_checks.hpp"

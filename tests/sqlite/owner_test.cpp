@@ -10,7 +10,7 @@
 
 #include "agent/journal/check.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 
 namespace fs = std::filesystem;

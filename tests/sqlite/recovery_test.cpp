@@ -11,7 +11,7 @@
 #include <sqlite3.h>
 
 #include "agent/journal/check.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/support/long_run.hpp"
 

@@ -8,7 +8,7 @@
 #include "agent/journal/check.hpp"
 #include "agent/journal/file/difference.hpp"
 #include "agent/journal/file/file_lock.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 
 namespace fs = std::filesystem;

@@ -1,5 +1,5 @@
 // What the tap's program sends is tried on a copy, before and after a migration.
-#include "agent/journal/schema/rehearse.hpp"
+#include "agent/journal/schema/adoption/rehearse.hpp"
 
 #include <set>
 #include <sstream>
@@ -8,9 +8,9 @@
 #include <fmt/format.h>
 
 #include "agent/journal/check.hpp"
-#include "agent/journal/schema/adopt.hpp"
-#include "agent/journal/schema/fence.hpp"
-#include "agent/journal/schema/writer_statements.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
+#include "agent/journal/schema/sql/fence.hpp"
+#include "agent/journal/schema/sql/writer_statements.hpp"
 #include "tests/sqlite/files.hpp"
 
 using namespace tapline;

@@ -8,7 +8,7 @@
 
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "common/error.hpp"
 #include "tests/sqlite/files.hpp"
 

@@ -6,7 +6,7 @@
 #include <sqlite3.h>
 
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "agent/salvage/salvage.hpp"
 #include "tests/sqlite/damage.hpp"
 #include "tests/sqlite/files.hpp"

@@ -7,7 +7,7 @@
 
 #include "agent/journal/file/checkpoint.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/damage_check.hpp"
+#include "agent/journal/schema/repair/damage_check.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/sqlite/salvage_checks.hpp"
 #include "tests/support/long_run.hpp"

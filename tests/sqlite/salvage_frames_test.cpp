@@ -13,7 +13,7 @@
 #include "agent/journal/file/damaged_files.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/sqlite/salvage_checks.hpp"
 

@@ -1,9 +1,9 @@
-#include "agent/journal/schema/schema_diff.hpp"
+#include "agent/journal/schema/sql/schema_diff.hpp"
 
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "agent/journal/schema/create_parts.hpp"
+#include "agent/journal/schema/sql/create_parts.hpp"
 #include "tests/sqlite/files.hpp"
 
 using namespace tapline;

@@ -9,7 +9,7 @@
 
 #include "agent/journal/check.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "tests/sqlite/files.hpp"
 

@@ -1,4 +1,4 @@
-#include "agent/journal/schema/take_back.hpp"
+#include "agent/journal/schema/repair/take_back.hpp"
 
 #include <algorithm>
 #include <string>

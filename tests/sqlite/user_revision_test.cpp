@@ -4,7 +4,7 @@
 #include "agent/journal/file/backup.hpp"
 #include "agent/journal/journal.hpp"
 #include "agent/journal/revisions/verify.hpp"
-#include "agent/journal/schema/raise.hpp"
+#include "agent/journal/schema/adoption/raise.hpp"
 #include "common/revision/digest.hpp"
 #include "tests/sqlite/user_journal.hpp"
 

@@ -14,7 +14,7 @@
 
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "common/error.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/sqlite/test_boot.hpp"

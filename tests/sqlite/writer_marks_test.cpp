@@ -3,11 +3,12 @@
 #include <catch2/catch.hpp>
 
 #include "agent/journal/pours/test_pour.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 
 using namespace tapline;
 using namespace tapline::test;
+
 TEST_CASE("the first mark on the bait or on one of the loop's next twenty rows is seen") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";

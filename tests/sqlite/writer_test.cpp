@@ -1,7 +1,7 @@
 #include <catch2/catch.hpp>
 
 #include "agent/journal/file/stable_copy.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 
 using namespace tapline;

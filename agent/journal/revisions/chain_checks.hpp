@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "agent/journal/revisions/revision_log.hpp"
-#include "agent/journal/schema/raise.hpp"
+#include "agent/journal/schema/adoption/raise.hpp"
 
 namespace tapline::journal {
 

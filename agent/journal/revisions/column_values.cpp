@@ -8,8 +8,8 @@
 
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/revisions/sandbox.hpp"
-#include "agent/journal/schema/extras.hpp"
-#include "agent/journal/schema/shape.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
+#include "agent/journal/schema/sql/shape.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/log.hpp"
 #include "common/test_pour.hpp"

@@ -11,7 +11,7 @@
 
 #include "agent/journal/revisions/options.hpp"
 #include "agent/journal/revisions/revision_log.hpp"
-#include "agent/journal/schema/writer_statements.hpp"
+#include "agent/journal/schema/sql/writer_statements.hpp"
 
 namespace tapline::journal {
 

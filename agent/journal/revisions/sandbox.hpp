@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "agent/journal/revisions/statement_info.hpp"
-#include "agent/journal/schema/fence.hpp"
+#include "agent/journal/schema/sql/fence.hpp"
 
 namespace tapline::journal {
 

@@ -7,7 +7,7 @@
 
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/revisions/sandbox.hpp"
-#include "agent/journal/schema/shape.hpp"
+#include "agent/journal/schema/sql/shape.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 #include "common/wire/wire.hpp"

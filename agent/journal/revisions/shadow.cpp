@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/schema/shape.hpp"
+#include "agent/journal/schema/sql/shape.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/strings.hpp"
 

@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "agent/journal/schema/create_parts.hpp"
+#include "agent/journal/schema/sql/create_parts.hpp"
 #include "common/revision/tokens.hpp"
 #include "common/strings.hpp"
 

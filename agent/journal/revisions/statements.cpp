@@ -8,8 +8,8 @@
 
 #include "agent/journal/revisions/adopted_objects.hpp"
 #include "agent/journal/revisions/schema_checks.hpp"
-#include "agent/journal/schema/create_parts.hpp"
 #include "agent/journal/schema/rebuild.hpp"
+#include "agent/journal/schema/sql/create_parts.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 

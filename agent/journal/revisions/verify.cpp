@@ -12,7 +12,7 @@
 #include "agent/journal/revisions/runner.hpp"
 #include "agent/journal/revisions/statements.hpp"
 #include "agent/journal/revisions/write_probe.hpp"
-#include "agent/journal/schema/schema_diff.hpp"
+#include "agent/journal/schema/sql/schema_diff.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 

@@ -12,7 +12,7 @@
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/revisions/column_values.hpp"
 #include "agent/journal/revisions/sandbox.hpp"
-#include "agent/journal/schema/rehearse.hpp"
+#include "agent/journal/schema/adoption/rehearse.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"

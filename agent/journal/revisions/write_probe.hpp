@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "agent/journal/file/database.hpp"
-#include "agent/journal/schema/writer_statements.hpp"
+#include "agent/journal/schema/sql/writer_statements.hpp"
 
 namespace tapline::journal {
 

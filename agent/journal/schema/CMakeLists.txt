@@ -1,8 +1,9 @@
 tapline_library(tapline_journal_schema
-    SOURCES added_columns.cpp adopt.cpp create_parts.cpp damage_check.cpp
-        entry.cpp extras.cpp fence.cpp flipped.cpp inspect.cpp known_shapes.cpp ledger.cpp own_objects.cpp
-        raise.cpp rebuild.cpp rehearse.cpp run_section.cpp schema.cpp schema_diff.cpp schema_run.cpp shape.cpp slice.cpp
-        stamp.cpp step_tables.cpp stepped.cpp totals.cpp writer_statements.cpp
-        altered_table.cpp drift_log.cpp omitted_pours.cpp restored_table.cpp take_back.cpp
+    SOURCES added_columns.cpp drift_log.cpp entry.cpp flipped.cpp known_shapes.cpp ledger.cpp rebuild.cpp
+        run_section.cpp schema.cpp schema_run.cpp slice.cpp step_tables.cpp stepped.cpp adoption/adopt.cpp
+        adoption/inspect.cpp adoption/raise.cpp adoption/rehearse.cpp adoption/stamp.cpp repair/altered_table.cpp
+        repair/damage_check.cpp repair/omitted_pours.cpp repair/own_objects.cpp repair/restored_table.cpp
+        repair/take_back.cpp sql/create_parts.cpp sql/extras.cpp sql/fence.cpp sql/schema_diff.cpp sql/shape.cpp
+        sql/totals.cpp sql/writer_statements.cpp
     LINK tapline_journal_pours tapline_revision)
 tapline_embed_sql(tapline_journal_schema tapline::journal::embedded_revisions ${CMAKE_SOURCE_DIR}/migrations/sqlite)

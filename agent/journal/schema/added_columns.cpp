@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/schema/create_parts.hpp"
-#include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/run_section.hpp"
+#include "agent/journal/schema/sql/create_parts.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"

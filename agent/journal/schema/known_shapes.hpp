@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/journal/schema/shape.hpp"
+#include "agent/journal/schema/sql/shape.hpp"
 #include "common/revision/lineage.hpp"
 
 namespace tapline::journal {

@@ -9,8 +9,8 @@
 
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/schema/added_columns.hpp"
-#include "agent/journal/schema/create_parts.hpp"
-#include "agent/journal/schema/extras.hpp"
+#include "agent/journal/schema/sql/create_parts.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
 #include "common/error.hpp"
 #include "common/revision/tokens.hpp"
 #include "common/strings.hpp"

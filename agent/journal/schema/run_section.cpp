@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/rebuild.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::journal {

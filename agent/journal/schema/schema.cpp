@@ -7,9 +7,9 @@
 #include <fmt/format.h>
 
 #include "agent/journal/schema/schema_run.hpp"
+#include "agent/journal/schema/sql/totals.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "agent/journal/schema/stepped.hpp"
-#include "agent/journal/schema/totals.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::journal {

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "agent/journal/file/database.hpp"
-#include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
 #include "common/pour.hpp"
 #include "common/revision/plan.hpp"
 

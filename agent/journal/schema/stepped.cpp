@@ -7,8 +7,8 @@
 
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/schema/slice.hpp"
+#include "agent/journal/schema/sql/totals.hpp"
 #include "agent/journal/schema/step_tables.hpp"
-#include "agent/journal/schema/totals.hpp"
 #include "common/revision/digest.hpp"
 #include "common/system/test_hook.hpp"
 #include "common/version.hpp"

@@ -14,7 +14,7 @@
 #include "agent/journal/journal.hpp"
 #include "agent/journal/pours/oversized_rows.hpp"
 #include "agent/journal/revisions/revision_log.hpp"
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "common/revision/digest.hpp"
 #include "common/revision/user_revisions.hpp"
 #include "common/system/files.hpp"

@@ -15,7 +15,7 @@
 #include <catch2/catch.hpp>
 #include <sqlite3.h>
 
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 #include "agent/sync/https_transport.hpp"
 #include "agent/sync/syncer.hpp"
 #include "agent/sync/watch.hpp"

@@ -1,4 +1,4 @@
-#include "agent/journal/schema/restored_table.hpp"
+#include "agent/journal/schema/repair/restored_table.hpp"
 
 #include <algorithm>
 #include <array>
@@ -11,8 +11,8 @@
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/schema/added_columns.hpp"
-#include "agent/journal/schema/create_parts.hpp"
-#include "agent/journal/schema/own_objects.hpp"
+#include "agent/journal/schema/repair/own_objects.hpp"
+#include "agent/journal/schema/sql/create_parts.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/strings.hpp"
 

@@ -1,4 +1,4 @@
-#include "agent/journal/schema/damage_check.hpp"
+#include "agent/journal/schema/repair/damage_check.hpp"
 
 #include <string_view>
 #include <thread>
@@ -8,8 +8,8 @@
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/rows.hpp"
-#include "agent/journal/schema/altered_table.hpp"
 #include "agent/journal/schema/flipped.hpp"
+#include "agent/journal/schema/repair/altered_table.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"

@@ -1,4 +1,4 @@
-#include "agent/journal/schema/extras.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
 
 #include <algorithm>
 #include <optional>

@@ -1,4 +1,4 @@
-#include "agent/journal/schema/raise.hpp"
+#include "agent/journal/schema/adoption/raise.hpp"
 
 #include <algorithm>
 #include <optional>

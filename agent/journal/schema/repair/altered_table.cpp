@@ -1,4 +1,4 @@
-#include "agent/journal/schema/altered_table.hpp"
+#include "agent/journal/schema/repair/altered_table.hpp"
 
 #include <algorithm>
 #include <optional>
@@ -9,10 +9,10 @@
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/evidence_tables.hpp"
 #include "agent/journal/pours/rows.hpp"
-#include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/ledger.hpp"
-#include "agent/journal/schema/omitted_pours.hpp"
+#include "agent/journal/schema/repair/omitted_pours.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/row_hash.hpp"
 

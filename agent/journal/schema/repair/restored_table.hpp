@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "agent/journal/file/database.hpp"
-#include "agent/journal/schema/altered_table.hpp"
-#include "agent/journal/schema/shape.hpp"
+#include "agent/journal/schema/repair/altered_table.hpp"
+#include "agent/journal/schema/sql/shape.hpp"
 
 namespace tapline::journal {
 

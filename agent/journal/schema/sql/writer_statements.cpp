@@ -1,10 +1,10 @@
-#include "agent/journal/schema/writer_statements.hpp"
+#include "agent/journal/schema/sql/writer_statements.hpp"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "agent/journal/schema/extras.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
 #include "common/log.hpp"
 #include "common/revision/tokens.hpp"
 #include "common/strings.hpp"

@@ -1,11 +1,11 @@
-#include "agent/journal/schema/shape.hpp"
+#include "agent/journal/schema/sql/shape.hpp"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "agent/journal/schema/compare_texts.hpp"
-#include "agent/journal/schema/create_parts.hpp"
+#include "agent/journal/schema/sql/compare_texts.hpp"
+#include "agent/journal/schema/sql/create_parts.hpp"
 
 namespace tapline::journal {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "agent/journal/file/database.hpp"
-#include "agent/journal/schema/create_parts.hpp"
+#include "agent/journal/schema/sql/create_parts.hpp"
 
 namespace tapline::journal {
 

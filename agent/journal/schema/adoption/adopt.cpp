@@ -1,4 +1,4 @@
-#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/adoption/adopt.hpp"
 
 #include <system_error>
 
@@ -9,9 +9,9 @@
 #include "agent/journal/file/mount.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/wal_mode.hpp"
-#include "agent/journal/schema/inspect.hpp"
-#include "agent/journal/schema/raise.hpp"
-#include "agent/journal/schema/rehearse.hpp"
+#include "agent/journal/schema/adoption/inspect.hpp"
+#include "agent/journal/schema/adoption/raise.hpp"
+#include "agent/journal/schema/adoption/rehearse.hpp"
 #include "agent/journal/schema/schema_run.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/system/test_hook.hpp"

@@ -1,16 +1,16 @@
-#include "agent/journal/schema/own_objects.hpp"
+#include "agent/journal/schema/repair/own_objects.hpp"
 
 #include <string_view>
 
 #include <fmt/format.h>
 
 #include "agent/journal/pours/rows.hpp"
-#include "agent/journal/schema/altered_table.hpp"
-#include "agent/journal/schema/create_parts.hpp"
 #include "agent/journal/schema/drift_log.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/per_revision.hpp"
+#include "agent/journal/schema/repair/altered_table.hpp"
 #include "agent/journal/schema/schema.hpp"
+#include "agent/journal/schema/sql/create_parts.hpp"
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
 

@@ -1,11 +1,11 @@
-#include "agent/journal/schema/create_parts.hpp"
+#include "agent/journal/schema/sql/create_parts.hpp"
 
 #include <algorithm>
 #include <cstddef>
 #include <span>
 #include <vector>
 
-#include "agent/journal/schema/extras.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
 #include "common/revision/tokens.hpp"
 #include "common/strings.hpp"
 

@@ -1,4 +1,4 @@
-#include "agent/journal/schema/fence.hpp"
+#include "agent/journal/schema/sql/fence.hpp"
 
 #include <algorithm>
 #include <array>
@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include "agent/journal/schema/extras.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 

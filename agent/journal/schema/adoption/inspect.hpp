@@ -7,12 +7,12 @@
 #include <string>
 #include <vector>
 
-#include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/ledger.hpp"
-#include "agent/journal/schema/own_objects.hpp"
-#include "agent/journal/schema/totals.hpp"
-#include "agent/journal/schema/writer_statements.hpp"
+#include "agent/journal/schema/repair/own_objects.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
+#include "agent/journal/schema/sql/totals.hpp"
+#include "agent/journal/schema/sql/writer_statements.hpp"
 #include "common/pour.hpp"
 
 namespace tapline::journal {

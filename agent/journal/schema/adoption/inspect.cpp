@@ -1,4 +1,4 @@
-#include "agent/journal/schema/inspect.hpp"
+#include "agent/journal/schema/adoption/inspect.hpp"
 
 #include <algorithm>
 #include <array>
@@ -9,12 +9,12 @@
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/file/wal_file.hpp"
-#include "agent/journal/schema/altered_table.hpp"
-#include "agent/journal/schema/damage_check.hpp"
+#include "agent/journal/schema/adoption/raise.hpp"
+#include "agent/journal/schema/adoption/rehearse.hpp"
 #include "agent/journal/schema/drift_log.hpp"
-#include "agent/journal/schema/own_objects.hpp"
-#include "agent/journal/schema/raise.hpp"
-#include "agent/journal/schema/rehearse.hpp"
+#include "agent/journal/schema/repair/altered_table.hpp"
+#include "agent/journal/schema/repair/damage_check.hpp"
+#include "agent/journal/schema/repair/own_objects.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/counted.hpp"
 #include "common/strings.hpp"

@@ -1,4 +1,4 @@
-#include "agent/journal/schema/rehearse.hpp"
+#include "agent/journal/schema/adoption/rehearse.hpp"
 
 #include <array>
 #include <map>
@@ -9,10 +9,10 @@
 
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/file/stable_copy.hpp"
-#include "agent/journal/schema/extras.hpp"
-#include "agent/journal/schema/fence.hpp"
 #include "agent/journal/schema/schema.hpp"
-#include "agent/journal/schema/writer_statements.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
+#include "agent/journal/schema/sql/fence.hpp"
+#include "agent/journal/schema/sql/writer_statements.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 

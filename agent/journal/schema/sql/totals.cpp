@@ -1,8 +1,8 @@
-#include "agent/journal/schema/totals.hpp"
+#include "agent/journal/schema/sql/totals.hpp"
 
 #include <fmt/format.h>
 
-#include "agent/journal/schema/shape.hpp"
+#include "agent/journal/schema/sql/shape.hpp"
 
 namespace tapline::journal {
 

@@ -1,4 +1,4 @@
-#include "agent/journal/schema/schema_diff.hpp"
+#include "agent/journal/schema/sql/schema_diff.hpp"
 
 #include <algorithm>
 
@@ -7,9 +7,9 @@
 #include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/stable_copy.hpp"
-#include "agent/journal/schema/create_parts.hpp"
-#include "agent/journal/schema/extras.hpp"
-#include "agent/journal/schema/shape.hpp"
+#include "agent/journal/schema/sql/create_parts.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
+#include "agent/journal/schema/sql/shape.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::journal {

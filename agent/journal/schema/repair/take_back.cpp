@@ -1,4 +1,4 @@
-#include "agent/journal/schema/take_back.hpp"
+#include "agent/journal/schema/repair/take_back.hpp"
 
 #include <cstdint>
 #include <string>
@@ -20,12 +20,12 @@
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/pours/salvage_notes.hpp"
 #include "agent/journal/schema/added_columns.hpp"
-#include "agent/journal/schema/altered_table.hpp"
-#include "agent/journal/schema/damage_check.hpp"
 #include "agent/journal/schema/drift_log.hpp"
 #include "agent/journal/schema/flipped.hpp"
-#include "agent/journal/schema/omitted_pours.hpp"
-#include "agent/journal/schema/restored_table.hpp"
+#include "agent/journal/schema/repair/altered_table.hpp"
+#include "agent/journal/schema/repair/damage_check.hpp"
+#include "agent/journal/schema/repair/omitted_pours.hpp"
+#include "agent/journal/schema/repair/restored_table.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"

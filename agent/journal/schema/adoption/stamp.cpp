@@ -1,10 +1,10 @@
 #include <fmt/format.h>
 
-#include "agent/journal/schema/compare_texts.hpp"
 #include "agent/journal/schema/ledger.hpp"
-#include "agent/journal/schema/own_objects.hpp"
+#include "agent/journal/schema/repair/own_objects.hpp"
 #include "agent/journal/schema/schema_run.hpp"
-#include "agent/journal/schema/totals.hpp"
+#include "agent/journal/schema/sql/compare_texts.hpp"
+#include "agent/journal/schema/sql/totals.hpp"
 #include "common/revision/digest.hpp"
 #include "common/revision/resolve.hpp"
 #include "common/version.hpp"

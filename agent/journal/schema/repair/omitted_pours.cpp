@@ -1,4 +1,4 @@
-#include "agent/journal/schema/omitted_pours.hpp"
+#include "agent/journal/schema/repair/omitted_pours.hpp"
 
 #include <algorithm>
 #include <string>
@@ -10,8 +10,8 @@
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/pours/held_copies.hpp"
 #include "agent/journal/pours/salvage_notes.hpp"
-#include "agent/journal/schema/extras.hpp"
-#include "agent/journal/schema/shape.hpp"
+#include "agent/journal/schema/sql/extras.hpp"
+#include "agent/journal/schema/sql/shape.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
