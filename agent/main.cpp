@@ -9,16 +9,16 @@
 
 #include <fmt/format.h>
 
-#include "agent/cli/bundle_verb.hpp"
-#include "agent/cli/doctor_verb.hpp"
+#include "agent/cli/diagnostics/bundle_verb.hpp"
+#include "agent/cli/diagnostics/doctor_verb.hpp"
+#include "agent/cli/diagnostics/record_verb.hpp"
+#include "agent/cli/diagnostics/status_verb.hpp"
 #include "agent/cli/endpoint_command.hpp"
 #include "agent/cli/enroll_verb.hpp"
-#include "agent/cli/journal_output.hpp"
-#include "agent/cli/journal_verbs.hpp"
-#include "agent/cli/record_verb.hpp"
+#include "agent/cli/journal/journal_verbs.hpp"
 #include "agent/cli/run_verb.hpp"
 #include "agent/cli/setup_command.hpp"
-#include "agent/cli/status_verb.hpp"
+#include "agent/cli/support/journal_output.hpp"
 #include "common/command_line.hpp"
 #include "common/system/output.hpp"
 

@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "agent/cli/journal_output.hpp"
+#include "agent/cli/support/journal_output.hpp"
 #include "agent/endpoint/run.hpp"
 #include "common/log.hpp"
 

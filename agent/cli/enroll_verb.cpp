@@ -12,7 +12,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/cli/journal_output.hpp"
+#include "agent/cli/support/journal_output.hpp"
 #include "agent/doctor/tap_program.hpp"
 #include "agent/identity/address_search.hpp"
 #include "agent/identity/boot_file.hpp"

@@ -9,10 +9,10 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/cli/enroll_verb.hpp"
-#include "agent/cli/journal_adopt.hpp"
-#include "agent/cli/journal_handover.hpp"
-#include "agent/cli/journal_output.hpp"
-#include "agent/cli/settings_flags.hpp"
+#include "agent/cli/journal/journal_adopt.hpp"
+#include "agent/cli/journal/journal_handover.hpp"
+#include "agent/cli/support/journal_output.hpp"
+#include "agent/cli/support/settings_flags.hpp"
 #include "agent/doctor/tap_program.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"

@@ -21,7 +21,7 @@ FENCES = {
     r"<sodium.h": ("central/web/", "central/ops/backup/"),
     r"<qrencode.h": ("central/web/",),
     r"<spdlog/spdlog.h": ("common/spdlog",),
-    r"<zlib.h": ("agent/cli/whole_file", "central/ingest/offline/export_reader"),
+    r"<zlib.h": ("agent/cli/support/whole_file", "central/ingest/offline/export_reader"),
     r"<CLI/": ("common/command_line.cpp", "bench/"),
     r"<nlohmann/json.hpp": ("common/", "agent/cli/", "agent/doctor/", "agent/endpoint/", "agent/service/", "agent/journal/", "agent/salvage/", "central/ops/backup/", "central/schema/catalog/", "central/ops/",
                             "central/cli/", "central/ingest/gateway/", "central/schema/preflight/", "central/ingest/settle/", "central/schema/revision/alone", "central/schema/revision/cluster_wide",

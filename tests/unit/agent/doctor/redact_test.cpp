@@ -1,4 +1,4 @@
-#include "agent/cli/redact.hpp"
+#include "agent/cli/diagnostics/redact.hpp"
 
 #include <cstdlib>
 #include <fstream>

@@ -1,6 +1,6 @@
 #include <catch2/catch.hpp>
 
-#include "agent/cli/tar_writer.hpp"
+#include "agent/cli/diagnostics/tar_writer.hpp"
 
 namespace tapline::test {
 

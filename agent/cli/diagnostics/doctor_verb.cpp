@@ -1,0 +1,153 @@
+#include "agent/cli/diagnostics/doctor_verb.hpp"
+
+#include <memory>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "agent/cli/diagnostics/doctor_bench.hpp"
+#include "agent/cli/diagnostics/report_schedule.hpp"
+#include "agent/cli/support/check_output.hpp"
+#include "agent/cli/support/journal_output.hpp"
+#include "agent/cli/support/settings_flags.hpp"
+#include "agent/doctor/doctor.hpp"
+#include "common/command_line.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+constexpr std::int64_t longest_doctor_s = 3'600;
+
+struct DoctorArguments {
+    service::Flags flags;
+    std::string root = "/";
+    std::int64_t time_limit_s = doctor::usual_time_limit.count();
+    std::int64_t quick_check_s = doctor::usual_quick_check.count();
+    bool if_due = false;
+    bool json = false;
+};
+
+void print_findings(const doctor::Report& report) {
+    std::string subject;
+    for (const auto& check : report) {
+        print_check(check, subject);
+    }
+}
+
+int examine(const DoctorArguments& arguments) {
+    const auto report = doctor::examine(
+        {doctor::Look(arguments.root),
+         arguments.flags,
+         process_environment(),
+         std::chrono::seconds(arguments.time_limit_s),
+         std::chrono::seconds(arguments.quick_check_s)}
+    );
+    const int code = checks::exit_code_of(report);
+    if (arguments.json) {
+        print_json({{"checks", to_json(report)}, {"exit_code", code}});
+    } else {
+        print_findings(report);
+        fmt::print("{}", checks::unchecked_text(report));
+    }
+    return code;
+}
+
+/// Returns false if the report was skipped to spare a metered link.
+bool send_report(const service::Settings& settings, const doctor::Report& troubles, bool if_due) {
+    if (!if_due || settings.idle_heartbeat.count() == 0) {
+        doctor::send_findings(settings, troubles);
+        return true;
+    }
+    const ReportSchedule schedule(troubles, process_environment());
+    if (!schedule.is_due()) {
+        return false;
+    }
+    schedule.note_attempt();
+    doctor::send_findings(settings, troubles);
+    schedule.note_stored();
+    return true;
+}
+
+int report_to_central(const DoctorArguments& arguments) {
+    // A mistake in the settings is a finding, and doesn't stop the report.
+    const auto [settings, mistakes] =
+        service::readable_settings(arguments.flags, process_environment());
+    const auto troubles =
+        doctor::find_troubles({doctor::Look(arguments.root), arguments.flags, process_environment()}
+        );
+    const bool sent = send_report(settings, troubles, arguments.if_due);
+    if (arguments.json) {
+        print_json({{"checks", to_json(troubles)}, {"sent", sent}});
+    } else {
+        print_findings(troubles);
+        fmt::print(
+            "{} Problems found: {}.\n",
+            sent ? "Central has stored the report." : "No report is due.",
+            troubles.size()
+        );
+    }
+    return 0;
+}
+
+}  // namespace
+
+void add_report_verb(Command& app, int& exit_code) {
+    auto arguments = std::make_shared<DoctorArguments>();
+    auto* verb = app.add_subcommand("report", "Send this machine's problems to central's page");
+    add_settings_flags(*verb, arguments->flags);
+    verb->add_option("--root", arguments->root)->hidden();  // as for the doctor
+    verb->add_option(
+        "--status-file", arguments->flags.status_file, "The status file given to `run`, if any"
+    );
+    verb->add_flag(
+        "--if-due",
+        arguments->if_due,
+        "If heartbeat_s is set, skip a report that repeats a recent one"
+    );
+    verb->add_flag("--json", arguments->json, "Print one line of JSON");
+    verb->footer(
+        "Sends the findings of `status` and of the quick checks of `doctor`.\n"
+        "A timer runs it four times an hour or more.\n"
+        "Example:\n"
+        "  sudo tapline-agent report\n"
+        "Exit codes: 0 sent, 2 usage, 4 central can't be reached or didn't store it."
+    );
+    verb->callback(verb_callback(arguments, exit_code, report_to_central));
+}
+
+void add_doctor_verb(Command& app, int& exit_code) {
+    auto arguments = std::make_shared<DoctorArguments>();
+    auto* verb = app.add_subcommand("doctor", "Check this machine for problems and suggest fixes");
+    add_settings_flags(*verb, arguments->flags);
+    verb->add_option(
+            "--time-limit", arguments->time_limit_s, "Total time limit in seconds (default 60)"
+    )
+        ->in_range(std::int64_t{1}, longest_doctor_s);
+    verb->add_option(
+            "--quick-check",
+            arguments->quick_check_s,
+            "Seconds allowed for a journal's integrity check (default 4)"
+    )
+        ->in_range(std::int64_t{0}, longest_doctor_s);
+    verb->add_option("--root", arguments->root)->hidden();  // a planted /proc and /sys, for tests
+    verb->add_flag("--json", arguments->json, "Print one line of JSON");
+    verb->footer(
+        "Works without the agent and without a network; changes nothing. Run it as root for full "
+        "results.\n"
+        "A check that times out reports `unknown`.\nIf being that slow is itself a fault, the "
+        "check reports `warn` or `fail`.\n"
+        "Example:\n"
+        "  sudo tapline-agent doctor --journal /var/lib/tap/journal.db\n"
+        "Exit codes: 0 healthy, 1 a warning, 2 usage, 5 something has failed."
+    );
+    add_doctor_bench(*verb, exit_code);
+    verb->callback([arguments, verb, &exit_code] {
+        if (verb->got_subcommand()) {
+            return;
+        }
+        exit_code = run_verb(arguments->json, [&] { return examine(*arguments); });
+    });
+}
+
+}  // namespace tapline::cli

@@ -1,0 +1,77 @@
+#include "agent/cli/diagnostics/report_schedule.hpp"
+
+#include <cstdio>
+
+#include <fmt/format.h>
+
+#include "agent/service/status_file.hpp"
+#include "common/parse_integer.hpp"
+#include "common/system/files.hpp"
+#include "common/system/secret_file.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+/// Central hides findings after an hour, and the timer's runs are up to 15 minutes apart.
+constexpr std::chrono::minutes repeat_findings_after{45};
+constexpr std::chrono::hours repeat_empty_report_after{6};
+
+std::int64_t report_uptime_s() {
+    const auto uptime = std::chrono::steady_clock::now().time_since_epoch();
+    return std::chrono::duration_cast<std::chrono::seconds>(uptime).count();
+}
+
+}  // namespace
+
+ReportSchedule::ReportSchedule(const doctor::Report& troubles, const Environment& environment) {
+    for (const auto& directory : service::runtime_directories(environment)) {
+        if (service::usable_runtime_directory(directory)) {
+            file_ = directory / "last-report";
+            break;
+        }
+    }
+    // The measured values are left out, because they differ at every run.
+    for (const auto& check : troubles) {
+        failing_checks_ +=
+            fmt::format("{} {} {}\n", check.id, static_cast<int>(check.verdict), check.subject);
+    }
+}
+
+bool ReportSchedule::is_due() const {
+    const std::string last = try_read_file(file_).value_or("");
+    const auto line_end = last.find('\n');
+    if (line_end == std::string::npos || last.substr(line_end + 1) != failing_checks_) {
+        return true;
+    }
+    const std::int64_t due_s = parse_integer(last.substr(0, line_end)).value_or(0);
+    const std::int64_t now_s = report_uptime_s();
+    const std::int64_t latest_s = now_s + std::chrono::seconds(repeat_empty_report_after).count();
+    return due_s <= now_s || due_s > latest_s;
+}
+
+void ReportSchedule::note_attempt() const {
+    repeat_after(repeat_findings_after);
+}
+
+void ReportSchedule::note_stored() const {
+    if (failing_checks_.empty()) {
+        repeat_after(repeat_empty_report_after);
+    }
+}
+
+void ReportSchedule::repeat_after(std::chrono::seconds pause) const {
+    if (file_.empty()) {
+        return;
+    }
+    try {
+        write_secret_file(
+            file_, fmt::format("{}\n{}", report_uptime_s() + pause.count(), failing_checks_)
+        );
+    } catch (const Error& failure) {
+        // The report matters more than the bytes that it costs.
+        fmt::print(stderr, "{}", render_error("tapline-agent", failure));
+    }
+}
+
+}  // namespace tapline::cli

@@ -1,0 +1,57 @@
+#include "agent/cli/support/settings_flags.hpp"
+
+#include <cstdio>
+
+#include <fmt/format.h>
+
+#include "common/command_line.hpp"
+#include "common/error.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+std::string refuse_empty(const std::string& name) {
+    return name.empty() ? "names no file; check whether a shell variable is empty" : "";
+}
+
+}  // namespace
+
+Option* add_journal_file(Command& verb, std::string& file, const std::string& about) {
+    return verb.add_option("file", file, about)->required()->check(refuse_empty);
+}
+
+void add_config_flag(Command& verb, service::Flags& flags) {
+    verb.add_option("--config", flags.config, "Settings (default /etc/tapline/agent.toml)");
+}
+
+void add_settings_flags(Command& verb, service::Flags& flags) {
+    verb.add_option("--journal", flags.journals, "Journal file (default: from the settings)")
+        ->check(refuse_empty);
+    add_config_flag(verb, flags);
+    verb.add_option("--central", flags.central, "Central's address, as for `run`");
+    verb.add_option("--name", flags.name, "This controller's name, as for `run`");
+    verb.add_option("--state-dir", flags.state_dir, "Directory for the key and certificate");
+}
+
+void add_pace_flags(Command& verb, bool& writer_stopped, bool& in_steps) {
+    auto* stopped = verb.add_flag(
+        "--writer-stopped", writer_stopped, "The tap's program is stopped, so no time limit applies"
+    );
+    verb.add_flag(
+            "--in-steps",
+            in_steps,
+            "Migrate in steps from the start (for a large file on a slow card)"
+    )
+        ->excludes(stopped);
+}
+
+service::Settings settings_with_warnings(const service::Flags& flags) {
+    auto [settings, troubles] = service::readable_settings(flags, process_environment());
+    for (const auto& trouble : troubles) {
+        fmt::print(stderr, "{}", render_error("tapline-agent", trouble));
+    }
+    return settings;
+}
+
+}  // namespace tapline::cli
