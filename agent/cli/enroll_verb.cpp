@@ -20,7 +20,7 @@
 #include "agent/journal/file/mount.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/settings.hpp"
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/net/backoff.hpp"

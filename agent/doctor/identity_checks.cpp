@@ -7,7 +7,7 @@
 
 #include "agent/doctor/looks.hpp"
 #include "agent/identity/identity.hpp"
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 #include "common/error.hpp"
 #include "common/system/clock.hpp"
 

@@ -18,7 +18,7 @@
 #include "agent/journal/reading.hpp"
 #include "agent/service/living.hpp"
 #include "agent/service/systemd_unit.hpp"
-#include "agent/sync/transport.hpp"
+#include "agent/sync/link/transport.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"

@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/doctor/tap_program.hpp"
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 #include "common/config.hpp"
 #include "common/json_text.hpp"
 

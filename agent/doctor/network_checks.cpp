@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 
 #include "agent/doctor/looks.hpp"
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 #include "common/counted.hpp"
 #include "common/strings.hpp"
 

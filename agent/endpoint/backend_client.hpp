@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "agent/endpoint/settings.hpp"
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 #include "common/system/clock.hpp"
 
 namespace tapline::endpoint {

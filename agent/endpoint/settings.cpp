@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 #include "common/config.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"

@@ -7,8 +7,8 @@
 #include <boost/asio/io_context.hpp>
 #include <fmt/format.h>
 
-#include "agent/sync/client.hpp"
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/client.hpp"
+#include "agent/sync/link/https_transport.hpp"
 #include "common/log.hpp"
 #include "common/system/test_hook.hpp"
 

@@ -8,7 +8,7 @@
 
 #include "agent/identity/identity.hpp"
 #include "agent/identity/token.hpp"
-#include "agent/sync/proxy.hpp"
+#include "agent/sync/link/proxy.hpp"
 #include "common/error.hpp"
 #include "common/wire/wire.hpp"
 

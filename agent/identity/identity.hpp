@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/sync/credentials.hpp"
+#include "agent/sync/link/credentials.hpp"
 #include "common/system/clock.hpp"
 
 namespace tapline::identity {

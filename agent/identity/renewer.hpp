@@ -13,7 +13,7 @@
 #include "agent/identity/address_search.hpp"
 #include "agent/identity/central_clock.hpp"
 #include "agent/identity/identity.hpp"
-#include "agent/sync/client.hpp"
+#include "agent/sync/link/client.hpp"
 #include "agent/sync/signal.hpp"
 #include "common/error.hpp"
 

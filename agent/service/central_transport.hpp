@@ -5,7 +5,7 @@
 #include <string>
 
 #include "agent/identity/renewer.hpp"
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 
 namespace tapline::service {
 

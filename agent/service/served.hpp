@@ -9,7 +9,7 @@
 #include "agent/identity/renewer.hpp"
 #include "agent/service/central_transport.hpp"
 #include "agent/service/settings.hpp"
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 #include "agent/sync/store.hpp"
 #include "agent/sync/syncer.hpp"
 

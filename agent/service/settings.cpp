@@ -11,7 +11,7 @@
 
 #include "agent/identity/identity.hpp"
 #include "agent/journal/schema/sql/writer_statements.hpp"
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/parse_integer.hpp"

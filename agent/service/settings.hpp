@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/sync/proxy.hpp"
+#include "agent/sync/link/proxy.hpp"
 #include "common/config.hpp"
 #include "common/error.hpp"
 #include "common/net/backoff.hpp"

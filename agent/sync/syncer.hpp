@@ -16,8 +16,8 @@
 
 #include <boost/asio/awaitable.hpp>
 
-#include "agent/sync/client.hpp"
-#include "agent/sync/link_pace.hpp"
+#include "agent/sync/link/client.hpp"
+#include "agent/sync/link/link_pace.hpp"
 #include "agent/sync/order_runner.hpp"
 #include "agent/sync/progress.hpp"
 #include "agent/sync/signal.hpp"

@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "agent/sync/client.hpp"
-#include "agent/sync/https_transport.hpp"
-#include "agent/sync/link_pace.hpp"
+#include "agent/sync/link/client.hpp"
+#include "agent/sync/link/https_transport.hpp"
+#include "agent/sync/link/link_pace.hpp"
 #include "agent/sync/signal.hpp"
 #include "bench/outage/chain.hpp"
 #include "central/ingest/fleet/enrollment.hpp"

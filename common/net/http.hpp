@@ -1,5 +1,5 @@
 // Plain HTTP messages: what everything but http_stream and its two users
-// (agent/sync/https_transport, central/ingest/gateway/server) sees of the protocol.
+// (agent/sync/link/https_transport, central/ingest/gateway/server) sees of the protocol.
 #pragma once
 
 #include <cstdint>

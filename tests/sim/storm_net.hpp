@@ -9,8 +9,8 @@
 
 #include <boost/asio/io_context.hpp>
 
+#include "agent/sync/link/transport.hpp"
 #include "agent/sync/signal.hpp"
-#include "agent/sync/transport.hpp"
 #include "tests/sim/sim_clock.hpp"
 #include "tests/sim/storm_log.hpp"
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/sync/transport.hpp"
+#include "agent/sync/link/transport.hpp"
 #include "common/error.hpp"
 #include "common/system/clock.hpp"
 #include "common/wire/wire.hpp"

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/sync/credentials.hpp"
+#include "agent/sync/link/credentials.hpp"
 #include "central/ingest/gateway/server_tls.hpp"
 #include "central/ingest/trust/authority.hpp"
 #include "common/net/pki.hpp"

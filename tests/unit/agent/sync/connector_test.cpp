@@ -1,4 +1,4 @@
-#include "agent/sync/connector.hpp"
+#include "agent/sync/link/connector.hpp"
 
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>

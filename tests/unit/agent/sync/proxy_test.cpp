@@ -1,4 +1,4 @@
-#include "agent/sync/proxy.hpp"
+#include "agent/sync/link/proxy.hpp"
 
 #include <map>
 

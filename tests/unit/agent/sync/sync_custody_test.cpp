@@ -1,7 +1,7 @@
 #include <catch2/catch.hpp>
 
-#include "agent/sync/client.hpp"
 #include "agent/sync/custody.hpp"
+#include "agent/sync/link/client.hpp"
 
 using namespace std::chrono_literals;
 using tapline::MonoTime;

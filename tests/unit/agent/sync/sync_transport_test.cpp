@@ -14,7 +14,7 @@
 #include <linux/filter.h>
 #include <netinet/tcp.h>
 
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 #include "common/error.hpp"
 #include "tests/support/within.hpp"
 

@@ -6,7 +6,7 @@
 #include <boost/asio/io_context.hpp>
 #include <catch2/catch.hpp>
 
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 #include "central/ingest/gateway/server.hpp"
 #include "tests/support/fleet_keys.hpp"
 

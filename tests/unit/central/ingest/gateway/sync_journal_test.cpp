@@ -16,7 +16,7 @@
 #include <sqlite3.h>
 
 #include "agent/journal/schema/adoption/adopt.hpp"
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 #include "agent/sync/syncer.hpp"
 #include "agent/sync/watch.hpp"
 #include "central/ingest/gateway/routes.hpp"

@@ -8,7 +8,7 @@
 #include <boost/asio/thread_pool.hpp>
 #include <catch2/catch.hpp>
 
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 #include "central/ingest/gateway/attempts.hpp"
 #include "central/ingest/gateway/routes.hpp"
 #include "central/ingest/gateway/server.hpp"

@@ -6,9 +6,9 @@
 #include <string>
 #include <variant>
 
-#include "agent/sync/credentials.hpp"
-#include "agent/sync/proxy.hpp"
-#include "agent/sync/transport.hpp"
+#include "agent/sync/link/credentials.hpp"
+#include "agent/sync/link/proxy.hpp"
+#include "agent/sync/link/transport.hpp"
 
 namespace tapline::sync {
 

@@ -8,7 +8,7 @@
 #include <boost/system/error_code.hpp>
 #include <openssl/types.h>
 
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 
 namespace tapline::sync {
 

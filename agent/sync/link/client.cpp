@@ -1,4 +1,4 @@
-#include "agent/sync/client.hpp"
+#include "agent/sync/link/client.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-#include "agent/sync/credentials.hpp"
+#include "agent/sync/link/credentials.hpp"
 
 #include <boost/asio/ssl/context.hpp>
 #include <boost/system/system_error.hpp>

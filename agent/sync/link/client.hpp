@@ -7,7 +7,7 @@
 
 #include <boost/asio/awaitable.hpp>
 
-#include "agent/sync/transport.hpp"
+#include "agent/sync/link/transport.hpp"
 #include "common/wire/wire.hpp"
 
 namespace tapline::sync {

@@ -1,4 +1,4 @@
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -13,9 +13,9 @@
 #include <fmt/format.h>
 #include <openssl/ssl.h>
 
-#include "agent/sync/connector.hpp"
-#include "agent/sync/dead_peer_timer.hpp"
-#include "agent/sync/transport_errors.hpp"
+#include "agent/sync/link/connector.hpp"
+#include "agent/sync/link/dead_peer_timer.hpp"
+#include "agent/sync/link/transport_errors.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/net/http_stream.hpp"

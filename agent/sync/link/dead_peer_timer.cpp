@@ -1,4 +1,4 @@
-#include "agent/sync/dead_peer_timer.hpp"
+#include "agent/sync/link/dead_peer_timer.hpp"
 
 #include <sys/socket.h>
 

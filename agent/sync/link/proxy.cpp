@@ -1,4 +1,4 @@
-#include "agent/sync/proxy.hpp"
+#include "agent/sync/link/proxy.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -7,7 +7,7 @@
 
 #include <arpa/inet.h>
 
-#include "agent/sync/https_transport.hpp"
+#include "agent/sync/link/https_transport.hpp"
 #include "common/error.hpp"
 #include "common/parse_integer.hpp"
 #include "common/strings.hpp"

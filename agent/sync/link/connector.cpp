@@ -1,4 +1,4 @@
-#include "agent/sync/connector.hpp"
+#include "agent/sync/link/connector.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-#include "agent/sync/link_pace.hpp"
+#include "agent/sync/link/link_pace.hpp"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "agent/sync/transport_errors.hpp"
+#include "agent/sync/link/transport_errors.hpp"
 
 #include <array>
 #include <string_view>
