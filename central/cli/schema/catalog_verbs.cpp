@@ -11,7 +11,7 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/settings_advice.hpp"
 #include "central/db/pg/private_server.hpp"
-#include "central/schema/autogenerate/name.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/autogenerate/repair.hpp"
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/catalog/finding_json.hpp"

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "central/schema/autogenerate/name.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/rekey/generate.hpp"
 #include "central/schema/rekey/hazards.hpp"
 #include "central/schema/rekey/in_place.hpp"

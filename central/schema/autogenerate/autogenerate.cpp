@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "central/schema/autogenerate/mentions.hpp"
+#include "central/schema/autogenerate/model/mentions.hpp"
 #include "central/schema/autogenerate/wanted.hpp"
 #include "central/schema/catalog/privileges.hpp"
 #include "central/schema/catalog/snapshot_file.hpp"

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "central/schema/autogenerate/bounds.hpp"
-#include "central/schema/autogenerate/mentions.hpp"
-#include "central/schema/autogenerate/name.hpp"
-#include "central/schema/autogenerate/object_sql.hpp"
+#include "central/schema/autogenerate/ddl/object_sql.hpp"
+#include "central/schema/autogenerate/model/bounds.hpp"
+#include "central/schema/autogenerate/model/mentions.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/catalog/compare.hpp"
 #include "central/schema/catalog/normalise.hpp"
 #include "common/strings.hpp"

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "central/schema/autogenerate/graph.hpp"
+#include "central/schema/autogenerate/model/graph.hpp"
 
 namespace tapline::draft {
 

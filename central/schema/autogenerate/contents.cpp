@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "central/schema/autogenerate/name.hpp"
-#include "central/schema/autogenerate/object_sql.hpp"
-#include "central/schema/autogenerate/options.hpp"
+#include "central/schema/autogenerate/ddl/object_sql.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
+#include "central/schema/autogenerate/model/options.hpp"
 #include "central/schema/catalog/names.hpp"
 #include "common/strings.hpp"
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "central/schema/autogenerate/schema.hpp"
+#include "central/schema/autogenerate/model/schema.hpp"
 #include "central/schema/catalog/compare.hpp"
 
 namespace tapline::draft {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
-#include "central/schema/autogenerate/name.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
 
 namespace tapline::draft {
 

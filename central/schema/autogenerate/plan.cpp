@@ -5,10 +5,10 @@
 #include <fmt/format.h>
 
 #include "central/schema/autogenerate/contents.hpp"
-#include "central/schema/autogenerate/links.hpp"
-#include "central/schema/autogenerate/name.hpp"
-#include "central/schema/autogenerate/object_sql.hpp"
-#include "central/schema/autogenerate/options.hpp"
+#include "central/schema/autogenerate/ddl/object_sql.hpp"
+#include "central/schema/autogenerate/model/links.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
+#include "central/schema/autogenerate/model/options.hpp"
 #include "common/revision/file.hpp"
 #include "common/strings.hpp"
 

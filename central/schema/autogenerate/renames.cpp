@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "central/schema/autogenerate/name.hpp"
-#include "central/schema/autogenerate/options.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
+#include "central/schema/autogenerate/model/options.hpp"
 #include "central/schema/catalog/names.hpp"
 #include "common/strings.hpp"
 

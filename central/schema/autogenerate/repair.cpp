@@ -7,7 +7,7 @@
 
 #include "central/db/sql/parse_tree.hpp"
 #include "central/schema/autogenerate/comment.hpp"
-#include "central/schema/autogenerate/mentions.hpp"
+#include "central/schema/autogenerate/model/mentions.hpp"
 #include "central/schema/autogenerate/proposals.hpp"
 
 namespace tapline::draft {

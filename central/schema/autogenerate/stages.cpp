@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "central/schema/autogenerate/comment.hpp"
-#include "central/schema/autogenerate/name.hpp"
-#include "central/schema/autogenerate/object_sql.hpp"
-#include "central/schema/autogenerate/options.hpp"
+#include "central/schema/autogenerate/ddl/object_sql.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
+#include "central/schema/autogenerate/model/options.hpp"
 #include "central/schema/catalog/compare.hpp"
 #include "common/strings.hpp"
 

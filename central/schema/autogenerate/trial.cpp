@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "central/schema/autogenerate/dependencies.hpp"
+#include "central/schema/autogenerate/model/dependencies.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "common/error.hpp"
 

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "central/schema/autogenerate/dependencies.hpp"
+#include "central/schema/autogenerate/model/dependencies.hpp"
 #include "central/schema/autogenerate/trial.hpp"
 #include "central/schema/revision/revision_file.hpp"
 #include "central/schema/revision/scratch_run.hpp"

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
-#include "central/schema/autogenerate/schema.hpp"
+#include "central/schema/autogenerate/model/schema.hpp"
 #include "central/schema/revision/destination.hpp"
 
 namespace tapline::draft {

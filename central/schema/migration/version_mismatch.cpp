@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "central/db/access/environment.hpp"
-#include "central/schema/autogenerate/name.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/catalog/accepted.hpp"
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/catalog/read.hpp"

@@ -8,7 +8,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/db/sql/text.hpp"
-#include "central/schema/autogenerate/name.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/rekey/key_usage.hpp"
 #include "central/schema/rekey/settling.hpp"
 #include "central/schema/rekey/views.hpp"

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "central/schema/autogenerate/dependencies.hpp"
+#include "central/schema/autogenerate/model/dependencies.hpp"
 #include "central/schema/autogenerate/proof.hpp"
 #include "central/schema/catalog/compare.hpp"
 #include "central/schema/catalog/maintenance.hpp"

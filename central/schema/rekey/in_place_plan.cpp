@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "central/schema/autogenerate/mentions.hpp"
-#include "central/schema/autogenerate/name.hpp"
+#include "central/schema/autogenerate/model/mentions.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/catalog/names.hpp"
 
 namespace tapline::rekey {

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "central/schema/autogenerate/schema.hpp"
+#include "central/schema/autogenerate/model/schema.hpp"
 #include "central/schema/rekey/plan.hpp"
 
 namespace tapline::rekey {

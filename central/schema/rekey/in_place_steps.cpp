@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "central/schema/autogenerate/name.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/rekey/sql_text.hpp"
 
 namespace tapline::rekey {

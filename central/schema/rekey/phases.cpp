@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "central/schema/autogenerate/name.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/rekey/triggers.hpp"
 #include "common/strings.hpp"
 

@@ -6,7 +6,7 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
-#include "central/schema/autogenerate/name.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/rekey/settling.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"

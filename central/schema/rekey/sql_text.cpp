@@ -4,7 +4,7 @@
 #include <cctype>
 
 #include "central/db/sql/parse_tree.hpp"
-#include "central/schema/autogenerate/name.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
 #include "common/error.hpp"
 #include "common/revision/tokens.hpp"
 #include "common/strings.hpp"

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "central/schema/autogenerate/dependencies.hpp"
-#include "central/schema/autogenerate/name.hpp"
+#include "central/schema/autogenerate/model/dependencies.hpp"
+#include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/autogenerate/plan.hpp"
 #include "central/schema/catalog/names.hpp"
 #include "central/schema/catalog/read.hpp"

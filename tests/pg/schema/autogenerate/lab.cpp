@@ -14,7 +14,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/support/context.hpp"
-#include "central/schema/autogenerate/schema.hpp"
+#include "central/schema/autogenerate/model/schema.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "common/json_text.hpp"

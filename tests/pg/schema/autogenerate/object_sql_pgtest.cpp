@@ -5,7 +5,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/schema/autogenerate/object_sql.hpp"
+#include "central/schema/autogenerate/ddl/object_sql.hpp"
 #include "central/schema/catalog/compare.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/catalog/read.hpp"
