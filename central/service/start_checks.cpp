@@ -7,8 +7,8 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/lineages/settling_heads.hpp"
 #include "central/schema/revision/own_tables.hpp"
-#include "central/schema/revision/settling_heads.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 

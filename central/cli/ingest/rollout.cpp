@@ -22,7 +22,7 @@
 #include "central/ingest/rollout/control.hpp"
 #include "central/ingest/rollout/store.hpp"
 #include "central/schema/revision/ledger.hpp"
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 #include "common/error.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"

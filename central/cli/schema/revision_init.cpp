@@ -10,8 +10,8 @@
 
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/migration/init.hpp"
-#include "central/schema/revision/journal_lineage.hpp"
-#include "central/schema/revision/plan_set.hpp"
+#include "central/schema/revision/lineages/journal_lineage.hpp"
+#include "central/schema/revision/lineages/plan_set.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/resolve.hpp"

@@ -8,7 +8,7 @@
 #include "central/cli/schema/draft_report.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/autogenerate/autogenerate.hpp"
-#include "central/schema/revision/revision_file.hpp"
+#include "central/schema/revision/lineages/revision_file.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/compose.hpp"

@@ -6,7 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/schema/revision_entries.hpp"
-#include "central/schema/revision/known_heads.hpp"
+#include "central/schema/revision/lineages/known_heads.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {

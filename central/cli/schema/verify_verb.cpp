@@ -13,7 +13,7 @@
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/catalog/portability.hpp"
 #include "central/schema/migration/verify.hpp"
-#include "central/schema/revision/journal_lineage.hpp"
+#include "central/schema/revision/lineages/journal_lineage.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"

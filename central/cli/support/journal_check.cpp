@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/schema/revision/journal_lineage.hpp"
+#include "central/schema/revision/lineages/journal_lineage.hpp"
 #include "common/config.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/schema/revision/journal_lineage.hpp"
+#include "central/schema/revision/lineages/journal_lineage.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"

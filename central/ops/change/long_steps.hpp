@@ -5,7 +5,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/ops/plan/plan.hpp"
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 #include "common/revision/plan.hpp"
 
 namespace tapline::change {

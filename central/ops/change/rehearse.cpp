@@ -13,7 +13,7 @@
 #include "central/schema/rekey/status.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/ledger.hpp"
-#include "central/schema/revision/settling_heads.hpp"
+#include "central/schema/revision/lineages/settling_heads.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 

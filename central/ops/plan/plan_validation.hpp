@@ -9,7 +9,7 @@
 #include "central/db/pg/session.hpp"
 #include "central/ops/plan/change.hpp"
 #include "central/schema/catalog/cache.hpp"
-#include "central/schema/revision/plan_set.hpp"
+#include "central/schema/revision/lineages/plan_set.hpp"
 
 namespace tapline::change {
 

@@ -7,7 +7,7 @@
 #include "central/db/pg/private_server.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/schema/alembic_import/project.hpp"
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 
 namespace tapline::alembic {
 

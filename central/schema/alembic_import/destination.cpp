@@ -10,8 +10,8 @@
 
 #include <fmt/format.h>
 
-#include "central/schema/revision/revision_file.hpp"
-#include "central/schema/revision/selection.hpp"
+#include "central/schema/revision/lineages/revision_file.hpp"
+#include "central/schema/revision/lineages/selection.hpp"
 #include "common/error.hpp"
 #include "common/revision/directory.hpp"
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "central/schema/alembic_import/history.hpp"
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 #include "common/revision/file.hpp"
 
 namespace tapline::alembic {

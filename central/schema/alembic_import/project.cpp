@@ -10,7 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/schema/alembic_import/traceback.hpp"
-#include "central/schema/revision/revision_file.hpp"
+#include "central/schema/revision/lineages/revision_file.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/revision/embedded.hpp"

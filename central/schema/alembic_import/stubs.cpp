@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "central/schema/revision/revision_file.hpp"
+#include "central/schema/revision/lineages/revision_file.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 

@@ -6,7 +6,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/schema/autogenerate/proof.hpp"
-#include "central/schema/revision/destination.hpp"
+#include "central/schema/revision/lineages/destination.hpp"
 
 namespace tapline::draft {
 

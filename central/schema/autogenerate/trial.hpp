@@ -7,8 +7,8 @@
 
 #include "central/schema/autogenerate/files.hpp"
 #include "central/schema/catalog/scratch.hpp"
-#include "central/schema/revision/destination.hpp"
 #include "central/schema/revision/execute.hpp"
+#include "central/schema/revision/lineages/destination.hpp"
 
 namespace tapline::draft {
 

@@ -6,7 +6,7 @@
 
 #include "central/schema/autogenerate/model/dependencies.hpp"
 #include "central/schema/autogenerate/trial.hpp"
-#include "central/schema/revision/revision_file.hpp"
+#include "central/schema/revision/lineages/revision_file.hpp"
 #include "central/schema/revision/scratch_run.hpp"
 #include "central/schema/revision/user_sql.hpp"
 #include "common/error.hpp"

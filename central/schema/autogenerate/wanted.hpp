@@ -7,7 +7,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/schema/autogenerate/model/schema.hpp"
-#include "central/schema/revision/destination.hpp"
+#include "central/schema/revision/lineages/destination.hpp"
 
 namespace tapline::draft {
 

@@ -6,7 +6,7 @@
 #include <set>
 #include <string>
 
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 
 namespace tapline::catalog {
 

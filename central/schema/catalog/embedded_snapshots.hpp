@@ -1,7 +1,7 @@
 // The snapshots compiled into tapline-central (migrations/postgres/*/snapshots).
 #pragma once
 
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 #include "common/revision/embedded.hpp"
 
 namespace tapline::catalog {

@@ -10,7 +10,7 @@
 #include "central/schema/catalog/scratch.hpp"
 #include "central/schema/catalog/snapshot_file.hpp"
 #include "central/schema/revision/execute.hpp"
-#include "central/schema/revision/known_heads.hpp"
+#include "central/schema/revision/lineages/known_heads.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::catalog {

@@ -9,7 +9,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/schema/catalog/compare.hpp"
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 
 namespace tapline::catalog {
 

@@ -9,7 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/schema/catalog/embedded_snapshots.hpp"
-#include "central/schema/revision/selection.hpp"
+#include "central/schema/revision/lineages/selection.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/strings.hpp"

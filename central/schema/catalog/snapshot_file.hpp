@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "central/schema/catalog/catalog.hpp"
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 
 namespace tapline::catalog {
 

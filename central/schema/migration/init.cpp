@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "central/schema/catalog/embedded_snapshots.hpp"
-#include "central/schema/revision/embedded_files.hpp"
-#include "central/schema/revision/revision_file.hpp"
+#include "central/schema/revision/lineages/embedded_files.hpp"
+#include "central/schema/revision/lineages/revision_file.hpp"
 #include "common/error.hpp"
 #include "common/revision/user_revisions.hpp"
 

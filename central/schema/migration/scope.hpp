@@ -2,7 +2,7 @@
 #pragma once
 
 #include "central/schema/catalog/expectation.hpp"
-#include "central/schema/revision/selection.hpp"
+#include "central/schema/revision/lineages/selection.hpp"
 
 namespace tapline::migration {
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "central/schema/revision/selection.hpp"
+#include "central/schema/revision/lineages/selection.hpp"
 
 namespace tapline::preflight {
 

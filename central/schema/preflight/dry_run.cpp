@@ -9,7 +9,7 @@
 #include "central/schema/lint/lint.hpp"
 #include "central/schema/preflight/hazards.hpp"
 #include "central/schema/revision/alone.hpp"
-#include "central/schema/revision/known_heads.hpp"
+#include "central/schema/revision/lineages/known_heads.hpp"
 #include "common/counted.hpp"
 
 namespace tapline::preflight {

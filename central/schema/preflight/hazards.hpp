@@ -10,7 +10,7 @@
 #include "central/db/pg/session.hpp"
 #include "central/schema/lint/catalog.hpp"
 #include "central/schema/lint/lint.hpp"
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 #include "common/revision/plan.hpp"
 
 namespace tapline::preflight {

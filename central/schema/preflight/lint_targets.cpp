@@ -9,8 +9,8 @@
 
 #include "central/schema/lint/files.hpp"
 #include "central/schema/preflight/changed_revisions.hpp"
-#include "central/schema/revision/journal_lineage.hpp"
-#include "central/schema/revision/plan_set.hpp"
+#include "central/schema/revision/lineages/journal_lineage.hpp"
+#include "central/schema/revision/lineages/plan_set.hpp"
 #include "common/error.hpp"
 #include "common/revision/directory.hpp"
 #include "common/revision/range.hpp"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "central/schema/lint/lint.hpp"
-#include "central/schema/revision/selection.hpp"
+#include "central/schema/revision/lineages/selection.hpp"
 
 namespace tapline::preflight {
 

@@ -10,7 +10,7 @@
 #include "central/schema/autogenerate/draft.hpp"
 #include "central/schema/catalog/accepted.hpp"
 #include "central/schema/catalog/expectation.hpp"
-#include "central/schema/revision/plan_set.hpp"
+#include "central/schema/revision/lineages/plan_set.hpp"
 
 namespace tapline::preflight {
 

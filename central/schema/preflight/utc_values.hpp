@@ -6,7 +6,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 #include "common/revision/plan.hpp"
 
 namespace tapline::preflight {

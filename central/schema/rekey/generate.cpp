@@ -4,7 +4,7 @@
 
 #include "central/schema/rekey/status.hpp"
 #include "central/schema/revision/ledger.hpp"
-#include "central/schema/revision/revision_file.hpp"
+#include "central/schema/revision/lineages/revision_file.hpp"
 #include "common/error.hpp"
 #include "common/system/clock.hpp"
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "central/schema/rekey/in_place_plan.hpp"
-#include "central/schema/revision/destination.hpp"
+#include "central/schema/revision/lineages/destination.hpp"
 
 namespace tapline::rekey {
 

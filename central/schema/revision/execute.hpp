@@ -31,7 +31,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/schema/revision/ledger.hpp"
-#include "central/schema/revision/plan_set.hpp"
+#include "central/schema/revision/lineages/plan_set.hpp"
 #include "central/schema/revision/run_options.hpp"
 #include "central/schema/revision/step.hpp"
 

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "central/schema/revision/known_heads.hpp"
 #include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/lineages/known_heads.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"

@@ -6,7 +6,7 @@
 
 #include "central/db/compat/contract.hpp"
 #include "central/db/pg/session.hpp"
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 #include "common/revision/plan.hpp"
 
 namespace tapline::revision {

@@ -11,7 +11,7 @@
 #include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/db/settling_rules/settings.hpp"
-#include "central/schema/revision/known_heads.hpp"
+#include "central/schema/revision/lineages/known_heads.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/revision/digest.hpp"

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/texts.hpp"
-#include "central/schema/revision/embedded_files.hpp"
 #include "central/schema/revision/half_done.hpp"
 #include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/lineages/embedded_files.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
 #include "common/revision/directory.hpp"

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "central/db/pg/session.hpp"
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 
 namespace tapline::revision {
 

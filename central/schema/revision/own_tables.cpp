@@ -5,9 +5,9 @@
 
 #include "central/db/level/schema_level.hpp"
 #include "central/db/sql/text.hpp"
-#include "central/schema/revision/embedded_files.hpp"
 #include "central/schema/revision/execute.hpp"
-#include "central/schema/revision/known_heads.hpp"
+#include "central/schema/revision/lineages/embedded_files.hpp"
+#include "central/schema/revision/lineages/known_heads.hpp"
 #include "common/error.hpp"
 
 namespace tapline::revision {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 #include "central/schema/revision/notices.hpp"
 #include "common/revision/plan.hpp"
 #include "common/revision/revision.hpp"

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "central/schema/revision/plan_set.hpp"
+#include "central/schema/revision/lineages/plan_set.hpp"
 
 namespace tapline::revision {
 

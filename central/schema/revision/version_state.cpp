@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "central/schema/revision/known_heads.hpp"
+#include "central/schema/revision/lineages/known_heads.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::revision {

@@ -1,4 +1,4 @@
-#include "central/schema/revision/revision_file.hpp"
+#include "central/schema/revision/lineages/revision_file.hpp"
 
 #include <cerrno>
 #include <system_error>

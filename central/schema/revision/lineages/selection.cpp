@@ -1,4 +1,4 @@
-#include "central/schema/revision/selection.hpp"
+#include "central/schema/revision/lineages/selection.hpp"
 
 #include <algorithm>
 

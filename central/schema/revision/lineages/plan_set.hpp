@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 #include "common/revision/plan.hpp"
 
 namespace tapline::revision {

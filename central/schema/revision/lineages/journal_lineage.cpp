@@ -1,4 +1,4 @@
-#include "central/schema/revision/journal_lineage.hpp"
+#include "central/schema/revision/lineages/journal_lineage.hpp"
 
 #include <algorithm>
 #include <system_error>

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "central/schema/revision/selection.hpp"
+#include "central/schema/revision/lineages/selection.hpp"
 #include "common/revision/user_revisions.hpp"
 
 namespace tapline::revision {

@@ -1,7 +1,7 @@
 // A version table may name revisions for which there is no file here. Pure.
 #pragma once
 
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 
 namespace tapline::revision {
 

@@ -1,10 +1,10 @@
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "central/schema/revision/embedded_files.hpp"
+#include "central/schema/revision/lineages/embedded_files.hpp"
 #include "common/error.hpp"
 #include "common/revision/directory.hpp"
 #include "common/revision/user_revisions.hpp"

@@ -1,11 +1,11 @@
-#include "central/schema/revision/destination.hpp"
+#include "central/schema/revision/lineages/destination.hpp"
 
 #include <random>
 
 #include <fmt/format.h>
 
-#include "central/schema/revision/journal_lineage.hpp"
-#include "central/schema/revision/revision_file.hpp"
+#include "central/schema/revision/lineages/journal_lineage.hpp"
+#include "central/schema/revision/lineages/revision_file.hpp"
 #include "common/error.hpp"
 
 namespace tapline::revision {

@@ -1,7 +1,7 @@
 // Which revision files a command works on, and where they are.
 #pragma once
 
-#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
 
 namespace tapline::revision {
 

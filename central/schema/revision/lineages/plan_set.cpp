@@ -1,4 +1,4 @@
-#include "central/schema/revision/plan_set.hpp"
+#include "central/schema/revision/lineages/plan_set.hpp"
 
 #include <algorithm>
 

@@ -1,7 +1,7 @@
 // Adds new revision files to a directory.
 #pragma once
 
-#include "central/schema/revision/selection.hpp"
+#include "central/schema/revision/lineages/selection.hpp"
 #include "common/revision/file.hpp"
 
 namespace tapline::revision {
