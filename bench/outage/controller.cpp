@@ -7,7 +7,7 @@
 #include "agent/journal/pours/batch_builder.hpp"
 #include "agent/sync/syncer.hpp"
 #include "bench/lab/bar.hpp"
-#include "central/ingest/fleet/controllers.hpp"
+#include "central/ingest/fleet/devices/controllers.hpp"
 #include "central/ingest/fleet/hello.hpp"
 #include "central/ingest/gateway/pace.hpp"
 

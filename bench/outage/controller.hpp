@@ -14,7 +14,7 @@
 #include "agent/sync/link/link_pace.hpp"
 #include "agent/sync/signal.hpp"
 #include "bench/outage/chain.hpp"
-#include "central/ingest/fleet/enrollment.hpp"
+#include "central/ingest/fleet/devices/enrollment.hpp"
 #include "common/net/backoff.hpp"
 
 namespace tapline::bench {

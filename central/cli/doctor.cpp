@@ -6,7 +6,7 @@
 
 #include "central/cli/support/credentials.hpp"
 #include "central/cli/support/revision_options.hpp"
-#include "central/ingest/fleet/centrals.hpp"
+#include "central/ingest/fleet/devices/centrals.hpp"
 #include "central/ops/backup/recovery_key.hpp"
 #include "central/ops/doctor/doctor.hpp"
 #include "central/schema/revision/ledger.hpp"

@@ -4,7 +4,7 @@
 #include <charconv>
 
 #include "central/db/access/environment.hpp"
-#include "central/ingest/fleet/bars.hpp"
+#include "central/ingest/fleet/devices/bars.hpp"
 #include "central/web/charge_pages.hpp"
 #include "central/web/data/changes.hpp"
 #include "central/web/data/exports.hpp"

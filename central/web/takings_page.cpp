@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "central/ingest/fleet/bars.hpp"
+#include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/pours/takings_csv.hpp"
 #include "central/web/data/read.hpp"
 #include "central/web/text/search_input.hpp"

@@ -13,7 +13,7 @@
 
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/settling_rules/choose.hpp"
-#include "central/ingest/fleet/bars.hpp"
+#include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/pours/bar_days.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "central/schema/revision/ledger.hpp"

@@ -1,5 +1,5 @@
 // controllers: which devices there are, and who let them in.
-#include "central/ingest/fleet/controllers.hpp"
+#include "central/ingest/fleet/devices/controllers.hpp"
 
 #include <iostream>
 #include <memory>
@@ -8,9 +8,9 @@
 
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/support/revision_options.hpp"
-#include "central/ingest/fleet/code.hpp"
-#include "central/ingest/fleet/image_tokens.hpp"
-#include "central/ingest/fleet/retire.hpp"
+#include "central/ingest/fleet/devices/code.hpp"
+#include "central/ingest/fleet/devices/image_tokens.hpp"
+#include "central/ingest/fleet/devices/retire.hpp"
 #include "central/ingest/fleet/shared_taps.hpp"
 #include "central/ingest/trust/address.hpp"
 #include "central/ingest/trust/files.hpp"

@@ -6,7 +6,7 @@
 
 #include "central/cli/ingest/tls_guards.hpp"
 #include "central/cli/support/revision_options.hpp"
-#include "central/ingest/fleet/device_trust.hpp"
+#include "central/ingest/fleet/devices/device_trust.hpp"
 #include "central/ingest/trust/address.hpp"
 #include "central/ingest/trust/files.hpp"
 #include "common/command_line.hpp"

@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "central/ingest/fleet/device_trust.hpp"
-#include "central/ingest/fleet/image_tokens.hpp"
-#include "central/ingest/fleet/issued_certificates.hpp"
+#include "central/ingest/fleet/devices/device_trust.hpp"
+#include "central/ingest/fleet/devices/image_tokens.hpp"
+#include "central/ingest/fleet/devices/issued_certificates.hpp"
 #include "central/ingest/trust/address.hpp"
 #include "central/ingest/trust/lost_root.hpp"
 #include "common/counted.hpp"

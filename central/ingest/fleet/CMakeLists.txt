@@ -1,9 +1,9 @@
 # Apart, so that the gateway's routes can say them without PostgreSQL.
-tapline_library(tapline_fleet_problems SOURCES problems.cpp LINK tapline_common)
+tapline_library(tapline_fleet_problems SOURCES devices/problems.cpp LINK tapline_common)
 
 tapline_library(tapline_fleet
-    SOURCES admission.cpp backups.cpp centrals.cpp compat.cpp controllers.cpp copies.cpp device_trust.cpp
-        enrollment.cpp epochs.cpp findings.cpp forks.cpp hello.cpp bars.cpp image_tokens.cpp issued_certificates.cpp
-        liveness.cpp opening_hours.cpp overview.cpp registry.cpp retire.cpp shared_taps.cpp showing.cpp sides.cpp
-        silence.cpp
+    SOURCES backups.cpp compat.cpp copies.cpp epochs.cpp findings.cpp forks.cpp hello.cpp liveness.cpp overview.cpp
+        registry.cpp shared_taps.cpp showing.cpp sides.cpp silence.cpp devices/admission.cpp devices/bars.cpp
+        devices/centrals.cpp devices/controllers.cpp devices/device_trust.cpp devices/enrollment.cpp
+        devices/image_tokens.cpp devices/issued_certificates.cpp devices/opening_hours.cpp devices/retire.cpp
     LINK tapline_fleet_problems tapline_rollout tapline_trust tapline_settle tapline_compat tapline_pg tapline_common)

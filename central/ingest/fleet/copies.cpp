@@ -7,7 +7,7 @@
 
 #include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
-#include "central/ingest/fleet/controller_rows.hpp"
+#include "central/ingest/fleet/devices/controller_rows.hpp"
 #include "central/ingest/fleet/epochs.hpp"
 #include "central/ingest/settle/core/stored_hash.hpp"
 #include "common/log.hpp"

@@ -9,8 +9,8 @@
 
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
-#include "central/ingest/fleet/controller_rows.hpp"
-#include "central/ingest/fleet/problems.hpp"
+#include "central/ingest/fleet/devices/controller_rows.hpp"
+#include "central/ingest/fleet/devices/problems.hpp"
 #include "central/ingest/fleet/sides.hpp"
 #include "central/ingest/settle/core/closed_period.hpp"
 #include "central/ingest/settle/core/prepare.hpp"

@@ -7,7 +7,7 @@
 
 #include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
-#include "central/ingest/fleet/controller_rows.hpp"
+#include "central/ingest/fleet/devices/controller_rows.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"

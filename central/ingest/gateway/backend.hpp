@@ -7,7 +7,7 @@
 
 #include <boost/asio/awaitable.hpp>
 
-#include "central/ingest/fleet/caller.hpp"
+#include "central/ingest/fleet/devices/caller.hpp"
 #include "central/ingest/settle/settler.hpp"
 #include "common/wire/wire.hpp"
 #include "common/wire/wire_findings.hpp"

@@ -3,7 +3,7 @@
 #include <boost/asio/post.hpp>
 
 #include "central/db/settling_rules/choose.hpp"
-#include "central/ingest/fleet/admission.hpp"
+#include "central/ingest/fleet/devices/admission.hpp"
 #include "central/ingest/fleet/epochs.hpp"
 #include "central/ingest/fleet/findings.hpp"
 #include "central/ingest/fleet/hello.hpp"

@@ -12,8 +12,8 @@
 #include <boost/asio/thread_pool.hpp>
 
 #include "central/db/pg/session.hpp"
-#include "central/ingest/fleet/device_trust.hpp"
-#include "central/ingest/fleet/enrollment.hpp"
+#include "central/ingest/fleet/devices/device_trust.hpp"
+#include "central/ingest/fleet/devices/enrollment.hpp"
 #include "central/ingest/gateway/backend.hpp"
 #include "central/ingest/gateway/readiness.hpp"
 

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "central/ingest/fleet/problems.hpp"
+#include "central/ingest/fleet/devices/problems.hpp"
 #include "central/ingest/gateway/one_batch.hpp"
 #include "central/ingest/gateway/problem.hpp"
 #include "common/error.hpp"

@@ -15,7 +15,7 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
-#include "central/ingest/fleet/controller_rows.hpp"
+#include "central/ingest/fleet/devices/controller_rows.hpp"
 #include "central/ingest/fleet/registry.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "central/ingest/settle/booking/added_values.hpp"

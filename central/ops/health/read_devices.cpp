@@ -6,7 +6,7 @@
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/choose.hpp"
-#include "central/ingest/fleet/device_trust.hpp"
+#include "central/ingest/fleet/devices/device_trust.hpp"
 #include "central/ingest/fleet/findings.hpp"
 #include "central/ingest/fleet/forks.hpp"
 #include "central/ingest/fleet/overview.hpp"

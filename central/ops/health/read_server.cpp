@@ -1,6 +1,6 @@
 #include "central/ops/health/read_server.hpp"
 
-#include "central/ingest/fleet/centrals.hpp"
+#include "central/ingest/fleet/devices/centrals.hpp"
 #include "central/ops/health/columns.hpp"
 
 namespace tapline::health {

@@ -5,7 +5,7 @@
 
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/url.hpp"
-#include "central/ingest/fleet/centrals.hpp"
+#include "central/ingest/fleet/devices/centrals.hpp"
 #include "common/error.hpp"
 #include "common/one_line.hpp"
 #include "common/spdlog.hpp"

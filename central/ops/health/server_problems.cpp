@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <set>
 
-#include "central/ingest/fleet/centrals.hpp"
+#include "central/ingest/fleet/devices/centrals.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::health {

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "central/ingest/fleet/issued_certificates.hpp"
+#include "central/ingest/fleet/devices/issued_certificates.hpp"
 #include "central/ingest/trust/files.hpp"
 #include "central/ingest/trust/lost_root.hpp"
 #include "common/log.hpp"

@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/row_copy.hpp"
-#include "central/ingest/fleet/bars.hpp"
+#include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ops/rollback/table_policy.hpp"
 #include "common/strings.hpp"
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "central/ingest/fleet/code.hpp"
-#include "central/ingest/fleet/controllers.hpp"
+#include "central/ingest/fleet/devices/code.hpp"
+#include "central/ingest/fleet/devices/controllers.hpp"
 #include "central/web/data/read.hpp"
 #include "central/web/forms/change_actions.hpp"
 #include "central/web/forms/charge_actions.hpp"

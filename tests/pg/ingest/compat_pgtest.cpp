@@ -5,8 +5,8 @@
 #include <catch2/catch.hpp>
 
 #include "central/db/compat/blockers.hpp"
+#include "central/ingest/fleet/devices/retire.hpp"
 #include "central/ingest/fleet/overview.hpp"
-#include "central/ingest/fleet/retire.hpp"
 #include "central/ingest/settle/core/journal_shapes.hpp"
 #include "common/error.hpp"
 #include "tests/pg/ingest/bar.hpp"

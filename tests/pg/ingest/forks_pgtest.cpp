@@ -1,6 +1,6 @@
 // Two devices with one journal: an operator decides, and both keep their pours until then.
 #include "central/db/compat/blockers.hpp"
-#include "central/ingest/fleet/retire.hpp"
+#include "central/ingest/fleet/devices/retire.hpp"
 #include "central/ingest/fleet/sides.hpp"
 #include "tests/pg/ingest/epochs_room.hpp"
 

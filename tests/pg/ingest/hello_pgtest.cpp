@@ -2,7 +2,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/ingest/fleet/controllers.hpp"
+#include "central/ingest/fleet/devices/controllers.hpp"
 #include "common/system/clock.hpp"
 #include "tests/pg/ingest/bar.hpp"
 #include "tests/support/pg_cluster.hpp"

@@ -9,7 +9,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/ingest/fleet/retire.hpp"
+#include "central/ingest/fleet/devices/retire.hpp"
 #include "central/ingest/rollout/control.hpp"
 #include "central/ingest/rollout/overview.hpp"
 #include "central/ingest/rollout/removals.hpp"

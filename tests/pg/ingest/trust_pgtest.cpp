@@ -4,11 +4,11 @@
 
 #include <catch2/catch.hpp>
 
-#include "central/ingest/fleet/admission.hpp"
-#include "central/ingest/fleet/controllers.hpp"
-#include "central/ingest/fleet/enrollment.hpp"
-#include "central/ingest/fleet/image_tokens.hpp"
-#include "central/ingest/fleet/retire.hpp"
+#include "central/ingest/fleet/devices/admission.hpp"
+#include "central/ingest/fleet/devices/controllers.hpp"
+#include "central/ingest/fleet/devices/enrollment.hpp"
+#include "central/ingest/fleet/devices/image_tokens.hpp"
+#include "central/ingest/fleet/devices/retire.hpp"
 #include "central/ops/rollback/carry_records.hpp"
 #include "common/error.hpp"
 #include "tests/pg/ingest/bar.hpp"

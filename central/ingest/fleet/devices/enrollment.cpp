@@ -1,4 +1,4 @@
-#include "central/ingest/fleet/enrollment.hpp"
+#include "central/ingest/fleet/devices/enrollment.hpp"
 
 #include <algorithm>
 #include <optional>
@@ -8,11 +8,11 @@
 
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
-#include "central/ingest/fleet/admission.hpp"
-#include "central/ingest/fleet/code.hpp"
-#include "central/ingest/fleet/controller_rows.hpp"
-#include "central/ingest/fleet/image_tokens.hpp"
-#include "central/ingest/fleet/problems.hpp"
+#include "central/ingest/fleet/devices/admission.hpp"
+#include "central/ingest/fleet/devices/code.hpp"
+#include "central/ingest/fleet/devices/controller_rows.hpp"
+#include "central/ingest/fleet/devices/image_tokens.hpp"
+#include "central/ingest/fleet/devices/problems.hpp"
 #include "central/ingest/settle/core/problems.hpp"
 #include "central/ingest/settle/core/stored_hash.hpp"
 #include "common/error.hpp"

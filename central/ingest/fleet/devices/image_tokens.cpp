@@ -1,11 +1,11 @@
-#include "central/ingest/fleet/image_tokens.hpp"
+#include "central/ingest/fleet/devices/image_tokens.hpp"
 
 #include <string_view>
 
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
-#include "central/ingest/fleet/bars.hpp"
-#include "central/ingest/fleet/code.hpp"
+#include "central/ingest/fleet/devices/bars.hpp"
+#include "central/ingest/fleet/devices/code.hpp"
 #include "central/ingest/settle/core/stored_hash.hpp"
 #include "common/error.hpp"
 #include "common/net/pki.hpp"

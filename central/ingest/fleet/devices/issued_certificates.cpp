@@ -1,4 +1,4 @@
-#include "central/ingest/fleet/issued_certificates.hpp"
+#include "central/ingest/fleet/devices/issued_certificates.hpp"
 
 #include "central/db/level/schema_level.hpp"
 

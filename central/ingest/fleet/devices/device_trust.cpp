@@ -1,10 +1,10 @@
-#include "central/ingest/fleet/device_trust.hpp"
+#include "central/ingest/fleet/devices/device_trust.hpp"
 
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
-#include "central/ingest/fleet/centrals.hpp"
+#include "central/ingest/fleet/devices/centrals.hpp"
 #include "central/ingest/settle/core/stored_hash.hpp"
 #include "central/ingest/trust/address.hpp"
 #include "common/error.hpp"

@@ -1,14 +1,14 @@
-#include "central/ingest/fleet/controllers.hpp"
+#include "central/ingest/fleet/devices/controllers.hpp"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
-#include "central/ingest/fleet/bars.hpp"
-#include "central/ingest/fleet/caller.hpp"
-#include "central/ingest/fleet/code.hpp"
-#include "central/ingest/fleet/controller_rows.hpp"
+#include "central/ingest/fleet/devices/bars.hpp"
+#include "central/ingest/fleet/devices/caller.hpp"
+#include "central/ingest/fleet/devices/code.hpp"
+#include "central/ingest/fleet/devices/controller_rows.hpp"
 #include "central/ingest/settle/core/stored_hash.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"

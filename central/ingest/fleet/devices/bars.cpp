@@ -1,4 +1,4 @@
-#include "central/ingest/fleet/bars.hpp"
+#include "central/ingest/fleet/devices/bars.hpp"
 
 #include <algorithm>
 #include <string_view>

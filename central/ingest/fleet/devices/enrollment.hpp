@@ -6,7 +6,7 @@
 #include <variant>
 
 #include "central/db/pg/session.hpp"
-#include "central/ingest/fleet/caller.hpp"
+#include "central/ingest/fleet/devices/caller.hpp"
 #include "central/ingest/trust/authority.hpp"
 #include "common/wire/wire.hpp"
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
-#include "central/ingest/fleet/caller.hpp"
+#include "central/ingest/fleet/devices/caller.hpp"
 #include "common/wire/wire.hpp"
 
 namespace tapline::fleet {

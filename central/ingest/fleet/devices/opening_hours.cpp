@@ -1,4 +1,4 @@
-#include "central/ingest/fleet/opening_hours.hpp"
+#include "central/ingest/fleet/devices/opening_hours.hpp"
 
 #include <algorithm>
 #include <array>

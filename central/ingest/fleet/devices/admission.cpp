@@ -1,9 +1,9 @@
-#include "central/ingest/fleet/admission.hpp"
+#include "central/ingest/fleet/devices/admission.hpp"
 
 #include <chrono>
 #include <string>
 
-#include "central/ingest/fleet/controller_rows.hpp"
+#include "central/ingest/fleet/devices/controller_rows.hpp"
 #include "central/ingest/settle/core/stored_hash.hpp"
 #include "common/error.hpp"
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "central/db/pg/session.hpp"
-#include "central/ingest/fleet/caller.hpp"
+#include "central/ingest/fleet/devices/caller.hpp"
 
 namespace tapline::fleet {
 

@@ -1,4 +1,4 @@
-#include "central/ingest/fleet/problems.hpp"
+#include "central/ingest/fleet/devices/problems.hpp"
 
 #include <algorithm>
 #include <utility>

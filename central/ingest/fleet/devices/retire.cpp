@@ -1,9 +1,9 @@
-#include "central/ingest/fleet/retire.hpp"
+#include "central/ingest/fleet/devices/retire.hpp"
 
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
-#include "central/ingest/fleet/controller_rows.hpp"
+#include "central/ingest/fleet/devices/controller_rows.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 

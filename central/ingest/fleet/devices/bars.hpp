@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
-#include "central/ingest/fleet/opening_hours.hpp"
+#include "central/ingest/fleet/devices/opening_hours.hpp"
 
 namespace tapline::fleet {
 

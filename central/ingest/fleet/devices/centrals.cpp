@@ -1,4 +1,4 @@
-#include "central/ingest/fleet/centrals.hpp"
+#include "central/ingest/fleet/devices/centrals.hpp"
 
 #include "common/error.hpp"
 #include "common/log.hpp"
