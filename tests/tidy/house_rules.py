@@ -30,7 +30,7 @@ FENCES = {
 
 # The runner creates its own tables, and the other two write scripts that psql runs later.
 MAY_PROBE_LEVEL = ("central/db/level/", "central/schema/revision/ledger.cpp", "central/db/access/environment.cpp",
-                   "central/ops/change/money_unit.cpp")
+                   "central/ops/change/impact/money_unit.cpp")
 
 
 def strip(text):

@@ -6,7 +6,7 @@
 
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/approve.hpp"
-#include "central/ops/change/money_unit.hpp"
+#include "central/ops/change/impact/money_unit.hpp"
 #include "central/ops/change/review.hpp"
 #include "central/ops/change/status_text.hpp"
 #include "central/ops/plan/author.hpp"

@@ -8,7 +8,7 @@
 #include <set>
 #include <thread>
 
-#include "central/ops/change/matrix.hpp"
+#include "central/ops/change/monitoring/matrix.hpp"
 #include "central/ops/change/notice.hpp"
 #include "central/ops/plan/change_context.hpp"
 #include "common/error.hpp"

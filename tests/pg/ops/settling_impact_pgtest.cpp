@@ -2,7 +2,7 @@
 #include <fmt/format.h>
 
 #include "central/db/sql/effects.hpp"
-#include "central/ops/change/settling_impact.hpp"
+#include "central/ops/change/impact/settling_impact.hpp"
 #include "tests/support/pg_cluster.hpp"
 
 namespace tapline::test {

@@ -1,5 +1,5 @@
 // What is said of a bar after a change, by what it was before.
-#include "central/ops/change/health.hpp"
+#include "central/ops/change/monitoring/health.hpp"
 
 #include <catch2/catch.hpp>
 

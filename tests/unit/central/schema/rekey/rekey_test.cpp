@@ -1,7 +1,7 @@
 // The pure parts of a key conversion.
 #include <catch2/catch.hpp>
 
-#include "central/ops/change/matrix.hpp"
+#include "central/ops/change/monitoring/matrix.hpp"
 #include "central/schema/rekey/plan.hpp"
 #include "central/schema/rekey/rollback.hpp"
 #include "common/error.hpp"

@@ -1,10 +1,10 @@
-#include "central/ops/change/money_unit.hpp"
+#include "central/ops/change/impact/money_unit.hpp"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "central/ops/change/settling_impact.hpp"
+#include "central/ops/change/impact/settling_impact.hpp"
 #include "central/schema/lint/lint.hpp"
 #include "common/error.hpp"
 

@@ -1,4 +1,4 @@
-#include "central/ops/change/matrix.hpp"
+#include "central/ops/change/monitoring/matrix.hpp"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "central/ops/change/watch.hpp"
+#include "central/ops/change/monitoring/watch.hpp"
 
 #include <algorithm>
 #include <iostream>

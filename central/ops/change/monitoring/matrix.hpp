@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "central/ops/change/health.hpp"
+#include "central/ops/change/monitoring/health.hpp"
 #include "central/ops/plan/settings.hpp"
 
 namespace tapline::change {

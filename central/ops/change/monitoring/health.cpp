@@ -1,4 +1,4 @@
-#include "central/ops/change/health.hpp"
+#include "central/ops/change/monitoring/health.hpp"
 
 #include <algorithm>
 #include <charconv>

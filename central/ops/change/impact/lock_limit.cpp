@@ -1,4 +1,4 @@
-#include "central/ops/change/lock_limit.hpp"
+#include "central/ops/change/impact/lock_limit.hpp"
 
 #include <array>
 #include <set>

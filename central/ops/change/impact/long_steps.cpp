@@ -1,12 +1,12 @@
-#include "central/ops/change/long_steps.hpp"
+#include "central/ops/change/impact/long_steps.hpp"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
 #include "central/db/level/schema_level.hpp"
-#include "central/ops/change/money_unit.hpp"
-#include "central/ops/change/settling_impact.hpp"
+#include "central/ops/change/impact/money_unit.hpp"
+#include "central/ops/change/impact/settling_impact.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/rules_table.hpp"

@@ -1,4 +1,4 @@
-#include "central/ops/change/settling_impact.hpp"
+#include "central/ops/change/impact/settling_impact.hpp"
 
 #include <algorithm>
 

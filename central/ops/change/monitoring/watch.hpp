@@ -5,7 +5,7 @@
 #include <chrono>
 #include <optional>
 
-#include "central/ops/change/health.hpp"
+#include "central/ops/change/monitoring/health.hpp"
 #include "central/ops/plan/change_context.hpp"
 #include "central/ops/plan/record.hpp"
 
