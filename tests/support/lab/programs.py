@@ -11,11 +11,12 @@ import subprocess
 from .waiting import PATIENCE, TimedOut, free_port, wait_until
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+STARTED_IN = os.getcwd()  # some tests leave it
 
 
 def program(name):
     """From TAPLINE_BIN, else from the release build."""
-    directory = os.environ.get("TAPLINE_BIN") or os.path.join(ROOT, "build", "bin")
+    directory = os.path.join(STARTED_IN, os.environ.get("TAPLINE_BIN") or os.path.join(ROOT, "build", "bin"))
     path = os.path.join(directory, name)
     if not os.access(path, os.X_OK):
         raise RuntimeError(f"{path} isn't built; TAPLINE_BIN says where the programs are")
