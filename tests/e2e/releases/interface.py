@@ -4,7 +4,7 @@
 import tempfile
 import unittest
 
-from lab.interface import find_flags, find_names, find_settings, missing, read_record
+from lab.interface import find_flags, find_in_sources, find_names, find_settings, missing, read_record
 from lab.tour import Tour
 
 RECORD = read_record()
@@ -20,6 +20,10 @@ class Declared(unittest.TestCase):
 
     def test_the_sources_name_every_variable_and_every_member_that_the_tour_does_not_reach(self):
         self.assertEqual(missing(RECORD, "names", dict.fromkeys(RECORD, find_names())), [])
+
+    def test_each_file_has_its_json_keys_and_each_error_its_exit_code(self):
+        found = find_in_sources()
+        self.assertEqual(missing(RECORD, "keys", found) + missing(RECORD, "errors", found), [])
 
     def test_a_lost_word_or_subject_is_reported(self):
         record = {"flags a": {"-x", "-y"}, "flags b": set(), "flags c": {"-x"}}

@@ -78,6 +78,24 @@ def find_names():
     return names
 
 
+def find_in_sources(root=ROOT):
+    """The JSON keys of each file that handles JSON, and the error codes of each kind, which decides the exit code.
+
+    A file counts by its name, so that it can move to another folder."""
+    found = defaultdict(set)
+    for folder in ("agent", "central", "common"):
+        for path in pathlib.Path(root, folder).rglob("*.[ch]pp"):
+            text = path.read_text(encoding="utf-8")
+            for kind, code in re.findall(r'ErrorKind::(\w+),\s*"(\w+)"', text):
+                found[f"errors {kind}"].add(code)
+            if re.search(r"Json|nlohmann|_json\(|_JSON", text):
+                keys = found[f"keys {folder} {path.stem}"]
+                keys.update(re.findall(r'(?:[{,]\s*\{|\[|\(json, )"([a-z]\w*)"[],]', text))
+                for members in re.findall(r"^TAPLINE_\w*JSON\w*\([^,]*([^)]*)\)", text, re.M):
+                    keys.update(re.findall(r"\w+", members))
+    return found
+
+
 def member_paths(value, prefix=""):
     """Yields "gates" and "gates.open" for {"gates": [{"open": true}]}. Keys that are data, such as ids, become *."""
     if isinstance(value, list):
