@@ -8,6 +8,7 @@
 
 #include "central/db/level/schema_level.hpp"
 #include "central/ingest/hold/hold.hpp"
+#include "central/ops/backup/store.hpp"
 #include "central/ops/change/approve.hpp"
 #include "central/ops/change/pause.hpp"
 #include "central/ops/change/rehearse.hpp"
@@ -15,6 +16,7 @@
 #include "central/ops/change/review.hpp"
 #include "central/ops/change/transfer.hpp"
 #include "central/ops/rollback/lost_files.hpp"
+#include "central/ops/rollback/restore.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
 #include "central/schema/revision/half_done.hpp"
 #include "common/counted.hpp"
@@ -222,6 +224,20 @@ std::string finish_half_done_rollback(const Change& change) {
                      "`change recover {} --phases current` finishes the rollback of this phase",
                      change.id
                  );
+}
+
+std::string why_still_unverified(const Record& record, const Change& change) {
+    if (change.backup_unverified.empty()) {
+        return {};
+    }
+    try {
+        const auto directory = backups_of(record);
+        const bool is_verified =
+            !directory.empty() && !backup::Store(directory).read(change.backup).verified_at.empty();
+        return is_verified ? "" : change.backup_unverified;
+    } catch (const Error&) {
+        return change.backup_unverified;
+    }
 }
 
 /// Somebody has rolled back some phases of a key conversion on purpose.
@@ -540,7 +556,7 @@ ChangeStatus describe_status(
         {"state", to_string(change.state)},
         {"cut", interrupted},
         {"taken_back_now", taken_back},
-        {"backup_unverified", change.backup_unverified},
+        {"backup_unverified", why_still_unverified(record, change)},
         {"missing_roles", change.missing_roles()}};
     const std::string way = way_text(change, record.events(), !held && status.attention);
     status.json["way"] = way;
@@ -557,7 +573,7 @@ ChangeStatus describe_status(
         way
     );
     add_recorded_details(record, change, held, status);
-    status.text += unverified_backup_text(change.backup_unverified);
+    status.text += unverified_backup_text(why_still_unverified(record, change));
     const PlanProgress place =
         status.attention ? read_plan_progress(connect, plan) : PlanProgress{};
     if (status.attention) {
@@ -597,7 +613,8 @@ std::string unverified_backup_text(const std::string& why) {
         return {};
     }
     return fmt::format(
-        "the run couldn't verify its backup, so a rollback by restore may fail: {}\n",
+        "the run couldn't verify its backup, so a rollback by restore may fail: "
+        "{}\n`tapline-central backup verify ID` tries again\n",
         printable(why)
     );
 }

@@ -64,6 +64,8 @@ class Work(ChangeCase):
         self.assertEqual((code, self.heads(), self.is_verified(said["backup"])), (0, ["aaaa"], False), errors)
         self.assertIn("can't connect", said["backup_unverified"])
         self.assertEqual(self.state()["backup_unverified"], said["backup_unverified"])
+        self.good("backup", "verify", said["backup"])
+        self.assertEqual(self.state()["backup_unverified"], "")
 
     @begins_with(ChangeCase.is_backed_up)
     def test_without_a_downgrade_the_backup_must_be_verified(self):
