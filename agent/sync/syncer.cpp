@@ -1,13 +1,11 @@
 #include "agent/sync/syncer.hpp"
 
 #include <algorithm>
-#include <filesystem>
 #include <utility>
 
 #include <boost/asio/experimental/awaitable_operators.hpp>
 
 #include "agent/journal/file/lock_holder.hpp"
-#include "agent/journal/file/mount.hpp"
 #include "agent/sync/waits.hpp"
 #include "common/log.hpp"
 #include "common/problem_catalog.hpp"
@@ -24,16 +22,9 @@ namespace {
 constexpr BackoffLimits storage_backoff{1s, 60s, 1s};
 /// How soon an ack that didn't fit on the disk is tried again.
 constexpr std::chrono::milliseconds full_disk_retry = 30s;
-constexpr std::chrono::milliseconds card_look_period = 60s;
 /// Who removes the -wal removes the -shm next. An agent that had opened the journal in between
 /// would have an index of the -wal of its own, and write over what the tap pours.
 constexpr std::chrono::milliseconds swap_pause = 500ms;
-constexpr std::chrono::milliseconds copy_look_period = 100ms;
-/// `cp -p` sets the owner and the mode after the last byte.
-constexpr int looks_at_whole_copy = 2;
-constexpr std::chrono::milliseconds shut_out_patience = 5min;
-/// Up to some 30 s: the tap is closed meanwhile.
-constexpr int most_keep_tries = 5;
 /// A hint may hold a command with several paths, which must not be cut off.
 constexpr std::size_t max_hint_bytes = 2'000;
 constexpr std::int64_t shortest_heartbeat_s = 2;  // what a small fleet is told during a hold
@@ -58,12 +49,6 @@ struct Opened {
     bool left_wal_mode = false;
 };
 
-/// Of the file itself; a shape that isn't known is another matter.
-bool is_damage(const Error& failure) {
-    return failure.kind() == ErrorKind::storage_corrupt &&
-           (failure.code() == "damaged" || failure.code() == "not_a_database");
-}
-
 }  // namespace
 
 Syncer::Syncer(SyncOptions options, Seams seams)
@@ -75,21 +60,12 @@ Syncer::Syncer(SyncOptions options, Seams seams)
       upkeep_(options_.upkeep, seams.clock, seams.store, status_),
       rows_(seams.clock),
       stop_(seams.clock),
-      check_(seams.clock),
       backoff_(options_.backoff, options_.seed),
       storage_backoff_(storage_backoff, options_.seed + 1),
       on_change_([] {}) {
     status_.file = options_.file;
     status_.remote_revisions = options_.orders && options_.orders->accept;
-    upkeep_.on_failure([this](const Error& failure) {
-        const bool stopped = failure.code() == "read_only";
-        read_only_ = read_only_ || stopped;
-        complain(stopped ? SyncState::storage_error : status_.state, failure);
-        if (is_damage(failure)) {
-            damage_ = failure.what();
-            rows_.notify();
-        }
-    });
+    upkeep_.on_failure([this](const Error& failure) { health_.note_failure(failure); });
     upkeep_.on_room([this] { rows_.notify(); });
     upkeep_.on_counted([this] { on_change_(); });
 }
@@ -98,9 +74,11 @@ asio::awaitable<void> Syncer::run() {
     using asio::experimental::awaitable_operators::operator&&;
     auto rounds = run_rounds();
     auto upkeep = upkeep_.run();
-    auto checks = run_checks();
-    auto orders = run_orders();
-    auto all = std::move(rounds) && std::move(upkeep) && std::move(checks) && std::move(orders);
+    auto checks = health_.run();
+    auto replacements = replaced_.run();
+    auto orders = orders_.run();
+    auto all = std::move(rounds) && std::move(upkeep) && std::move(checks) &&
+               std::move(replacements) && std::move(orders);
     co_await std::move(all);
     co_await store_.close();
     progress_.ended();
@@ -117,14 +95,9 @@ void Syncer::stop() {
     states_.on(SyncEvent::stop_asked);
     rows_.notify();
     stop_.notify();
-    check_.notify();
-    order_changed_.notify();
-    if (order_runner_) {
-        order_runner_->cancel();
-    }
-    if (options_.mending.stop_check) {
-        options_.mending.stop_check();
-    }
+    replaced_.wake();
+    orders_.interrupt();
+    health_.interrupt();
 }
 
 void Syncer::wake() {
@@ -136,7 +109,7 @@ void Syncer::swapped() {
     states_.on(SyncEvent::swapped);
     rows_.notify();
     stop_.notify();  // pours may be in the old file only: no pause is worth them
-    check_.notify();
+    replaced_.wake();
 }
 
 void Syncer::locked(const std::string& who) {
@@ -189,7 +162,7 @@ asio::awaitable<void> Syncer::run_rounds() {
 
 asio::awaitable<void> Syncer::round() {
     if (states_.is(FileState::replaced)) {
-        const bool kept = co_await keep_unsent();
+        const bool kept = co_await replaced_.save_unsent(position_.seq);
         if (!kept) {
             co_return;
         }
@@ -210,9 +183,7 @@ asio::awaitable<void> Syncer::round() {
         co_await pause(rest);
         co_return;
     }
-    if (!damage_.empty()) {
-        throw Error(ErrorKind::storage_corrupt, "damaged", options_.file + ": " + damage_, "");
-    }
+    health_.throw_if_damaged();
     if (options_.offline) {
         const Error& why = *options_.offline;
         throw Error(ErrorKind::unreachable, why.code(), why.what(), why.hint());
@@ -224,79 +195,27 @@ asio::awaitable<void> Syncer::round() {
         co_return;
     }
     co_await drain();
-    if (!states_.needs_hello() && damage_.empty()) {
+    if (!states_.needs_hello() && !health_.is_damaged()) {
         co_await wait_for_rows();
     }
-}
-
-/// Pours that only the old file has. While they can't be kept it stays open, and this is false.
-asio::awaitable<bool> Syncer::keep_unsent() {
-    progress_.step("keep what wasn't sent", options_.mending.limit);
-    const Seq acked = position_.seq;
-    auto work = [acked](journal::Journal& journal) { return journal.keep_unsent(acked); };
-    std::string copy;
-    std::optional<Error> failure;
-    try {
-        copy = co_await store_.with(work);
-    } catch (const Error& caught) {
-        failure = caught;
-    }
-    if (failure && (is_damage(*failure) || ++keep_tries_ >= most_keep_tries)) {
-        spdlog::error(
-            "{}: the pours after seq {} were only in the old file, and couldn't be saved: {}",
-            options_.file,
-            acked,
-            printable(failure->what())
-        );
-        failure.reset();
-    }
-    if (failure) {
-        complain(SyncState::storage_error, *failure);
-        co_await pause(storage_backoff_.next());
-        co_return false;
-    }
-    if (!copy.empty()) {
-        spdlog::error(
-            "{}: the journal had unsent pours when it was replaced or removed; they are saved in "
-            "{} (send them with tapline-agent journal export, then tapline-central import)",
-            options_.file,
-            copy
-        );
-    }
-    keep_tries_ = 0;
-    co_return true;
 }
 
 asio::awaitable<void> Syncer::recover(Error failure) {
     if (!states_.running()) {
         co_return;
     }
-    if (failure.code() == "unknown_shape" && options_.mending.take_back) {
-        std::optional<Error> remaining = co_await take_table_back(std::move(failure));
-        if (!remaining) {
-            co_return;
-        }
-        failure = std::move(*remaining);
-    }
-    if (is_damage(failure)) {
-        co_await mend(std::move(failure));
+    std::optional<Error> remaining = co_await health_.repair(std::move(failure));
+    if (!remaining) {
         co_return;
     }
-    if (looks_odd(failure)) {
-        const std::string found = co_await look_for_damage();
-        if (!found.empty()) {
-            Error damage(ErrorKind::storage_corrupt, "damaged", options_.file + ": " + found, "");
-            co_await mend(std::move(damage));
-            co_return;
-        }
-    }
+    failure = std::move(*remaining);
     const ErrorKind kind = failure.kind();
     if (!states_.has_file() && failure.code() == "newer_revision") {
-        co_await lower(std::move(failure));
+        co_await health_.downgrade(std::move(failure));
     } else if (!states_.has_file()) {
         co_await wait_for_file(std::move(failure));
     } else if (failure.code() == "journal_closed") {
-        co_await stop_orders();
+        co_await orders_.stop();
         states_.on(SyncEvent::closed);
     } else if (failure.code() == "replaced") {
         states_.on(SyncEvent::swapped);
@@ -305,7 +224,7 @@ asio::awaitable<void> Syncer::recover(Error failure) {
     } else if (kind == ErrorKind::unreachable || kind == ErrorKind::protocol) {
         co_await wait_for_central(std::move(failure));
     } else {
-        complain(SyncState::storage_error, failure);
+        report_error(SyncState::storage_error, failure);
         co_await close_file();
         co_await pause(storage_backoff_.next());
     }
@@ -315,17 +234,8 @@ asio::awaitable<void> Syncer::wait_for_file(Error failure) {
     if (failure.kind() == ErrorKind::storage_full) {
         status_.room = Room::alarm;
     }
-    // The switch to WAL mode fails while the tap writes to the copy.
-    awaits_copy_ = awaits_copy_ || (was_missing_ && failure.kind() == ErrorKind::storage_busy);
-    complain(state_without_journal(failure), failure);
-    // A directory that was read-only when the service started may be writable again. Only a new
-    // process sees that, but one that was shut out from its start must not restart in a loop.
-    const bool shut_out = failure.code() == "shut_out";
-    const auto now = clock_.now_mono();
-    fresh_start_at_ = std::min(fresh_start_at_, shut_out ? now + shut_out_patience : now);
-    if (shut_out && now >= fresh_start_at_ && options_.fresh_start_wanted) {
-        options_.fresh_start_wanted();
-    }
+    report_error(state_without_journal(failure), failure);
+    replaced_.open_failed(failure);
     co_await pause(options_.reopen_pause);
 }
 
@@ -335,12 +245,10 @@ asio::awaitable<void> Syncer::wait_for_central(Error failure) {
         status_.asked_at.reset();
         co_return;  // the new file is opened first
     }
-    if (clock_.now_mono() >= look_at_card_at_) {
-        co_await look_at_card();
-    }
+    co_await health_.check_card_if_due();
     // A card that takes no pours is the worse of the two.
-    if (!read_only_) {
-        complain(SyncState::away, failure);
+    if (!health_.is_read_only()) {
+        report_error(SyncState::away, failure);
     }
     upkeep_.expect_ack(false);
     co_await write_down();
@@ -369,7 +277,7 @@ asio::awaitable<void> Syncer::pause_before_retry(std::chrono::milliseconds rest,
 
 /// An ack that wasn't stored is dropped: the next hello brings the cursor back.
 asio::awaitable<void> Syncer::close_file() {
-    co_await stop_orders();
+    co_await orders_.stop();
     states_.on(SyncEvent::closed);
     unwritten_.reset();
     upkeep_.closed();
@@ -377,11 +285,7 @@ asio::awaitable<void> Syncer::close_file() {
 }
 
 asio::awaitable<void> Syncer::open() {
-    if (options_.reopening.is_missing) {
-        auto look = [this] { return options_.reopening.is_missing(); };
-        awaits_copy_ = co_await run_on(store_.executor(), look);
-        was_missing_ = was_missing_ || awaits_copy_;
-    }
+    co_await replaced_.before_open();
     co_await store_.open();
     auto work = [clock = upkeep_.clock_source()](journal::Journal& journal) {
         journal.watch_clock(clock);
@@ -389,23 +293,16 @@ asio::awaitable<void> Syncer::open() {
     };
     const Opened opened = co_await store_.with(work);
     const journal::Identity& identity = opened.identity;
-    fresh_start_at_ = MonoTime::min();
-    damage_.clear();
-    check_at_ = clock_.now_mono();
     // What somebody put there may be two files in one: a -wal of another copy beside it.
     const bool put_there = states_.is(FileState::suspect);
     states_.on(identity.salvaged ? SyncEvent::opened_salvaged : SyncEvent::opened);
-    if (!opened.needs_check && !put_there) {
-        check_at_ += options_.mending.first_check;
-    }
+    health_.opened(opened.needs_check || put_there);
     // A backup that was put back isn't in WAL mode either.
-    status_.left_wal_mode = opened.left_wal_mode && !put_there && !was_missing_;
+    status_.left_wal_mode = opened.left_wal_mode && !put_there && !replaced_.was_missing();
     if (status_.left_wal_mode) {
         spdlog::error("{}: {} ({})", options_.file, left_wal_text, problem_remedy("journal_mode"));
     }
-    was_missing_ = false;
-    awaits_copy_ = false;
-    check_.notify();
+    replaced_.opened();
     position_ = Position{identity.acked_through, identity.acked_hash};
     ready_.reset();
     unmoved_.reset();
@@ -427,21 +324,21 @@ asio::awaitable<void> Syncer::open() {
     );
     enter(SyncState::starting);
     upkeep_.opened();
-    co_await start_orders();
+    co_await orders_.start();
 }
 
 asio::awaitable<void> Syncer::leave() {
     // The file may have been removed a moment ago.
     if (states_.has_file() && !states_.is(RunState::left)) {
         states_.on(SyncEvent::leaving);
-        static_cast<void>(co_await keep_unsent());
+        static_cast<void>(co_await replaced_.save_unsent(position_.seq));
     }
 }
 
 /// The last act before the process ends: nothing may be left for the writer's own checkpoint.
 asio::awaitable<void> Syncer::close() {
     co_await leave();
-    co_await stop_orders();
+    co_await orders_.stop();
     progress_.step("close", disk_limit);
     try {
         co_await write_down();
@@ -454,33 +351,13 @@ asio::awaitable<void> Syncer::close() {
     } catch (const Error& failure) {
         // Beside a busy tap the next start does it.
         if (failure.kind() != ErrorKind::storage_busy) {
-            complain(SyncState::storage_error, failure);
+            report_error(SyncState::storage_error, failure);
         }
-    }
-}
-
-/// What can be read is sent all the same; only an agent with nothing to write looks here.
-asio::awaitable<void> Syncer::look_at_card() {
-    progress_.step("look at the card", disk_limit);
-    auto work = [](journal::Journal& journal) {
-        const bool read_only = journal.read_only();
-        if (!read_only) {
-            journal.try_pour();
-        }
-        return read_only;
-    };
-    read_only_ = co_await store_.with(work);
-    look_at_card_at_ = clock_.now_mono() + card_look_period;
-    if (read_only_) {
-        const auto directory = std::filesystem::path(options_.file).parent_path();
-        complain(SyncState::storage_error, journal::read_only_error(directory, directory.string()));
     }
 }
 
 asio::awaitable<void> Syncer::wait_for_rows() {
-    if (clock_.now_mono() >= look_at_card_at_) {
-        co_await look_at_card();
-    }
+    co_await health_.check_card_if_due();
     const auto now = clock_.now_mono();
     const MonoTime hello_at = next_idle_hello();
     if (now >= hello_at) {
@@ -489,11 +366,11 @@ asio::awaitable<void> Syncer::wait_for_rows() {
     }
     if (states_.running() && states_.is(FileState::open)) {
         // Acks that don't fit on the disk are a matter for the technician, though all is sent.
-        const bool trouble = unmoved_ || unwritten_ || read_only_;
+        const bool trouble = unmoved_ || unwritten_ || health_.is_read_only();
         const SyncState rest = trouble ? SyncState::storage_error : SyncState::idle;
         enter(states_.is(LinkState::held) ? SyncState::held : rest);
     }
-    auto limit = std::chrono::milliseconds(std::min(hello_at, look_at_card_at_) - now);
+    auto limit = std::chrono::milliseconds(std::min(hello_at, health_.next_card_check()) - now);
     if (unmoved_ || unwritten_) {
         limit = std::min<std::chrono::milliseconds>(limit, full_disk_retry);
     }
@@ -507,8 +384,8 @@ asio::awaitable<void> Syncer::pause(std::chrono::milliseconds duration) {
     const FileState before = states_.file();
     status_.next_try = clock_.now_utc() + duration;
     on_change_();
-    if (awaits_copy_) {
-        co_await wait_for_copy(until);
+    if (replaced_.awaits_copy()) {
+        co_await replaced_.wait_for_copy(until, stop_);
     } else {
         while (states_.running() && states_.is(before) && clock_.now_mono() < until) {
             static_cast<void>(co_await stop_.wait(until - clock_.now_mono()));
@@ -517,15 +394,9 @@ asio::awaitable<void> Syncer::pause(std::chrono::milliseconds duration) {
     status_.next_try.reset();
 }
 
-asio::awaitable<void> Syncer::wait_for_copy(MonoTime until) {
-    // Closing a second descriptor of an open journal would drop SQLite's locks.
-    auto look = [this] { return store_.peek() == nullptr && options_.reopening.is_whole_copy(); };
-    int looks = 0;
-    while (states_.running() && looks < looks_at_whole_copy && clock_.now_mono() < until) {
-        static_cast<void>(co_await stop_.wait(copy_look_period));
-        const bool whole = co_await run_on(store_.executor(), look);
-        looks = whole ? looks + 1 : 0;
-    }
+void Syncer::request_hello() {
+    heartbeat_at_ = clock_.now_mono();
+    rows_.notify();
 }
 
 void Syncer::enter(SyncState state) {
@@ -543,7 +414,7 @@ void Syncer::enter(SyncState state) {
     on_change_();
 }
 
-void Syncer::complain(SyncState state, const Error& failure) {
+void Syncer::report_error(SyncState state, const Error& failure) {
     status_.asked_at.reset();
     const std::string text = printable(failure.what());
     if (status_.state != state || status_.last_error != text) {
@@ -566,14 +437,15 @@ void Syncer::schedule_heartbeat(std::int64_t heartbeat_s) {
     const auto hash = static_cast<std::int64_t>(std::hash<std::string>{}(status_.journal_id) >> 1U);
     const auto now = clock_.now_mono();
     const std::int64_t since = (now.time_since_epoch().count() + hash % period) % period;
-    heartbeat_at_ = now + std::chrono::milliseconds(outcome_unreported_ ? 0 : period - since);
+    heartbeat_at_ =
+        now + std::chrono::milliseconds(orders_.has_unreported_outcome() ? 0 : period - since);
     // Central shows the backlog of the last hello, so only one that reported none may stand long.
     quiet_until_ = status_.depth == 0 ? now + options_.idle_heartbeat : now;
     failing_since_.reset();
 }
 
 MonoTime Syncer::next_idle_hello() const {
-    const bool busy = states_.is(LinkState::held) || outcome_unreported_ || order_running_;
+    const bool busy = states_.is(LinkState::held) || orders_.is_busy();
     return busy ? heartbeat_at_ : std::max(heartbeat_at_, quiet_until_);
 }
 

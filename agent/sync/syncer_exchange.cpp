@@ -82,7 +82,7 @@ void Syncer::take_directives(const wire::Directives& directives) {
 
 asio::awaitable<void> Syncer::drain() {
     using asio::experimental::awaitable_operators::operator&&;
-    while (states_.may_send() && damage_.empty()) {
+    while (states_.may_send() && !health_.is_damaged()) {
         // An older central corrects an unsynchronised clock by the sample in the batch. One
         // from before an outage would move its pours by the outage's length.
         if (ready_ && clock_.now_mono() - ready_->read_at > longest_sample_age) {
@@ -221,7 +221,7 @@ asio::awaitable<void> Syncer::write_down() {
             throw;
         }
         // Pours that can still be read are sent on; the ack waits for room on the disk.
-        complain(SyncState::storage_error, failure);
+        report_error(SyncState::storage_error, failure);
         upkeep_.found_full();
         co_return;
     }
@@ -388,7 +388,7 @@ asio::awaitable<void> Syncer::follow_advice(wire::Problem problem, SyncState wai
 }
 
 asio::awaitable<void> Syncer::back_off(SyncState state, Error why, std::chrono::milliseconds rest) {
-    complain(state, why);
+    report_error(state, why);
     upkeep_.expect_ack(false);
     co_await write_down();
     if (states_.is(FileState::replaced)) {

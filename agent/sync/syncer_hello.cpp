@@ -34,11 +34,11 @@ asio::awaitable<wire::Hello> Syncer::compose_hello() {
     };
     // The outcome is read first, so that `applied` never goes with the head from before.
     auto outcome = status_.revision_order;
-    outcome_unreported_ = false;
+    orders_.mark_outcome_reported();
     wire::Hello hello = co_await store_.with(work);
     hello.user_revisions->outcome = std::move(outcome);
     hello.user_revisions->accepts_remote = status_.remote_revisions;
-    reported_head_ = hello.user_revisions->head;
+    orders_.set_reported_head(hello.user_revisions->head);
     hello.agent_version = options_.agent_version;
     hello.controller = options_.controller;
     hello.fingerprint = options_.fingerprint;
@@ -201,7 +201,7 @@ asio::awaitable<void> Syncer::write_move() {
             throw;
         }
         // Sending what can still be read is the best that can be done for a full disk.
-        complain(SyncState::storage_error, failure);
+        report_error(SyncState::storage_error, failure);
         upkeep_.found_full();
         co_return;
     }
@@ -321,6 +321,33 @@ asio::awaitable<void> Syncer::take_new_id(wire::Problem refusal) {
     status_.journal_id = granted.journal_id;
     status_.epoch = granted.epoch;
     upkeep_.wrote();
+}
+
+asio::awaitable<void> Syncer::heed(
+    std::string central, std::string minimum, std::optional<wire::UserRevisionDirectives> user
+) {
+    auto taking = orders_.take_order(user ? user->order : std::nullopt);
+    co_await std::move(taking);
+    const Raising& raising = options_.raising;
+    if (!raising.run) {
+        co_return;
+    }
+    auto work = [&raising, central, minimum, user](journal::Journal& journal) {
+        // Both this and a migration go by the path, whose directory may be gone.
+        const bool at_its_path = !journal.is_displaced();
+        if (at_its_path) {
+            raising.remember(central, minimum, user);
+        }
+        return at_its_path;
+    };
+    const bool in_place = co_await store_.with(work);
+    const bool may_try = in_place && health_.may_migrate();
+    std::string target = raising.target(status_.revision, central);
+    if (target.empty() || !may_try || !states_.running()) {
+        co_return;
+    }
+    co_await write_down();
+    co_await health_.upgrade(std::move(target));
 }
 
 }  // namespace tapline::sync

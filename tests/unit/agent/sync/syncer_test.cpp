@@ -462,7 +462,7 @@ TEST_CASE("Syncer: while idle it says hello once a heartbeat and only its four l
     const auto hellos = bar.central.hellos.size();
     bar.run(10min, 1s);
     CHECK(bar.central.hellos.size() == hellos + 10);
-    CHECK(bar.clock.sleepers() == 4);
+    CHECK(bar.clock.sleepers() == 5);
 }
 
 TEST_CASE("Syncer: the boot and each step of the clock are noted at once") {
