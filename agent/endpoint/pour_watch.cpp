@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/card_uid.hpp"
+#include "common/refusal_row.hpp"
 
 namespace tapline::endpoint {
 
@@ -54,7 +55,9 @@ PourWatch::Step PourWatch::next(const std::vector<journal::RecentPour>& recent, 
     if (pour_.central_on_hold || !pour_.is_valid) {
         return Step::stop;
     }
-    return pour_.held || now - *seen_at_ >= offer_after ? Step::offer : Step::wait;
+    // A refusal is held from the start, so its status says nothing about central.
+    const bool is_overdue = pour_.held && !pour_.client_tx_id.starts_with(refusal_id_prefix);
+    return is_overdue || now - *seen_at_ >= offer_after ? Step::offer : Step::wait;
 }
 
 void PourWatch::offer_failed(MonoTime now) {

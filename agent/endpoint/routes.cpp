@@ -110,8 +110,9 @@ asio::awaitable<Reply> Routes::authorise(http::Request request) {
     const std::int64_t debt_cents =
         debts_.debt_cents(pours->uncharged, *wanted, *grant, now.count());
     const Credit credit = subtract_debt(grant->credit, debt_cents);
+    // A refusal is followed too, because its row of 0 ml makes the backend free the visit.
+    watch_pour(*pours, *wanted, *grant, std::move(headers));
     if (debt_cents == 0 || allows_pour(credit)) {
-        watch_pour(*pours, *wanted, *grant, std::move(headers));
         co_return debt_cents == 0 ? std::move(*reply) : with_credit(std::move(*reply), credit);
     }
     ++refusals_;

@@ -112,6 +112,19 @@ class Outage(unittest.TestCase):
         self.one.endpoint.authorise(self.bob)
         self.assertFalse(os.path.exists(self.one.journal + ".tapline.booked"))
 
+    def test_guest_whose_pour_the_backend_declined_is_not_locked_in_by_the_refusal(self):
+        self.central.sigkill()
+        self.rows("UPDATE kegs SET current_volume_ml = 300")
+        self.assertEqual(self.one.pour(self.ann, 2_000), 998)
+        self.answered("rejected_insufficient_keg_volume")
+        self.assertEqual(self.one.pour(self.ann, 100), "insufficient_funds")
+        self.answered("rejected_insufficient_keg_volume", "rejected_zero_volume")
+        self.unlocked()
+        self.central_returns()
+        self.assertEqual(self.balance(self.ann), 1)
+        self.assertEqual(self.rows("SELECT sync_status FROM pours ORDER BY created_at"), [("synced",), ("rejected",)])
+        self.assertEqual(self.rows("SELECT code FROM tapline.quarantine"), [])
+
     def test_pour_that_staff_have_booked_is_not_offered_under_the_next_authorisation(self):
         self.central.sigkill()
         working = self.backend.routes[SYNC]
