@@ -74,9 +74,13 @@ SenderFacts inspect_sender(const Look& look, const std::string& journal) {
     auto reading = journal::open_for_reading(file);
     auto marked = reading.database.prepare(sql_marked_by_backend);
     facts.marked_pours = marked.bind(1, std::string_view(since)).step() ? marked.integer(0) : 0;
-    if (const auto booked = journal::read_booked_ids(file); !booked.empty()) {
+    if (const auto booked = journal::read_booked_ids(file); endpoint || !booked.empty()) {
         for (const auto& waiting : journal::read_uncharged(reading.database)) {
-            facts.booked_waiting += booked.contains(waiting.client_tx_id) ? 1 : 0;
+            if (booked.contains(waiting.client_tx_id)) {
+                ++facts.booked_waiting;
+            } else if (!waiting.quarantined && waiting.volume_ml > 0) {
+                ++facts.unpaid_waiting;
+            }
         }
     }
     if (!endpoint) {
@@ -131,6 +135,16 @@ Check evaluate_backend_fallback(const SenderFacts& facts) {
             "If the hold is over and central stays away, run: sudo rm {}",
             in_shell_quotes(facts.stale_hold_marker)
         );
+    } else if (facts.central_is_away && facts.unpaid_waiting > 0) {
+        check.verdict = Verdict::warn;
+        check.measured = fmt::format(
+            "nobody has charged {}; the backend has charged {} more",
+            counted(facts.unpaid_waiting, "waiting pour"),
+            facts.booked_waiting
+        );
+        check.what_to_do =
+            "Central charges them when it is back. Until then their guests' balances are too high, "
+            "so don't pay those out. See journalctl -u tapline-endpoint.";
     } else if (facts.booked_waiting > 0) {
         check.verdict = Verdict::warn;
         check.measured = fmt::format(
@@ -141,7 +155,7 @@ Check evaluate_backend_fallback(const SenderFacts& facts) {
     } else if (facts.booked_in_all > 0) {
         check.verdict = Verdict::ok;
         check.measured = fmt::format(
-            "the backend has charged {} in central's place since the endpoint started; none waits",
+            "the backend has accepted {} since the endpoint started, and central has them all",
             counted(facts.booked_in_all, "pour")
         );
     }
@@ -195,8 +209,8 @@ Group sender_group(
         const auto agents = service::living_agents(settings.status_file, process_environment());
         const auto agent = service::served_by(agents, journal);
         const auto file = journal::real_journal_path(journal);
-        if ((!agent || agent->journal.state == sync::SyncState::away) &&
-            journal::has_hold_marker(file)) {
+        facts.central_is_away = !agent || agent->journal.state == sync::SyncState::away;
+        if (facts.central_is_away && journal::has_hold_marker(file)) {
             facts.stale_hold_marker = journal::hold_marker_path(file);
         }
         tell(evaluate_endpoint(facts));

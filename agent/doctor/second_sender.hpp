@@ -21,8 +21,10 @@ struct SenderFacts {
     std::optional<std::int64_t> intercepted_seq;  ///< a guest's pour that the endpoint intercepted
     std::int64_t marked_pours = 0;    ///< recent pours that carry an answer of the backend
     std::int64_t booked_waiting = 0;  ///< charged by the backend, and not yet known to central
-    std::string stale_hold_marker;    ///< its path, if central went away during a hold
-    std::int64_t booked_in_all = 0;   ///< since the endpoint started
+    std::int64_t unpaid_waiting = 0;  ///< charged by nobody
+    bool central_is_away = false;
+    std::string stale_hold_marker;   ///< its path, if central went away during a hold
+    std::int64_t booked_in_all = 0;  ///< since the endpoint started
 
     [[nodiscard]] bool redirected() const { return !endpoint_url.empty() && direct.empty(); }
 };

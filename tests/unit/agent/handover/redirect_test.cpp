@@ -80,6 +80,16 @@ TEST_CASE("An endpoint that doesn't read the journal fails its check", "[handove
     CHECK(evaluate_endpoint(facts).verdict == doctor::Verdict::ok);
 }
 
+TEST_CASE("The doctor warns of pours that nobody has charged in an outage", "[handover]") {
+    doctor::SenderFacts facts;
+    facts.booked_in_all = 2;
+    facts.unpaid_waiting = 3;
+    CHECK(evaluate_backend_fallback(facts).verdict == doctor::Verdict::ok);
+    facts.central_is_away = true;
+    CHECK(evaluate_backend_fallback(facts).verdict == doctor::Verdict::warn);
+    CHECK_THAT(evaluate_backend_fallback(facts).measured, Catch::Contains("3 waiting pours"));
+}
+
 TEST_CASE("The doctor warns while pours that the backend has charged wait", "[handover]") {
     doctor::SenderFacts facts;
     CHECK(evaluate_backend_fallback(facts).verdict == doctor::Verdict::skip);
