@@ -90,6 +90,7 @@ void release_visits(
         return;
     }
     std::map<std::pair<std::string, std::int64_t>, const RowReview*> last;
+    Releases releases;
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const RowReview& row = review.rows[i];
         // Whoever settled or booked a pour has also ended its authorisation.
@@ -97,9 +98,13 @@ void release_visits(
                            rows[i].prior_booking || row.match.authorisation_booked;
         if (row.session && !ended) {
             last[{row.session->visit_id, row.session->tap_id}] = &row;
+        } else if (row.session && rows[i].reopened_us) {
+            // Staff booked it under a later authorisation, so nothing fills its own row.
+            releases.add(
+                row.session->visit_id, row.session->tap_id, std::nullopt, rows[i].reopened_us
+            );
         }
     }
-    Releases releases;
     for (const auto& [key, row] : last) {
         // If the rules can't list authorisations, `release` itself finds the abandoned ones.
         const auto started_us =

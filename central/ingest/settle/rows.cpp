@@ -339,6 +339,7 @@ void queue_rows(
         rows[i].claims_booking = false;
         rows[i].booked = false;
         rows[i].prior_booking.reset();
+        rows[i].reopened_us.reset();
         rows[i].authorised_us.reset();
         rows[i].narrowed.reset();
     }

@@ -110,6 +110,17 @@ TEST_CASE("A pour that the backend has refused is charged in its own row", "[boo
     CHECK(f.bar.text("SELECT string_agg(sync_status, ' ') FROM pours") == "synced synced");
 }
 
+TEST_CASE("A refused pour that staff then book leaves no pending row", "[booking]") {
+    BookingFixture f;
+    f.pour_at(10, "a", 400);
+    f.sync_at(14, "a", 400, true);
+    f.backend.authorise(1, 1, evening(15), "0.01");
+    f.book_at(60, 400);
+    f.deliver();
+    f.check_books(400);
+    CHECK(f.receipt_flags() == "booked_by_staff");
+}
+
 TEST_CASE("The old loop's pours get receipts, and those that it left unpaid wait", "[booking]") {
     BookingFixture f;
     const bool before_setup = GENERATE(true, false);

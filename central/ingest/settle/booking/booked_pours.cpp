@@ -117,6 +117,7 @@ void find_prior_bookings(
             const bool is_new = legacy_status.value_or("new") == "new" && !rows[i].hold_back;
             if (is_new || options.operator_decided) {
                 refused.text(booking.key());
+                rows[i].reopened_us = booking.mapped().authorised_us;
             }
         }
     }

@@ -42,6 +42,8 @@ struct SettleRow {
     bool booked = false;          ///< book_rows() has inserted its row, under pour_id
     /// Its Charge then only describes this booking, and nothing but the receipt is written.
     std::optional<PriorBooking> prior_booking{};
+    /// When it was authorised, if the backend had refused it and its row is pending again.
+    std::optional<std::int64_t> reopened_us{};
     /// Stands in for the pour's time if the tap's clock can't be trusted.
     std::optional<std::int64_t> authorised_us{};
     std::optional<PourTime> narrowed{};  ///< set if the bar's records say more than `time`
