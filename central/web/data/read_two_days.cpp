@@ -24,7 +24,7 @@ LEFT JOIN unnest($1::text[], $2::timestamptz[], $3::timestamptz[], $4::timestamp
 )sql";
 
 // {0} the rules' `pours`, {1} the type of keys, {2} the receipts, {3} whether an edit is accepted,
-// {4} the joins; $5 and $6 the span of all yesterdays, in seconds
+// {4} the joins, {5} before_setup_sql or nothing; $5 and $6 the span of all yesterdays, in seconds
 //
 // Every revision indexes settled_at, and settling believes an unchecked clock that is up to a day
 // ahead. Pours that are today's in every bar skip the costly lookup in the bar's table. Other days
@@ -41,14 +41,21 @@ FROM (
         (p.ml::int, p.amount::numeric) IS DISTINCT FROM (r.volume_ml, r.amount) AND NOT {3} AS is_altered
     FROM {2} r LEFT JOIN ({0}
     ) AS p (id, tap, payer, keg, ml, amount, poured, made) ON p.id::{1} = r.pour_id
-    WHERE r.settled_at >= to_timestamp($5::bigint - 86400)
+    WHERE (r.settled_at >= to_timestamp($5::bigint - 86400){5})
     AND coalesce(r.corrected_at >= to_timestamp($5::bigint) AND r.corrected_at < to_timestamp($6::bigint), true)
     UNION ALL
     SELECT r.journal_id, r.corrected_at, r.volume_ml, r.sold_ml, r.sold_amount, r.is_corrected, NULL, NULL, false FROM {2} r
-    WHERE r.settled_at >= to_timestamp($6::bigint - 86400) AND r.corrected_at >= to_timestamp($6::bigint)
+    WHERE (r.settled_at >= to_timestamp($6::bigint - 86400){5}) AND r.corrected_at >= to_timestamp($6::bigint)
 ) x {4}
 GROUP BY 1, 2
 )sql";
+
+// Pours that the bar booked before the setup have no time of settling. Reading them takes long, so
+// only a fleet that is newer than $1 does.
+constexpr std::string_view before_setup_sql =
+    " OR r.settled_at IS NULL AND r.corrected_at IS NOT NULL";
+constexpr std::string_view older_device_sql =
+    "SELECT FROM tapline.controller WHERE first_seen < to_timestamp($1::bigint) LIMIT 1";
 
 struct DaySums {
     std::string bar;
@@ -139,7 +146,8 @@ class TwoDaysReader {
             source_.key_type,
             receipts,
             source_.has_charge_records ? edit_accepted_sql : "false",
-            joins("x.journal_id", "x.at")
+            joins("x.journal_id", "x.at"),
+            source_.session.query(older_device_sql, from_s_).empty() ? before_setup_sql : ""
         );
         pg::Result rows;
         const auto run = [&] { rows = query(sql, from_s_, until_s_); };

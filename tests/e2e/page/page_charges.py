@@ -117,6 +117,14 @@ class Charges(PageCase):
         self.assertIn("today 1.90", page.text("headline-money"))
         self.assertRegex(site.get("/takings?from=today").text(), "0.40 L.*1.90")
 
+    def test_pours_from_before_the_setup_count_on_its_first_days(self):
+        for day in (0, 1):
+            self.tap.pour(volume_ml=300, at=local_time("yesterday", 7) + datetime.timedelta(days=day))
+        self.sql("UPDATE tapline.receipt SET settled_at = NULL")
+        page = self.serve().get("/")
+        self.assertIn("today 0.30 L", page.text("headline-volume"))
+        self.assertIn("0.30 L", page.text("yesterday"))
+
     def test_names_need_the_grant_and_the_role_and_a_doubtful_pour_offers_its_candidates(self):
         boris = add_guest(self.stage.cluster, "Boris", "Berg", "BB01")
         add_guest(self.stage.cluster, "Clara", "Berg", "CC01")
