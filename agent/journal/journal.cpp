@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <string_view>
+#include <thread>
 #include <utility>
 
 #include <fmt/format.h>
@@ -241,7 +242,35 @@ class SqliteJournal final : public Journal {
 
     bool is_displaced() const override { return files_.is_displaced(); }
 
-    std::string keep_unsent(Seq acked) override { return unsent_.save(acked); }
+    std::string keep_unsent(Seq acked) override {
+        std::string copy = unsent_.save(acked);
+        finish_checkpoint_of_removed_wal();
+        return copy;
+    }
+
+    /// A reader, such as our own damage check, lets a checkpoint copy only some pages. Once the
+    /// removed -wal is closed, the file would then be damaged.
+    void finish_checkpoint_of_removed_wal() {
+        constexpr int max_tries = 20;
+        constexpr std::chrono::milliseconds pause{100};
+        if (!checkpointer_ || !files_.others_need_checkpoint() ||
+            database_.split() != FileSplit::none) {
+            return;
+        }
+        try {
+            for (int tries = 0; tries < max_tries; ++tries) {
+                static_cast<void>(copy_back());
+                if (const auto index = database_.wal_index();
+                    !index || index->copied >= index->pages) {
+                    return;
+                }
+                std::this_thread::sleep_for(pause);
+            }
+        } catch (const Error& error) {
+            // The next opening checks the file, and salvages it if need be.
+            spdlog::warn("the removed -wal can't be copied back: {}", error.what());
+        }
+    }
 
     void set_spare_directory(const std::filesystem::path& directory) override {
         unsent_.set_spare_directory(directory);

@@ -90,6 +90,28 @@ TEST_CASE("an empty file without a -wal, or with an empty one, is as it was") {
     CHECK(journal::Journal::open(file)->counts().max_seq == 0);
 }
 
+TEST_CASE("A checkpoint that a reader has cut short is finished before a removed -wal is closed") {
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    make_known_journal(file, {in_the_file, 20, 20});
+    auto journal = journal::Journal::open(file);
+    {
+        journal::Database reader(file);
+        reader.exec("BEGIN; SELECT count(*) FROM pours");
+        journal::Database(file).exec("INSERT INTO pours (client_tx_id) VALUES ('after the reader')"
+        );
+        fs::remove(file.string() + "-wal");
+        CHECK_FALSE(journal->swapped());
+        CHECK_FALSE(journal->keep_unsent(20).empty());  // It doesn't wait for ever.
+    }
+    static_cast<void>(journal->keep_unsent(20));
+    journal.reset();
+    CHECK(Plain(file).one("PRAGMA integrity_check") == "ok");
+    CHECK(
+        Plain(file).one("SELECT count(*) FROM pours WHERE client_tx_id = 'after the reader'") == "1"
+    );
+}
+
 TEST_CASE("a -wal that somebody removed is another file, once all that was seen is acked") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";
