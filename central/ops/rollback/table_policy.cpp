@@ -36,15 +36,8 @@ constexpr TablePolicy all_table_policies[] = {
          .filter = stored_outside_steps_sql,
          .is_setting = true}
     ),
-    reported(
-        "tapline.accepted_difference",
-        OnRestore::keep_backup,
-        {.name = "accepted-drift",
-         .key = "object, digest",
-         .made_at = "accepted_at",
-         .description = "format('accepted a difference in %s (%s)', object, reason)",
-         .is_setting = true}
-    ),
+    // `check` reports a difference again if the restored schema still has it.
+    {"tapline.accepted_difference", OnRestore::keep_backup},
 
     // Later backups and holds belong to the database that is replaced.
     {"tapline.backup", OnRestore::keep_backup},
