@@ -25,9 +25,12 @@ constexpr int connection_tries = 3;
 
 /// One try a second.
 pg::Session connect_within(const ChangeContext& context, std::int64_t tries) {
+    // A reused connection wouldn't show that the server refuses new ones.
+    pg::ConnectOptions fresh = context.connect;
+    fresh.idle.reset();
     for (;;) {
         try {
-            return pg::Session(context.connect);
+            return pg::Session(fresh);
         } catch (const Error&) {
             if (--tries <= 0) {
                 throw;

@@ -84,6 +84,8 @@ Judgement ChangeWatch::inspect() {
 
 Judgement ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool>* stop) {
     const Health released = measure();
+    // A reused connection wouldn't show that the server refuses new ones.
+    connect_.idle.reset();
     const auto end = std::chrono::steady_clock::now() + length;
     const auto pause = std::max(shortest_pause, length / max_polls);
     Judgement last;
