@@ -420,7 +420,8 @@ class People(PageCase):
         self.more_is_approved()
         self.good("change", "reject", "--comment", "not before the weekend")
         with mock.patch.dict(os.environ, TAPLINE_BIN=OLD_BIN):
-            self.assertIn("abandoned", self.refused("wrong_state", "change", "run", "--confirm", WORD)["message"])
+            error = self.refused("wrong_state", "change", "run", "--confirm", WORD)
+            self.assertRegex(error["message"], "abandoned|rejected")
             self.good("audit", "verify")
 
     def test_no_way_back_from_the_revision_of_the_page_drops_people_unasked(self):

@@ -9,7 +9,7 @@ import unittest
 from lab import must, wait_until
 from lab.change_case import revision
 from lab.long_run import only_long
-from lab.old_release import needs_067108c3, needs_old_release, old_program
+from lab.old_release import OLD_RELEASE, needs_067108c3, needs_old_release, old_program
 from lab.programs import ROOT, clean_environment
 from lab.rekey_case import SMALL, RekeyCase
 
@@ -164,11 +164,12 @@ class OldRelease(RekeyCase):
         self.create(SMALL)
         for name, to, key in ("rekey1", "bigint", "guest_id"), ("rekey2", "uuid", "guest_uuid"):
             head, schema = self.head(), self.dump()
+            last = f"{name}_promote1" if OLD_RELEASE == "067108c3" else f"{name}_promote"
             for words in (("rekey", "write", "guests,cards", "--to", to, "--dir", self.files),
-                          self.moving("upgrade", f"{name}_promote1")):
+                          self.moving("upgrade", last)):
                 done = self.old(*words)
                 self.assertEqual(done.returncode, 0, done.stderr)
-            self.assertEqual((self.good("rekey", "status")["revision"], self.findings()), (f"{name}_promote1", set()))
+            self.assertEqual((self.good("rekey", "status")["revision"], self.findings()), (last, set()))
             self.down(head, "--discard-rows")
             self.assertEqual(self.dump(), schema)
             self.up(f"{name}_promote")
