@@ -9,6 +9,7 @@
 
 #include "agent/journal/check.hpp"
 #include "agent/journal/schema/adoption/adopt.hpp"
+#include "agent/journal/schema/probe/write_probe.hpp"
 #include "agent/journal/schema/sql/fence.hpp"
 #include "agent/journal/schema/sql/writer_statements.hpp"
 #include "tests/sqlite/files.hpp"
@@ -131,6 +132,40 @@ TEST_CASE("a trigger that swallows what one release writes is found by what its 
     const auto before = bytes_of(dir.path());
     CHECK(refusal_of([&] { journal::adopt(file); }).code == "unknown_shape");
     CHECK(bytes_of(dir.path()) == before);
+}
+
+TEST_CASE("Adoption refuses only the triggers that are in an ordinary pour's way") {
+    const auto code_with = [](const std::string& event, const std::string& body) {
+        const TempDir dir;
+        const auto file = dir / "local_journal.db";
+        make_journal(file, "gen8", 3);
+        Plain(file).exec(fmt::format("CREATE TRIGGER own {} BEGIN {}; END", event, body));
+        return refusal_of([&] { journal::adopt(file); }).code;
+    };
+    const std::string refuse = "SELECT RAISE(ABORT, 'no')";
+    const std::string rewrite = "UPDATE pours SET status = 'failed' WHERE rowid = NEW.rowid";
+    const std::string on_confirm = "AFTER UPDATE ON pours WHEN NEW.status = 'confirmed'";
+    CHECK(code_with(on_confirm + " AND OLD.status = 'held'", refuse) == "unknown_shape");
+    CHECK(code_with(on_confirm, rewrite) == "unknown_shape");
+    CHECK(code_with("AFTER INSERT ON pours", rewrite) == "unknown_shape");
+    CHECK(code_with("BEFORE UPDATE ON pours WHEN OLD.status = 'quarantined'", refuse).empty());
+    CHECK(code_with("BEFORE INSERT ON pours WHEN NEW.volume_ml > 200", refuse).empty());
+}
+
+TEST_CASE("A parameter of unknown meaning doesn't trip a user revision's check") {
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    make_journal(file, "gen8", 3);
+    journal::adopt(file);
+    journal::Database database(file);
+    const journal::Transaction rolled_back(database);
+    database.exec(
+        "CREATE TRIGGER own BEFORE INSERT ON pours WHEN NEW.volume_ml > 5000 BEGIN SELECT "
+        "RAISE(ABORT, 'no'); END"
+    );
+    const std::string sql = "INSERT INTO pours (client_tx_id, volume_ml) SELECT 'a', ?";
+    const auto input = journal::invented_input(database, journal::read_statements({sql}));
+    CHECK_NOTHROW(journal::require_probes(database, input, {sql}));
 }
 
 TEST_CASE("every release's statements work on an adopted journal as the rehearsal sends them") {

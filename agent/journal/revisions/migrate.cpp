@@ -14,10 +14,10 @@
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/wal_mode.hpp"
 #include "agent/journal/revisions/chain_checks.hpp"
+#include "agent/journal/revisions/probe_input.hpp"
 #include "agent/journal/revisions/rehearsal_copy.hpp"
 #include "agent/journal/revisions/runner.hpp"
 #include "agent/journal/revisions/sandbox.hpp"
-#include "agent/journal/revisions/write_probe.hpp"
 #include "agent/journal/schema/schema_run.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/revision/user_revisions.hpp"
@@ -103,7 +103,8 @@ RunContext Migrator::context_of(const Migration& migration) {
     }
     // A tap that can't pour will never show that it has stopped using a column.
     database_.wait_for_readers();
-    const auto may_work = required_probes(run_probes(database_, {}, true));
+    const auto may_work =
+        required_probes(run_probes(database_, sampled_input(database_, {}), true));
     const bool tap_writes = may_work.contains(std::string(inferred_insert));
     context.keeps_defaults = migration.kind == Migration::Kind::downgrade && tap_writes &&
                              may_work.contains(std::string(status_change));
@@ -330,7 +331,7 @@ void probe_tap_writes(const fs::path& file, const std::vector<std::string>& writ
     const Transaction rolled_back(database, Manners::readers_first);
     database.set_deadline(std::chrono::steady_clock::now() + migration_deadline / 2);
     try {
-        require_probes(database, registered, saved_probes(database));
+        require_probes(database, sampled_input(database, registered), saved_probes(database));
     } catch (const Error& error) {
         // A pour that the agent can't mark closes the tap too.
         if (error.code() == "breaks_agent") {

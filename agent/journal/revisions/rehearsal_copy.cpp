@@ -8,17 +8,13 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/schema/adoption/rehearse.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 
 namespace tapline::journal {
 
 Database make_rehearsal_copy(Database& journal, const std::filesystem::path& directory) {
-    const auto file = directory / "journal.db";
-    journal.prepare("VACUUM INTO ?1").bind(1, file.string()).run();
-    OpenOptions options;
-    options.shown_as = journal.file();
-    Database copy(file, options);
-    copy.exec("PRAGMA synchronous=OFF");
+    Database copy = open_scratch_copy(journal, directory);
     copy.exec(sql_small_cache);
     drop_capture(copy);
     copy.exec(fmt::format(

@@ -10,8 +10,8 @@
 #include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/revisions/batch_step.hpp"
+#include "agent/journal/revisions/probe_input.hpp"
 #include "agent/journal/revisions/shadow.hpp"
-#include "agent/journal/revisions/write_probe.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/log.hpp"
 #include "common/row_hash.hpp"
@@ -270,7 +270,7 @@ void Runner::guarded(const StatementGroup& group, const Action& change) {
     const auto used = columns_in_use(database_);
     change();
     note_unused(database_, used);
-    require_probes(database_, context_.registered, probes_);
+    require_probes(database_, sampled_input(database_, context_.registered), probes_);
 }
 
 void Runner::commit_group(const StatementGroup& group, std::optional<milliseconds> limit) {
@@ -413,7 +413,9 @@ RunResult Runner::run(const std::set<std::size_t>& slow_groups) {
         // A downgrade can't wait for slow probes, because it may remove the trigger that slows
         // them.
         const bool upgrades = migration_.kind == Migration::Kind::upgrade;
-        const auto before = run_probes(database_, context_.registered, lock_limit_ || !upgrades);
+        const auto before = run_probes(
+            database_, sampled_input(database_, context_.registered), lock_limit_ || !upgrades
+        );
         if (upgrades) {
             require_finished(before);
         }

@@ -109,16 +109,6 @@ bool revision_may(const SqlAction& action) {
     }
 }
 
-bool is_sql_error(const Error& error) {
-    return error.code() == "sqlite" || error.code() == "constraint";
-}
-
-std::string reason_of(const Database& database, const Error& error) {
-    std::string_view reason = error.what();
-    take_prefix(reason, database.file().string() + ": ");
-    return std::string(reason);
-}
-
 PoursAccess sandboxed(
     Database& database,
     const StatementInfo& info,

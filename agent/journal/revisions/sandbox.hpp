@@ -29,11 +29,6 @@ void check_statement(const StatementInfo& info);
 
 [[nodiscard]] bool revision_may(const SqlAction& action);
 
-/// Whether SQLite rejected the SQL or its data, as opposed to a problem of the disk or a lock.
-[[nodiscard]] bool is_sql_error(const Error& error);
-/// The error's message without the file's name.
-[[nodiscard]] std::string reason_of(const Database& database, const Error& error);
-
 struct PoursAccess {
     bool uses_rows = false;  ///< it reads or updates pours, other than for ALTER TABLE or an index
     std::set<std::string> updated_columns;

@@ -8,10 +8,10 @@
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/revisions/chain_checks.hpp"
+#include "agent/journal/revisions/probe_input.hpp"
 #include "agent/journal/revisions/rehearsal_copy.hpp"
 #include "agent/journal/revisions/runner.hpp"
 #include "agent/journal/revisions/statements.hpp"
-#include "agent/journal/revisions/write_probe.hpp"
 #include "agent/journal/schema/sql/schema_diff.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -145,13 +145,15 @@ std::vector<VerifiedRevision> verify_chain(
             return results;
         }
     }
-    const auto may_work = required_probes(run_probes(database, registered, true));
-    for (const auto& statement : registered) {
-        if (!results.empty() && !may_work.contains(statement.sql)) {
+    for (const auto& probe : run_probes(database, sampled_input(database, registered), true)) {
+        if (!results.empty() && probe.statement && probe.statement->registered &&
+            probe.outcome != ProbeOutcome::passed) {
             results.back().notes.push_back(fmt::format(
-                "{} doesn't work at any of these revisions: {}",
-                statement.name,
-                printable(statement.sql)
+                "{} {}: {}",
+                probe.statement->name,
+                probe.outcome == ProbeOutcome::failed ? "doesn't work at any of these revisions"
+                                                      : "couldn't be tested in time",
+                printable(probe.name)
             ));
         }
     }

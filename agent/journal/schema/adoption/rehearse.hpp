@@ -2,8 +2,6 @@
 #pragma once
 
 #include <filesystem>
-#include <map>
-#include <string>
 #include <string_view>
 #include <vector>
 
@@ -12,24 +10,20 @@
 
 namespace tapline::journal {
 
-/// The values that a rehearsal binds, by WriterStatement::columns.
-[[nodiscard]] const std::map<std::string, Value>& plausible_values();
+/// Copies the journal into the directory and opens the copy, which is never synced.
+[[nodiscard]] Database open_scratch_copy(Database& journal, const std::filesystem::path& directory);
 
-/// Upgrades the copy to `target`, which may be where it is already. Throws
-///   refused/"breaks_writer"       a statement of a release, or a registered one, worked before and
-///                                 doesn't after: it fails, or reaches no row
-///   FileError{"unknown_shape"}    the upgrade doesn't go through, or the newest release can't
-///   write
-///   refused/"writer_sql_forbidden", "writer_sql_slow"   a registered statement does what it may
-///                                 not, or takes too long (fence.hpp)
-/// Every statement runs in a transaction of the copy and is rolled back. Returns what is to be said
-/// of the registered ones though it stops nothing: an INSERT without its columns, a statement that
-/// works neither before nor after.
+/// Upgrades the copy to `target`, which may be where it is already. Returns findings about
+/// registered statements that don't stop the upgrade, such as an INSERT without a column list.
+///
+/// Throws as require_no_regression(); FileError{"unknown_shape"} if the upgrade fails, or the
+/// newest release or the agent can't write after it; and refused/"writer_sql_forbidden" or
+/// "writer_sql_slow" if a registered statement exceeds the limits in fence.hpp.
 std::vector<Difference> rehearse(
     Database& copy, std::string_view target, const std::vector<WriterStatement>& registered
 );
 
-/// The same for a file of ours that is open: on a VACUUM INTO copy of it.
+/// Does the same on a scratch copy of an open journal.
 std::vector<Difference> rehearse_open(
     Database& live, std::string_view target, const std::vector<WriterStatement>& registered
 );

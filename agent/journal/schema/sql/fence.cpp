@@ -116,4 +116,14 @@ int Fence::ask(
     return SQLITE_DENY;
 }
 
+bool is_sql_error(const Error& error) {
+    return error.code() == "sqlite" || error.code() == "constraint";
+}
+
+std::string reason_of(const Database& database, const Error& error) {
+    std::string_view reason = error.what();
+    take_prefix(reason, database.file().string() + ": ");
+    return std::string(reason);
+}
+
 }  // namespace tapline::journal

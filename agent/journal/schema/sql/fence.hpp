@@ -62,4 +62,9 @@ class Fence {
     int value_bytes_before_ = 0;
 };
 
+/// Whether SQLite rejected the SQL or its data, as opposed to a problem of the disk or a lock.
+[[nodiscard]] bool is_sql_error(const Error& error);
+/// The error's message without the file's name.
+[[nodiscard]] std::string reason_of(const Database& database, const Error& error);
+
 }  // namespace tapline::journal
