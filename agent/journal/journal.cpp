@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <string_view>
-#include <thread>
 #include <utility>
 
 #include <fmt/format.h>
@@ -17,7 +16,6 @@
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/mount.hpp"
-#include "agent/journal/file/opened_files.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/reserve.hpp"
 #include "agent/journal/file/restored.hpp"
@@ -35,17 +33,16 @@
 #include "agent/journal/pours/salvage_notes.hpp"
 #include "agent/journal/pours/witness.hpp"
 #include "agent/journal/reading.hpp"
+#include "agent/journal/replacement_monitor.hpp"
 #include "agent/journal/revisions/revision_log.hpp"
 #include "agent/journal/schema/added_columns.hpp"
 #include "agent/journal/schema/drift_log.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
-#include "agent/journal/schema/ledger.hpp"
 #include "agent/journal/schema/repair/altered_table.hpp"
-#include "agent/journal/schema/repair/damage_check.hpp"
 #include "agent/journal/schema/repair/own_objects.hpp"
 #include "agent/journal/schema/sql/extras.hpp"
 #include "agent/journal/schema/step_tables.hpp"
-#include "agent/journal/unsent_backup.hpp"
+#include "agent/journal/schema_guard.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
 #include "common/system/clock.hpp"
@@ -70,7 +67,6 @@ constexpr std::string_view sql_newest_taps =
     "SELECT tap_id FROM poured WHERE n * 10 >= (SELECT max(n) FROM poured) ORDER BY tap_id";
 constexpr std::string_view sql_change_id = "UPDATE tapline_journal SET journal_id = ?1, epoch = ?2";
 constexpr std::string_view sql_journal_mode_now = "PRAGMA journal_mode";
-constexpr std::string_view sql_use_wal = "PRAGMA journal_mode=WAL";
 
 /// What finds somebody writing is done a moment later; other journals wait for this thread, too.
 constexpr std::chrono::milliseconds patience_with_writers{500};
@@ -81,60 +77,18 @@ constexpr std::int64_t longest_wal_in_little_room = 64;
 /// Longer only after somebody kept it from being reset: the writer itself copies back 1000 pages.
 constexpr std::int64_t usual_wal_bytes = std::int64_t{5} << 20U;
 
-void refuse_lost_end(Database& database) {
-    if (const auto lost = lost_end(database); !lost.empty()) {
-        throw damaged_error(fmt::format("{}: {}", database.file().string(), lost));
-    }
-}
-
-void refuse_altered(Database& database) {
-    if (is_altered(database)) {
-        throw unknown_shape(database.file(), recognise(database));
-    }
-}
-
-/// The first check needs a missing trigger as its sign of deleted pours, so it comes before the
-/// repair. The second finds a pour that was deleted between the two.
-void guard_pours(Database& database, const std::string& revision) {
-    refuse_altered(database);
-    refuse_lost_end(database);
-    put_back_guards(database, revision);
-    if (!has_guards(database)) {
-        refuse_altered(database);
-    }
-    refuse_lost_end(database);
-}
-
-/// Where each journal revision begins; a batch never crosses such a line.
-std::vector<std::pair<Seq, std::string>> revision_lines(Database& database) {
-    std::vector<std::pair<Seq, std::string>> lines;
-    const auto journal_revisions =
-        journal_lineage().with_descendants({std::string(first_journal_revision)});
-    for (const auto& entry : read_ledger(database)) {
-        if (!journal_revisions.contains(entry.revision)) {
-            continue;
-        }
-        std::erase_if(lines, [&](const auto& line) { return line.second == entry.revision; });
-        if (entry.direction != "downgrade") {
-            lines.emplace_back(entry.first_seq, entry.revision);
-        }
-    }
-    return lines;
-}
-
 class SqliteJournal final : public Journal {
   public:
     enum class Access { look, work };
 
     /// name: the path as it was given, perhaps through symbolic links.
     SqliteJournal(const std::filesystem::path& file, std::filesystem::path name, Access access)
-        : name_(std::move(name)),
-          restored_(is_newer_than_its_lock(file)),
+        : restored_(is_newer_than_its_lock(file)),
           lock_(access == Access::work ? std::make_unique<FileLock>(file) : nullptr),
           main_(key_of(file)),
           database_(lock_ ? Database(after_last_stop(file, *lock_)) : open_to_look(file)),
           left_wal_mode_(database_.text(sql_journal_mode_now) != "wal" && !restored_),
-          revisions_(check_revision(database_, access)),
+          revisions_(check_revision(database_, access == Access::work)),
           rows_(database_),
           cursor_(database_),
           witness_(file, rows_, cursor_),
@@ -146,11 +100,11 @@ class SqliteJournal final : public Journal {
           acked_at_start_(cursor_.read().acked_through),
           acked_before_(last_remembered_ack(database_)),
           salvaged_(salvage_epoch_due(database_) || drift_epoch_due(database_)),
-          files_(database_, main_),
-          unsent_(database_, rows_, files_) {
+          replacement_({database_, rows_, cursor_, witness_}, std::move(name), main_) {
         read_drift();
         if (access == Access::work) {
             checkpointer_.emplace(database_);
+            replacement_.set_checkpoint([this] { copy_back(); });
             reserve_.keep();
             unless_busy([this] { static_cast<void>(heal_settled()); });
             database_.set_busy_timeout(patience_with_writers);
@@ -192,88 +146,19 @@ class SqliteJournal final : public Journal {
     bool left_wal_mode() const override { return left_wal_mode_; }
 
     bool swapped() override {
-        files_.withdraw_unused_shm();
-        const FileSplit split = database_.split();
-        if (split == FileSplit::blocks_reads) {
-            static_cast<void>(keep_unsent(witness_.known().acked_through));
-            return true;
+        const FileState state = replacement_.poll();
+        if (state == FileState::in_place) {
+            unless_busy([this] { keep_guards(); });
         }
-        // The other program may reset the -wal under us, and no error of a read must end our stay.
-        if (split == FileSplit::blocks_writes && files_.has_its_name()) {
-            return files_.should_leave(true);
-        }
-        const Seq acked = cursor_.read().acked_through;
-        const Seq newest = rows_.max_seq();
-        if (files_.is_still_used()) {
-            save_removed(acked);
-            return false;
-        }
-        if (files_.lost_wal() && files_.has_its_name()) {
-            static_cast<void>(unsent_.renew(acked));
-        }
-        if (checkpointer_ && files_.others_need_checkpoint()) {
-            try {
-                static_cast<void>(copy_back());
-            } catch (const Error&) {  // NOLINT(bugprone-empty-catch): the next checkpoint reports
-                                      // it
-            }
-        }
-        const bool gone = !key_of(database_.file());
-        const bool lost = gone || files_.lost_journal();
-        // `rm` takes the files one by one, so the journal may have gone since the first look.
-        if (lost && files_.is_still_used()) {
-            save_removed(acked);
-            return false;
-        }
-        if (sends_last_pours(acked)) {
-            return false;
-        }
-        if (gone) {
-            // The syncer may be waiting for central, and a kill meanwhile would lose the file.
-            static_cast<void>(keep_unsent(acked));
-        }
-        if (lost || !witness_.is_ours() || newest < acked || files_.should_leave(newest == acked) ||
-            follows_link(newest == acked)) {
-            return true;
-        }
-        unless_busy([this] { keep_guards(); });
-        return false;
+        return state == FileState::reopen;
     }
 
-    bool is_displaced() const override { return files_.is_displaced(); }
+    bool is_displaced() const override { return replacement_.is_displaced(); }
 
-    std::string keep_unsent(Seq acked) override {
-        std::string copy = unsent_.save(acked);
-        finish_checkpoint_of_removed_wal();
-        return copy;
-    }
-
-    /// A reader, such as our own damage check, lets a checkpoint copy only some pages. Once the
-    /// removed -wal is closed, the file would then be damaged.
-    void finish_checkpoint_of_removed_wal() {
-        constexpr int max_tries = 20;
-        constexpr std::chrono::milliseconds pause{100};
-        if (!checkpointer_ || !files_.others_need_checkpoint() ||
-            database_.split() != FileSplit::none) {
-            return;
-        }
-        try {
-            for (int tries = 0; tries < max_tries; ++tries) {
-                static_cast<void>(copy_back());
-                if (const auto index = database_.wal_index();
-                    !index || index->copied >= index->pages) {
-                    return;
-                }
-                std::this_thread::sleep_for(pause);
-            }
-        } catch (const Error& error) {
-            // The next opening checks the file, and salvages it if need be.
-            spdlog::warn("the removed -wal can't be copied back: {}", error.what());
-        }
-    }
+    std::string keep_unsent(Seq acked) override { return replacement_.save_unsent(acked); }
 
     void set_spare_directory(const std::filesystem::path& directory) override {
-        unsent_.set_spare_directory(directory);
+        replacement_.set_spare_directory(directory);
     }
 
     std::optional<wire::Batch> next_batch(Seq after, const RowHash& previous, BatchLimits limits)
@@ -345,59 +230,6 @@ class SqliteJournal final : public Journal {
         }
     }
 
-    void save_removed(Seq acked) {
-        const std::string copy = unsent_.renew(acked);
-        if (!std::exchange(removed_told_, true)) {
-            spdlog::error(
-                "{}: it was replaced or removed, and the tap's program still pours into the old "
-                "file. The agent sends pours from the old file until that program is restarted. "
-                "Run `sudo tapline-agent status` before you restart it{}{}",
-                database_.file().string(),
-                copy.empty() ? "" : ". The pours that central doesn't have yet are also in ",
-                copy
-            );
-        }
-    }
-
-    /// The tap has closed a removed file. Its last pours would otherwise stay in the saved copy,
-    /// which somebody has to send by hand.
-    bool sends_last_pours(Seq acked) {
-        constexpr std::chrono::seconds time_to_send{10};
-        if (!removed_told_ || !files_.lost_all_names() || rows_.max_seq() <= acked) {
-            return false;
-        }
-        const auto now = std::chrono::steady_clock::now();
-        if (!closed_by_tap_at_) {
-            closed_by_tap_at_ = now;
-            try {
-                static_cast<void>(keep_unsent(acked));  // a kill meanwhile would lose the file
-            } catch (const Error&) {  // NOLINT(bugprone-empty-catch): renew() reports it
-            }
-            spdlog::info(
-                "{}: the tap's program has closed the old file; sending its last pours",
-                database_.file().string()
-            );
-        }
-        static_cast<void>(unsent_.renew(acked));  // tries again if the copy failed
-        return now - *closed_by_tap_at_ < time_to_send;
-    }
-
-    /// Nobody would send the pours that stay in the old file, so those go first.
-    bool follows_link(bool all_sent) {
-        if (!files_.is_left_behind_by(name_)) {
-            return false;
-        }
-        if (!all_sent && !std::exchange(link_told_, true)) {
-            spdlog::error(
-                "{} now points to another journal. The agent switches to that journal once central "
-                "has all pours of {}",
-                name_.string(),
-                database_.file().string()
-            );
-        }
-        return all_sent;
-    }
-
     /// Comes after reading what goes to central, because another program may commit during the
     /// read.
     void refuse_misread() {
@@ -439,7 +271,7 @@ class SqliteJournal final : public Journal {
         if (schema == guarded_schema_) {
             return;
         }
-        if (lock_ && witness_.is_ours() && revision_lines(database_) == revisions_) {
+        if (lock_ && witness_.is_ours() && read_revision_starts(database_) == revisions_) {
             guard_pours(database_, revisions_.back().second);
             read_drift();
         }
@@ -451,23 +283,18 @@ class SqliteJournal final : public Journal {
         drift_ = drift ? drift->describe() : "";
     }
 
-    static std::vector<std::pair<Seq, std::string>> check_revision(
-        Database& database, Access access
-    );
     std::int64_t copy_back();
     void save_unmarked_rows();
     void confirm_in_steps(const AckRecord& ack, Seq acked);
     void confirm_in_steps(Seq after, Seq through, Manners manners);
     void requeue_quarantined(Seq after, Seq through, Manners manners);
-    [[nodiscard]] std::pair<std::string, Seq> revision_of(Seq seq) const;
 
-    std::filesystem::path name_;
     bool restored_;                   ///< a copy was put here; copies aren't in WAL mode
     std::unique_ptr<FileLock> lock_;  ///< nullptr: for looking only
     std::optional<FileKey> main_;
     Database database_;
     bool left_wal_mode_;
-    std::vector<std::pair<Seq, std::string>> revisions_;
+    RevisionStarts revisions_;
     Rows rows_;
     Cursor cursor_;
     Witness witness_;
@@ -481,56 +308,11 @@ class SqliteJournal final : public Journal {
     Seq acked_before_ = 0;  ///< counts only while the cursor is below it
     bool salvaged_;
     std::string drift_;
-    bool removed_told_ = false;
-    std::optional<std::chrono::steady_clock::time_point> closed_by_tap_at_;
-    bool link_told_ = false;
     bool left_out_told_ = false;
     std::int64_t schema_ = -1;  ///< for which rows_ knows the added columns
     std::int64_t guarded_schema_ = -1;
-    OpenedFiles files_;
-    UnsentBackup unsent_;
+    ReplacementMonitor replacement_;
 };
-
-std::vector<std::pair<Seq, std::string>> SqliteJournal::check_revision(
-    Database& database, Access access
-) {
-    const auto found = recognise(database);
-    if (found.kind == Recognised::Kind::unknown) {
-        throw unknown_shape(database.file(), found);
-    }
-    auto lines = revision_lines(database);
-    const bool adopted = found.kind == Recognised::Kind::revision && !lines.empty() &&
-                         lines.back().second == found.name;
-    if (!adopted) {
-        throw not_ours(database.file(), found.name);
-    }
-    if (access == Access::work && database.text(sql_use_wal) != "wal") {
-        throw Error(
-            ErrorKind::storage,
-            "not_wal",
-            fmt::format("{} can't be put into WAL mode", database.file().string()),
-            "The file system must support shared memory; a network share doesn't."
-        );
-    }
-    if (access == Access::work) {
-        guard_pours(database, found.name);
-    } else if (!has_guards(database)) {
-        refuse_altered(database);
-    }
-    return lines;
-}
-
-std::pair<std::string, Seq> SqliteJournal::revision_of(Seq seq) const {
-    std::pair<std::string, Seq> result{revisions_.front().second, std::numeric_limits<Seq>::max()};
-    for (const auto& [first, revision] : revisions_) {
-        if (first <= seq) {
-            result.first = revision;
-        } else {
-            result.second = std::min(result.second, first - 1);
-        }
-    }
-    return result;
-}
 
 Counts SqliteJournal::counts() {
     const auto identity = cursor_.read();
@@ -581,7 +363,7 @@ std::optional<wire::Batch> SqliteJournal::next_batch(
     // A hole may reach to the line between two revisions: the batch then begins with that hole and
     // holds the next revision's rows.
     for (Seq from = after; !batch && from < rows_.max_seq();) {
-        const auto [name, last] = revision_of(from + 1);
+        const auto [name, last] = revision_of(revisions_, from + 1);
         rows_.read_whole(from, last, [&](RawPour&& pour) { return builder.add(std::move(pour)); });
         batch = builder.finish();
         revision = name;
