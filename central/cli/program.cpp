@@ -21,6 +21,7 @@
 #include "central/cli/support/fleet_text.hpp"
 #include "central/cli/support/production_hints.hpp"
 #include "central/db/compat/contract.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/schema/preflight/blockers.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
@@ -33,6 +34,10 @@
 namespace tapline::cli {
 
 namespace {
+
+class TerminalReporter final : public change::Reporter {
+    void write(std::string_view lines) override { std::cerr << lines; }
+};
 
 constexpr const char* about =
     "Receives the pours of all taps, settles them in PostgreSQL, and migrates its schema.";
@@ -175,6 +180,8 @@ int run_program(int argc, char** argv) {
     if (spdlog::get(program_name) == nullptr) {
         start_logging(program_name, "warn");
     }
+    static TerminalReporter terminal;
+    change::set_reporter(&terminal);
     Context context;
     context.config_path = context.environment("TAPLINE_CENTRAL_CONFIG").value_or("");
     CommandLine line(program_name, about);

@@ -4,6 +4,7 @@
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/credentials.hpp"
 #include "central/cli/web/page_options.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/service/service.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
@@ -75,6 +76,7 @@ void run_serve(const Context& context, const ServeFlags& flags) {
         check_page(context, flags.page);
         return;
     }
+    change::set_reporter(nullptr);  // what the page's actions report goes to the log
     ServeOptions options;
     std::string listen = flags.listen.empty() ? settings.listen : flags.listen;
     options.tls = tls_options(flags, settings, context.environment);

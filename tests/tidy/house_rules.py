@@ -55,6 +55,8 @@ def include_rule(path, text):
     for pattern, homes in FENCES.items():
         if re.search(r"^#include " + pattern, text, flags=re.M) and not str(path).startswith(homes):
             yield f"{path}: {pattern} is included outside its fence"
+    if str(path).startswith("central/ops/") and "#include <iostream>" in text:
+        yield f"{path}: writes to the terminal; use central/ops/plan/reporter.hpp"
 
 
 def level_rule(path, text):
@@ -124,6 +126,7 @@ def self_test():
     assert list(include_rule(pathlib.PurePosixPath("agent/sync/x.cpp"), "#include <libpq-fe.h>\n"))
     assert list(level_rule("x", "to_regclass('tapline.gap') IS NULL")) and list(level_rule("x", 'has_table(s, "tapline.gap")'))
     assert not list(level_rule("x", "has_table_privilege(to_regclass('tapline.gap'), 'SELECT')"))
+    assert list(include_rule(pathlib.PurePosixPath("central/ops/x.cpp"), "#include <iostream>\n"))
     test_module_rules()
     assert list(path_rule("x", "`agent/gone.cpp`"))
     a, b = pathlib.Path("e2e/one/a.py"), pathlib.Path("e2e/two/a.py")

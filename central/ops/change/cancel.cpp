@@ -1,8 +1,8 @@
 #include "central/ops/change/cancel.hpp"
 
 #include <chrono>
-#include <iostream>
 
+#include "central/ops/plan/reporter.hpp"
 #include "common/error.hpp"
 
 namespace tapline::change {
@@ -17,8 +17,10 @@ CancelOnStop::CancelOnStop(
           if (over_) {
               return;
           }
-          std::cerr << "stopping: the running statement is cancelled, and the step's transaction "
-                       "is rolled back\n";
+          report_lines(
+              "stopping: the running statement is cancelled, and the step's transaction "
+              "is rolled back\n"
+          );
           try {
               pg::Session session(connect);
               while (!over_) {
@@ -26,8 +28,10 @@ CancelOnStop::CancelOnStop(
                   std::this_thread::sleep_for(std::chrono::seconds(1));
               }
           } catch (const Error&) {
-              std::cerr << "the running statement can't be cancelled; the command stops when it "
-                           "finishes\n";
+              report_lines(
+                  "the running statement can't be cancelled; the command stops when it "
+                  "finishes\n"
+              );
           }
       }) {}
 

@@ -1,7 +1,6 @@
 #include "central/ops/change/migrate.hpp"
 
 #include <algorithm>
-#include <iostream>
 #include <thread>
 #include <utility>
 
@@ -20,6 +19,7 @@
 #include "central/ops/change/phase_watch.hpp"
 #include "central/ops/change/sql_notices.hpp"
 #include "central/ops/change/status_text.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/revision_copy.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/carry.hpp"
@@ -102,11 +102,11 @@ class Migration final : private revision::Company {
             pg::Session session(run_.connect);
             drop_copy(session, copy_name(change_));
         } catch (const Error& error) {
-            std::cerr << fmt::format(
+            report_lines(fmt::format(
                 "{} is kept and uses disk space: {}\n",
                 copy_name(change_),
                 strip_error_detail(error.what())
-            );
+            ));
         }
     }
 
@@ -169,8 +169,8 @@ class Migration final : private revision::Company {
                 serve_taps();
             }
         } catch (const Error& error) {
-            std::cerr << fmt::format(
-                "the hold couldn't be updated: {}\n", strip_error_detail(error.what())
+            report_lines(
+                fmt::format("the hold couldn't be updated: {}\n", strip_error_detail(error.what()))
             );
         }
         if (hold_) {
@@ -349,9 +349,9 @@ class Migration final : private revision::Company {
                  {"others_wrote", others.wrote()}}
             );
         } catch (const Error& error) {
-            std::cerr << fmt::format(
+            report_lines(fmt::format(
                 "the rows' checksums couldn't be recorded: {}\n", strip_error_detail(error.what())
-            );
+            ));
         }
     }
 
@@ -453,7 +453,7 @@ class Migration final : private revision::Company {
                 error.code() == "restore_needs" || error.code() == "scratch_database";
             if (lacks_room_or_rights && change_.rehearsal && change_.rehearsal->downgrade_proven) {
                 std::string why = strip_error_detail(error.what());
-                std::cerr << "warning: " << unverified_backup_text(why);
+                report_lines("warning: " + unverified_backup_text(why));
                 return why;
             }
             throw Error(

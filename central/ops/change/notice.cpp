@@ -1,10 +1,9 @@
 #include "central/ops/change/notice.hpp"
 
-#include <iostream>
-
 #include <fmt/format.h>
 
 #include "central/db/level/schema_level.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/ops/webhook/webhook.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/json_text.hpp"
@@ -92,7 +91,7 @@ void notify(
         const std::string why = webhook::post(webhook::make_request(receiver, message)).error;
         told.push_back({{"host", receiver.host()}, {"failed", why}});
         if (!why.empty()) {
-            std::cerr << fmt::format("notice to {} failed: {}\n", receiver.host(), why);
+            report_lines(fmt::format("notice to {} failed: {}\n", receiver.host(), why));
         }
     }
     record.add(EventKind::notice, {{"about", event}, {"text", text}, {"told", told}});

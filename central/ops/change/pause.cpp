@@ -1,13 +1,12 @@
 #include "central/ops/change/pause.hpp"
 
-#include <iostream>
-
 #include <fmt/format.h>
 
 #include "central/db/level/schema_level.hpp"
 #include "central/ops/change/notice.hpp"
 #include "central/ops/plan/author.hpp"
 #include "central/ops/plan/held_taps.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/shared_lock.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/error.hpp"
@@ -52,7 +51,7 @@ void record_override(
     const auto options = [&connect] { return connect; };
     sync_records(options, settings.directory);
     if (std::error_code ignored; !std::filesystem::exists(settings.directory, ignored)) {
-        std::cerr << fmt::format("{}: there is no record in {}\n", note, settings.directory);
+        report_lines(fmt::format("{}: there is no record in {}\n", note, settings.directory));
         return;
     }
     try {
@@ -69,7 +68,7 @@ void record_override(
         record.add(EventKind::overridden, {{"reason", reason}});
         notify(settings, record, "overridden", reason);
     } catch (const Error& error) {
-        std::cerr << fmt::format("{}: {}\n", note, strip_error_detail(error.what()));
+        report_lines(fmt::format("{}: {}\n", note, strip_error_detail(error.what())));
     }
 }
 
@@ -131,11 +130,11 @@ void remind_of_pause(const Connect& connect, const Settings& settings, Record& r
     const std::string warning =
         level::has(session, level::Feature::holds) ? hold::enforce_deadline(session) : "";
     if (!warning.empty()) {
-        std::cerr << warning << '\n';
+        report_lines(warning + '\n');
     }
     const auto open = active_hold(session);
     if (open && open->paused && open->owner.change_id == change.id) {
-        std::cerr << fmt::format("{} keeps settling paused: {}\n", change.id, pause_advice);
+        report_lines(fmt::format("{} keeps settling paused: {}\n", change.id, pause_advice));
         if (!is_reminded_elsewhere(record, change_author(settings).who)) {
             notify(settings, record, "paused", warning);
         }

@@ -1,11 +1,11 @@
 #include "central/ops/change/phase_watch.hpp"
 
 #include <algorithm>
-#include <iostream>
 
 #include <fmt/format.h>
 
 #include "central/ops/change/phases.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/ops/webhook/curl.hpp"
 #include "central/schema/rekey/rollback.hpp"
 #include "central/schema/rekey/verify.hpp"
@@ -86,9 +86,11 @@ PhaseWatch::PhaseWatch(const ChangeContext& context, Record& record)
         stored.get_to(baseline_);
     }
     if (!baseline_.seconds.contains(settling_p99_key)) {
-        std::cerr << "warning: this change won't notice if settling becomes slower. That needs the "
-                     "setting `metrics`, and 500 settled batches between the start of `serve` and "
-                     "the conversion's first change.\n";
+        report_lines(
+            "warning: this change won't notice if settling becomes slower. That needs the "
+            "setting `metrics`, and 500 settled batches between the start of `serve` and "
+            "the conversion's first change.\n"
+        );
     }
 }
 
@@ -149,7 +151,7 @@ void PhaseWatch::inspect(Moment moment) {
         const char* word = reaction_words[static_cast<int>(verdict_.reaction)];
         const std::string text = fmt::format("{}: {}", word, joined(verdict_.reasons, "; "));
         record_.add(EventKind::watched, {{"advice", word}, {"reasons", verdict_.reasons}});
-        std::cerr << text + "\n";
+        report_lines(text + "\n");
         notify(context_.settings, record_, "watch", text);
     }
 }
@@ -196,8 +198,8 @@ void PhaseWatch::watch(std::chrono::seconds length) {
         pg::Session session(context_.connect);
         meter_ = Meter(health(session));
     }
-    std::cerr << fmt::format(
-        "monitoring the bar for {} s; Ctrl-C closes the change now\n", length.count()
+    report_lines(
+        fmt::format("monitoring the bar for {} s; Ctrl-C closes the change now\n", length.count())
     );
     const auto end = std::chrono::steady_clock::now() + length;
     poll_until(Moment::later, [end] { return std::chrono::steady_clock::now() >= end; });

@@ -1,7 +1,5 @@
 #include "central/ops/change/recover.hpp"
 
-#include <iostream>
-
 #include <fmt/format.h>
 
 #include "central/db/level/schema_level.hpp"
@@ -9,6 +7,7 @@
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/phases.hpp"
 #include "central/ops/change/sql_notices.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/ops/rollback/charges.hpp"
 #include "common/error.hpp"
 
@@ -17,7 +16,8 @@ namespace tapline::change {
 void report_retained_copy(pg::Session& session, const std::string& copy) {
     try {
         if (!session.query("SELECT 1 FROM pg_database WHERE datname = $1", copy).empty()) {
-            std::cerr << fmt::format("{} is kept for the next attempt and uses disk space\n", copy);
+            report_lines(fmt::format("{} is kept for the next attempt and uses disk space\n", copy)
+            );
         }
     } catch (const Error&) {
         // This must not hide the rollback's own error.
@@ -92,11 +92,11 @@ std::int64_t retry_refused_pours(
             settled += result.outcome == "waiting" ? 0 : 1;
         });
     } catch (const Error& error) {
-        std::cerr << fmt::format(
+        report_lines(fmt::format(
             "pours that the change refused may still be in quarantine: {}\nnext: tapline-central "
             "quarantine retry --code settle_error\n",
             error.what()
-        );
+        ));
     }
     return settled;
 }

@@ -1,12 +1,12 @@
 #include "central/ops/change/stages.hpp"
 
 #include <algorithm>
-#include <iostream>
 
 #include "central/ops/change/notice.hpp"
 #include "central/ops/change/rehearse.hpp"
 #include "central/ops/change/sql_notices.hpp"
 #include "central/ops/plan/author.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/revision_copy.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/carry_settings.hpp"
@@ -136,7 +136,7 @@ RunResult run_confirmed(
         {context, change, set, std::chrono::minutes(options.hold.minutes), options.hold_all}
     );
     if (!std::ranges::all_of(gates, &Gate::open)) {
-        std::cerr << gates_text(gates);
+        report_lines(gates_text(gates));
         throw Error(
             ErrorKind::refused,
             "gate_shut",

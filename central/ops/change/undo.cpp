@@ -1,12 +1,12 @@
 #include "central/ops/change/undo.hpp"
 
 #include <algorithm>
-#include <iostream>
 
 #include <fmt/format.h>
 
 #include "central/ingest/settle/core/statements.hpp"
 #include "central/ops/backup/take.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/change_effects.hpp"
 #include "central/schema/rekey/rollback.hpp"
@@ -72,11 +72,11 @@ std::vector<std::string> preview_conversion(pg::Session& session, const Plan& pl
     if (keys == 0) {
         return {};
     }
-    std::cerr << fmt::format(
+    report_lines(fmt::format(
         "  {}: {} that programs chose would be lost; their rows stay\n",
         conversion.schema(),
         counted(keys, "uuid")
-    );
+    ));
     return {conversion.schema()};
 }
 
@@ -87,7 +87,7 @@ RollbackPreview preview_strategy(
     const RollbackStrategy& strategy
 ) {
     const Change change = fold(record);
-    std::cerr << fmt::format("method: {} ({})\n", to_string(strategy.way), strategy.why);
+    report_lines(fmt::format("method: {} ({})\n", to_string(strategy.way), strategy.why));
     if (strategy.way == RollbackMethod::nothing) {
         return {strategy};
     }
@@ -101,7 +101,8 @@ RollbackPreview preview_strategy(
         std::erase_if(names, [&](const auto& name) { return has_item(request.lose, name); });
         return {strategy, names};
     } else if (!preview_downgrade(context, change.planned(), losses)) {
-        std::cerr << "the downgrade couldn't be tried beforehand; it stops if it would lose more\n";
+        report_lines("the downgrade couldn't be tried beforehand; it stops if it would lose more\n"
+        );
     }
     return {strategy, losses.unaccepted(), losses.shown()};
 }
@@ -157,12 +158,12 @@ void continue_interrupted_rollback(const Change& change, RollbackRequest& reques
     }
     if (begun->option == RollbackOption::current_phase ||
         begun->option == RollbackOption::two_phases) {
-        std::cerr << fmt::format(
+        report_lines(fmt::format(
             "this rolls back the whole change; `change recover {} {}` would only finish the "
             "interrupted rollback\n",
             change.id,
             to_cli_flags(begun->option)
-        );
+        ));
     }
     // What was accepted for a downgrade doesn't cover the losses of a restore.
     if (request.by_restore && begun->way != RollbackMethod::restore) {
@@ -191,7 +192,7 @@ RollbackPreview preview_rollback(
             throw;
         }
         // The message may quote a guest's data, so it stays out of the recorded reason.
-        std::cerr << fmt::format("  {}\n", printable(strip_error_detail(error.what())));
+        report_lines(fmt::format("  {}\n", printable(strip_error_detail(error.what()))));
     }
     strategy = choose_rollback_strategy(session, record, true);
     strategy.why = "the downgrade fails on rows that were written since the rehearsal";

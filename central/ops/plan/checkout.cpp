@@ -1,9 +1,11 @@
 #include "central/ops/plan/checkout.hpp"
 
 #include <algorithm>
-#include <iostream>
+
+#include <fmt/format.h>
 
 #include "central/ops/plan/plan_validation.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/revision_copy.hpp"
 #include "common/error.hpp"
 
@@ -72,7 +74,9 @@ void locate_revisions(Record& record, const std::string& given) {
             record.use_revisions(copy->string());
         }
     } catch (const Error& error) {
-        std::cerr << "the record's revision files can't be unpacked: " << error.what() << '\n';
+        report_lines(
+            fmt::format("the record's revision files can't be unpacked: {}\n", error.what())
+        );
     }
 }
 

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <exception>
-#include <iostream>
 
 #include <fmt/format.h>
 
 #include "central/db/level/schema_level.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/backup/take.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/shared_lock.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/error.hpp"
@@ -128,11 +128,12 @@ void ChangeHold::keep() {
             const bool lost =
                 session.query(lost_sql, database_, hold::encode_reason(owner_))[0].boolean(0);
             if (lost && !over_ && !lost_.exchange(true)) {
-                std::cerr << "somebody has closed the hold: taps are served while the steps run\n";
+                report_lines("somebody has closed the hold: taps are served while the steps run\n");
             }
             if (hold::prolong(session, least_left, more_time) && !prolonged_.exchange(true)) {
-                std::cerr
-                    << "the change is taking longer than --hold: taps stay on hold until it ends\n";
+                report_lines(
+                    "the change is taking longer than --hold: taps stay on hold until it ends\n"
+                );
             }
         } catch (const Error&) {
             // A server that is away settles nothing; the next try is soon.
@@ -144,16 +145,16 @@ void ChangeHold::keep() {
 ChangeHold::~ChangeHold() {
     if (held_ && (paused_ || stays_on_failure_) && std::uncaught_exceptions() > 0) {
         stop_keeper();
-        std::cerr << "taps stay on hold, because the change is unfinished: see `change status`\n";
+        report_lines("taps stay on hold, because the change is unfinished: see `change status`\n");
         return;
     }
     try {
         release();
     } catch (const Error& error) {
-        std::cerr << fmt::format(
+        report_lines(fmt::format(
             "the hold couldn't be closed ({}); see `change status`\n",
             strip_error_detail(error.what())
-        );
+        ));
     }
 }
 

@@ -1,7 +1,6 @@
 #include "central/ops/plan/shared_lock.hpp"
 
 #include <condition_variable>
-#include <iostream>
 #include <mutex>
 #include <thread>
 #include <utility>
@@ -9,6 +8,7 @@
 #include <unistd.h>
 
 #include "central/ops/plan/record_database.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "common/system/clock.hpp"
 #include "common/system/test_hook.hpp"
 
@@ -212,7 +212,7 @@ SharedLock::SharedLock(const LockRequest& request)
     : Lock(request.directory, request.verb, request.who),
       lease_(std::make_unique<Lease>(request, this)),
       synced_(lease_->open()) {
-    std::cerr << sync_warnings(synced_);
+    report_lines(sync_warnings(synced_));
 }
 
 SharedLock::~SharedLock() = default;

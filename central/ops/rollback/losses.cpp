@@ -1,13 +1,13 @@
 #include "central/ops/rollback/losses.hpp"
 
 #include <algorithm>
-#include <iostream>
 
 #include <fmt/format.h>
 
 #include "central/db/compat/blockers.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/ops/backup/take.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/ops/rollback/carry_access.hpp"
 #include "central/ops/rollback/change_effects.hpp"
 #include "central/ops/rollback/edited_pours.hpp"
@@ -26,11 +26,11 @@ namespace {
 void print_lost_lines(const std::vector<std::string>& lines, const std::string& table) {
     constexpr std::size_t most_shown = 10;
     for (std::size_t i = 0; i < std::min(lines.size(), most_shown); ++i) {
-        std::cerr << fmt::format("  {}\n", printable_message(lines[i]));
+        report_lines(fmt::format("  {}\n", printable_message(lines[i])));
     }
     if (lines.size() > most_shown) {
-        std::cerr << fmt::format(
-            "  and {} of {}\n", counted(lines.size() - most_shown, "more row"), table
+        report_lines(
+            fmt::format("  and {} of {}\n", counted(lines.size() - most_shown, "more row"), table)
         );
     }
 }
@@ -367,22 +367,22 @@ void Losses::show(const Loss& loss) {
     const auto& lines = rows.lines;
     const std::string& unlisted = rows.unlisted;
     if (narrowed_.contains(loss.name)) {
-        std::cerr << fmt::format(
+        report_lines(fmt::format(
             "{}: the change removed a column, and its downgrade may not bring the values back. "
             "These values can't be listed. To get them from the backup, add --restore\n",
             loss.name
-        );
+        ));
         if (lines.empty() && unlisted.empty()) {
             return;
         }
     }
     if (lines.empty()) {
-        std::cerr << fmt::format(
+        report_lines(fmt::format(
             "{}: no rows are listed or saved, because {}\n",
             loss.name,
             unlisted.empty() ? "others only deleted rows there, or wrote NULL or the default value"
                              : unlisted
-        );
+        ));
         return;
     }
     const bool added = !was_there(change_.columns.get<Columns>(), loss.name);
@@ -397,8 +397,8 @@ void Losses::show(const Loss& loss) {
         print_lost_lines(lines, loss.name);
     }
     if (!rows.doubt.empty()) {
-        std::cerr << fmt::format(
-            "  {}: {}; the saved SQL is commented out\n", loss.name, rows.doubt
+        report_lines(
+            fmt::format("  {}: {}; the saved SQL is commented out\n", loss.name, rows.doubt)
         );
     }
     if (files_) {
@@ -423,11 +423,11 @@ std::string Losses::flag_to_accept(const Loss& loss, const std::string& token) c
     }
     earlier.erase(token);
     if (!stale.empty()) {
-        std::cerr << fmt::format(
+        report_lines(fmt::format(
             "{} has changed since it was listed; to accept whatever is written there, add{}\n",
             loss.name,
             by_name
-        );
+        ));
         // One more row may be a single sale. New values in as many rows look like a heartbeat.
         if (earlier.size() > 1 || stale.starts_with(fmt::format("{}-", loss.rows->lines.size()))) {
             return by_name;
@@ -438,7 +438,7 @@ std::string Losses::flag_to_accept(const Loss& loss, const std::string& token) c
 
 void Losses::collect(const Loss& loss, bool is_accepted) {
     if (!loss.remark.empty()) {
-        std::cerr << fmt::format("  {}: {}\n", loss.name, printable_message(loss.remark));
+        report_lines(fmt::format("  {}: {}\n", loss.name, printable_message(loss.remark)));
     }
     if (!is_accepted && !has_item(unaccepted_, loss.name)) {
         unaccepted_.push_back(loss.name);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
-#include <iostream>
 #include <memory>
 #include <optional>
 
@@ -18,6 +17,7 @@
 #include "central/ops/backup/dump_script.hpp"
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/restore.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/ops/rollback/carry.hpp"
 #include "central/ops/rollback/carry_access.hpp"
 #include "central/ops/rollback/carry_own_tables.hpp"
@@ -321,7 +321,7 @@ class RestoreSequence {
         pg::Session session(connect_);
         if (!session.query(named_database_sql, copy_).empty()) {
             if (is_copy_of(change_.backup)) {
-                std::cerr << fmt::format("using {}, which is restored already\n", copy_);
+                report_lines(fmt::format("using {}, which is restored already\n", copy_));
                 return;
             }
             drop_copy(session, copy_);

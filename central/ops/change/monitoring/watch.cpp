@@ -1,11 +1,11 @@
 #include "central/ops/change/monitoring/watch.hpp"
 
 #include <algorithm>
-#include <iostream>
 #include <thread>
 
 #include <fmt/format.h>
 
+#include "central/ops/plan/reporter.hpp"
 #include "central/ops/webhook/curl.hpp"
 #include "common/error.hpp"
 
@@ -92,11 +92,11 @@ Judgement ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool
     while (std::chrono::steady_clock::now() < end && (stop == nullptr || !*stop)) {
         const auto left =
             std::chrono::ceil<std::chrono::seconds>(end - std::chrono::steady_clock::now());
-        std::cerr << fmt::format(
+        report_lines(fmt::format(
             "monitoring the bar, {} min {} s left; Ctrl-C closes the change now\n",
             left.count() / 60,
             left.count() % 60
-        );
+        ));
         rest(std::min(pause, left), stop);
         Judgement now;
         try {
@@ -112,7 +112,7 @@ Judgement ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool
                 EventKind::watched, {{"advice", name_of(now.advice)}, {"reasons", now.reasons}}
             );
             for (const std::string& reason : now.reasons) {
-                std::cerr << fmt::format("{}: {}\n", name_of(now.advice), reason);
+                report_lines(fmt::format("{}: {}\n", name_of(now.advice), reason));
             }
         }
         last = std::move(now);
