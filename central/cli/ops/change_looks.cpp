@@ -7,7 +7,7 @@
 #include "central/cli/ops/change_common.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ops/change/approve.hpp"
-#include "central/ops/change/notice.hpp"
+#include "central/ops/change/notices/notice.hpp"
 #include "central/ops/change/pause.hpp"
 #include "central/ops/change/report.hpp"
 #include "central/ops/change/review.hpp"

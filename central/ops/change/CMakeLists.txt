@@ -1,7 +1,7 @@
 tapline_library(tapline_change SMALL
-    SOURCES apply.cpp approve.cpp cancel.cpp gates.cpp migrate.cpp notice.cpp pause.cpp phase_watch.cpp phases.cpp
-        planning.cpp recover.cpp rehearse.cpp report.cpp restore_gate.cpp resume.cpp review.cpp sql_notices.cpp
-        stages.cpp status_text.cpp transfer.cpp undo.cpp impact/lock_limit.cpp impact/long_steps.cpp
-        impact/money_unit.cpp impact/settling_impact.cpp monitoring/health.cpp monitoring/matrix.cpp
-        monitoring/watch.cpp
+    SOURCES apply.cpp approve.cpp cancel.cpp gates.cpp migrate.cpp pause.cpp planning.cpp recover.cpp rehearse.cpp
+        report.cpp restore_gate.cpp resume.cpp review.cpp stages.cpp status_text.cpp transfer.cpp undo.cpp
+        impact/lock_limit.cpp impact/long_steps.cpp impact/money_unit.cpp impact/settling_impact.cpp
+        kinds/phase_watch.cpp kinds/phases.cpp monitoring/health.cpp monitoring/matrix.cpp monitoring/watch.cpp
+        notices/notice.cpp notices/sql_notices.cpp
     LINK tapline_rollback tapline_webhook PkgConfig::MD4C)

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "central/ops/change/notice.hpp"
+#include "central/ops/change/notices/notice.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/db/level/schema_level.hpp"
-#include "central/ops/change/notice.hpp"
+#include "central/ops/change/notices/notice.hpp"
 #include "central/ops/plan/author.hpp"
 #include "central/ops/plan/held_taps.hpp"
 #include "central/ops/plan/reporter.hpp"

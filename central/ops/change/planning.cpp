@@ -14,7 +14,7 @@
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/impact/lock_limit.hpp"
 #include "central/ops/change/impact/long_steps.hpp"
-#include "central/ops/change/phases.hpp"
+#include "central/ops/change/kinds/phases.hpp"
 #include "central/ops/rollback/carrier.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/preflight/blockers.hpp"

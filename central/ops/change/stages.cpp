@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "central/ops/change/notice.hpp"
+#include "central/ops/change/notices/notice.hpp"
+#include "central/ops/change/notices/sql_notices.hpp"
 #include "central/ops/change/rehearse.hpp"
-#include "central/ops/change/sql_notices.hpp"
 #include "central/ops/plan/author.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/revision_copy.hpp"

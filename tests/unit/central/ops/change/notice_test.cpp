@@ -1,5 +1,5 @@
 // When a running change tells of its progress.
-#include "central/ops/change/notice.hpp"
+#include "central/ops/change/notices/notice.hpp"
 
 #include <catch2/catch.hpp>
 

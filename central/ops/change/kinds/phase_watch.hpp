@@ -9,7 +9,7 @@
 #include <thread>
 
 #include "central/ops/change/monitoring/matrix.hpp"
-#include "central/ops/change/notice.hpp"
+#include "central/ops/change/notices/notice.hpp"
 #include "central/ops/plan/change_context.hpp"
 #include "common/error.hpp"
 

@@ -1,4 +1,4 @@
-#include "central/ops/change/notice.hpp"
+#include "central/ops/change/notices/notice.hpp"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "central/ops/change/sql_notices.hpp"
+#include "central/ops/change/notices/sql_notices.hpp"
 
 #include <cstdint>
 #include <memory>

@@ -1,12 +1,12 @@
-#include "central/ops/change/phases.hpp"
+#include "central/ops/change/kinds/phases.hpp"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
 #include "central/ops/backup/take.hpp"
-#include "central/ops/change/notice.hpp"
-#include "central/ops/change/sql_notices.hpp"
+#include "central/ops/change/notices/notice.hpp"
+#include "central/ops/change/notices/sql_notices.hpp"
 #include "central/ops/plan/legacy_record.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
 #include "central/schema/rekey/files.hpp"

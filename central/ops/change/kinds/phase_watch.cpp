@@ -1,10 +1,10 @@
-#include "central/ops/change/phase_watch.hpp"
+#include "central/ops/change/kinds/phase_watch.hpp"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "central/ops/change/phases.hpp"
+#include "central/ops/change/kinds/phases.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/ops/webhook/curl.hpp"
 #include "central/schema/rekey/rollback.hpp"
