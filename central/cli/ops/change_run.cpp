@@ -17,6 +17,7 @@
 #include "central/ops/change/pause.hpp"
 #include "central/ops/change/stages.hpp"
 #include "central/ops/change/status_text.hpp"
+#include "central/ops/plan/change_traits.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -38,7 +39,7 @@ std::string hold_text(
     const pg::ConnectOptions& connect
 ) {
     pg::Session session(connect);
-    const bool converts_online = !plan.conversion.empty() && !options.hold_all &&
+    const bool converts_online = change::traits_of(plan).is_online && !options.hold_all &&
                                  plan.backup_outside_hold && !plan.outside_hold.empty() &&
                                  plan.kept_in_hold.empty();
     return !level::has(session, level::Feature::holds) || converts_online

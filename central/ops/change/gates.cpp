@@ -10,6 +10,7 @@
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/backup/store.hpp"
 #include "central/ops/change/restore_gate.hpp"
+#include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/held_taps.hpp"
 #include "central/ops/plan/revision_copy.hpp"
 #include "central/ops/rollback/swap.hpp"
@@ -181,9 +182,7 @@ class GateEvaluator {
             return "finish that phase first: `change list` shows the change that failed, and "
                    "`change status` with its id prints the command";
         }
-        return plan_.conversion.empty()
-                   ? "finish the rollback with `change recover`, then plan again"
-                   : "finish that phase with `change recover --phases current` first";
+        return traits_of(plan_).half_done_advice;
     }
 
     Gate plan() {

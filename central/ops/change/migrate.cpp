@@ -13,12 +13,13 @@
 #include "central/ops/change/cancel.hpp"
 #include "central/ops/change/impact/lock_limit.hpp"
 #include "central/ops/change/impact/long_steps.hpp"
-#include "central/ops/change/kinds/phase_watch.hpp"
+#include "central/ops/change/kinds/change_kind.hpp"
 #include "central/ops/change/monitoring/watch.hpp"
 #include "central/ops/change/notices/notice.hpp"
 #include "central/ops/change/notices/sql_notices.hpp"
 #include "central/ops/change/pause.hpp"
 #include "central/ops/change/status_text.hpp"
+#include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/revision_copy.hpp"
 #include "central/ops/plan/steps.hpp"
@@ -62,10 +63,8 @@ class Migration final : private revision::Company {
     /// false: it failed, and the record says how.
     bool go() {
         try {
-            if (!change_.planned().conversion.empty()) {
-                phases_.emplace(context_, record_);
-            }
-            if (!apply() || !watch_on()) {
+            monitor_ = kind_of(change_.planned()).monitor(context_, record_, watch_);
+            if (!apply() || (options_.watch.count() != 0 && !monitor_->watch(options_.watch))) {
                 notify_failure(fold(record_).failure.message);
                 return false;
             }
@@ -79,7 +78,7 @@ class Migration final : private revision::Company {
                 wait_for_server();
                 pause_or_serve();
             }
-            fail(phases_ ? phases_->objection().value_or(error) : error);
+            fail(monitor_ ? monitor_->objection().value_or(error) : error);
             react_to_monitoring();
             return false;
         }
@@ -88,8 +87,8 @@ class Migration final : private revision::Company {
   private:
     void react_to_monitoring() {
         try {
-            if (phases_) {
-                phases_->react(options_.lock_wait);
+            if (monitor_) {
+                monitor_->react(options_.lock_wait);
             }
         } catch (const Error& error) {
             fail(error);
@@ -253,7 +252,7 @@ class Migration final : private revision::Company {
 
     /// -> taps are served while this piece runs
     bool arrange_hold(const std::string& step, std::size_t statement) {
-        if (phases_) {
+        if (traits_.is_online) {
             return !has_one_hold();
         }
         end_piece();
@@ -272,7 +271,7 @@ class Migration final : private revision::Company {
     void after_page(std::chrono::microseconds took) override { watch_.rest_after(took, run_.stop); }
 
     void before_last_pages() override {
-        if (!phases_) {  // a conversion's triggers fill the new rows
+        if (!traits_.is_online) {
             hold_taps();
         }
     }
@@ -302,9 +301,7 @@ class Migration final : private revision::Company {
         bool good = false;
         try {
             record_sql_notices(record_, run_, [&] { run_steps(others); });
-            if (phases_) {
-                phases_->inspect_everything();
-            }
+            monitor_->verify();
             give_grants(change_.planned(), run_.connect);
             if (!has_one_hold() && !needs_pause_) {
                 serve_taps();  // the checks read the large tables once more
@@ -353,32 +350,6 @@ class Migration final : private revision::Company {
                 "the rows' checksums couldn't be recorded: {}\n", strip_error_detail(error.what())
             ));
         }
-    }
-
-    /// false: it isn't as good as it was, and a person decides.
-    bool watch_on() {
-        if (options_.watch.count() == 0) {
-            return true;
-        }
-        if (phases_) {
-            phases_->watch(options_.watch);
-            return true;
-        }
-        const Judgement seen = watch_.watch(options_.watch, run_.stop);
-        if (seen.advice < Advice::ask) {
-            return true;
-        }
-        record_.add(
-            EventKind::failed,
-            {{"code", seen.advice == Advice::recover ? "recover_now" : "decide"},
-             {"message",
-              fmt::format(
-                  "{}: {}",
-                  seen.advice == Advice::recover ? "roll it back now" : "decide",
-                  joined(seen.reasons, "; ")
-              )}}
-        );
-        return false;
     }
 
     /// A later run begins between two steps: nobody wants to go back there.
@@ -477,31 +448,19 @@ class Migration final : private revision::Company {
     void record_progress(const revision::StatementProgress& progress, std::string& current) {
         if (progress.revision.id != current) {
             current = progress.revision.id;
-            const auto lock = phases_ ? std::unique_lock(phases_->record_mutex())
-                                      : std::unique_lock<std::mutex>();
-            record_.add(EventKind::step, {{"id", current}, {"statements", progress.statements}});
+            monitor_->record_step({{"id", current}, {"statements", progress.statements}});
         }
-        if (phases_) {
-            return;
-        }
-        if (!progress.revision.upgrade.batches.empty() && !in_pieces_) {
+        if (!traits_.is_online && !progress.revision.upgrade.batches.empty() && !in_pieces_) {
             track_piece(progress);
         }
-        if (hourly_.is_due()) {
-            notify(
-                context_.settings,
-                record_,
-                "progress",
-                fmt::format("{}, statement {}", current, progress.statement + 1)
-            );
-        }
+        monitor_->on_statement(progress);
     }
 
     void run_steps(ExternalWriteTracker& others) {
         revision::RunOptions run = run_;
         run.company = this;
         defer_announcements(run);
-        run.stop = phases_ ? &phases_->halt() : run_.stop;
+        run.stop = &monitor_->halt();
         others_ = &others;
         if (has_one_hold()) {
             hold_taps();
@@ -534,7 +493,7 @@ class Migration final : private revision::Company {
         revision::Runner runner(set_, run);
         const revision::RunReport report = [&] {
             const CancelOnStop cancel(run_.connect, runner.session().backend_pid(), *run.stop);
-            const std::jthread watching = phases_ ? phases_->beside_steps() : std::jthread();
+            const std::jthread watching = monitor_->beside_steps();
             return limit.upgrade(runner);
         }();
         announce_step();
@@ -607,8 +566,8 @@ class Migration final : private revision::Company {
     const PlannedSettings& settings_;  ///< as they were approved
     revision::RunOptions run_;
     ChangeWatch watch_;
-    std::optional<PhaseWatch> phases_;  ///< of a key conversion
-    Hourly hourly_;
+    ChangeTraits traits_ = traits_of(change_.planned());
+    std::unique_ptr<RunMonitor> monitor_;     ///< null if it failed to start
     ExternalWriteTracker* others_ = nullptr;  ///< while the steps run
     bool in_pieces_ = false;
     std::string unannounced_;                 ///< see defer_announcements()

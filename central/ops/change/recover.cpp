@@ -5,7 +5,7 @@
 #include "central/db/level/schema_level.hpp"
 #include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "central/ops/backup/take.hpp"
-#include "central/ops/change/kinds/phases.hpp"
+#include "central/ops/change/kinds/change_kind.hpp"
 #include "central/ops/change/notices/sql_notices.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/ops/rollback/charges.hpp"
@@ -51,9 +51,8 @@ Restored roll_back(
         if (choice.way == RollbackMethod::downgrade) {
             ChangeContext recorded = context;
             record_sql_notices(record, recorded.run, [&] {
-                change.planned().conversion.empty()
-                    ? roll_back_by_downgrade(recorded, request.hold, record, change, losses)
-                    : roll_back_conversion(recorded, change, request.lose);
+                kind_of(change.planned())
+                    .downgrade(recorded, {change, record, losses, request.hold, request.lose});
             });
         } else {
             restored =

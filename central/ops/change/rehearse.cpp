@@ -8,9 +8,10 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/offline/replay.hpp"
 #include "central/ops/backup/sums.hpp"
+#include "central/ops/change/kinds/change_kind.hpp"
+#include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/external_write_tracker.hpp"
-#include "central/schema/rekey/status.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/lineages/settling_heads.hpp"
@@ -20,41 +21,6 @@
 namespace tapline::change {
 
 namespace {
-
-/// The downgrade of a conversion's fill leaves the new keys and the maps as they are.
-void leave_out_new_keys(
-    pg::Session& session, const rekey::Conversion& conversion, backup::TableSums& sums
-) {
-    constexpr std::string_view sum_sql =
-        "SELECT sum(hashtextextended((to_jsonb(t.*) - $1::text[])::text, 0)) FROM {} t";
-    std::erase_if(sums, [&](const auto& table) {
-        return table.first.starts_with(conversion.schema() + ".");
-    });
-    for (const rekey::Member& member : conversion.members) {
-        pg::ArrayBuilder added;
-        for (const std::string& column : member.new_columns()) {
-            added.text(rekey::bare(column));
-        }
-        sums[member.name].hash = session.query(fmt::format(sum_sql, member.name), added)[0].text(0);
-    }
-}
-
-/// Of the bar, in one snapshot. Ours tell of the rehearsal itself.
-backup::TableSums bar_sums(const RehearsedCopy& copy) {
-    pg::Session session(copy.run.connect);
-    const auto position =
-        copy.plan.conversion.empty() ? std::nullopt : rekey::find_position(session);
-    pg::Transaction transaction(
-        session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY"
-    );
-    backup::TableSums sums = backup::read_sums(session, [](const std::string& table) {
-        return !table.starts_with("tapline.") && table != "public.alembic_version";
-    });
-    if (position && !position->has_done(rekey::Stage::fill)) {
-        leave_out_new_keys(session, position->conversion, sums);
-    }
-    return sums;
-}
 
 struct Before {
     backup::TableSums rows;
@@ -118,9 +84,11 @@ std::string verify_downgrade(const RehearsedCopy& copy, const Before& before) {
     std::string why;
     try {
         revision::RunOptions down = copy.run;
-        down.discard_rows |= !copy.plan.conversion.empty();  // those of its own maps
+        down.discard_rows |= traits_of(copy.plan).downgrade_discards_rows;
         downgrade_to(copy.plan, copy.plan.begins_at, down);
-        const auto lost = backup::differences(before.rows, bar_sums(copy), true);
+        const auto lost = backup::differences(
+            before.rows, kind_of(copy.plan).rehearsal_sums(copy.run.connect), true
+        );
         if (!lost.empty()) {
             why = "the rows differ after the downgrade: " + lost.front();
         } else if (settling_rules(copy.run.connect) != before.rules) {
@@ -172,7 +140,8 @@ std::vector<ReplayedPours> replay(const pg::ConnectOptions& connect) {
 Rehearsal rehearse(const RehearsedCopy& copy) {
     Rehearsal result;
     write_stamp(copy.plan, copy.set, copy.run);
-    const Before before{bar_sums(copy), settling_rules(copy.run.connect)};
+    const Before before{
+        kind_of(copy.plan).rehearsal_sums(copy.run.connect), settling_rules(copy.run.connect)};
     const revision::RunReport report = measure_upgrade(copy);
     for (const auto& step : report.steps) {
         result.steps.push_back({step.id, step.duration.count()});

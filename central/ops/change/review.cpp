@@ -11,6 +11,7 @@
 
 #include "central/db/sql/parse_tree.hpp"
 #include "central/ops/change/approve.hpp"
+#include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/legacy_record.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "common/counted.hpp"
@@ -343,7 +344,7 @@ std::string review_text(const Record& record, const Change& change, ReviewDetail
         text += fmt::format("{}{}\n", id, took);
         if (detail == ReviewDetail::full) {
             text += statements_text(step.at("statements"), plan, id);
-        } else if (plan.conversion.empty()) {
+        } else if (!traits_of(plan).is_generated) {
             text += step_summary(step, plan);
         }
         if (is_under_lock_limit(plan, id)) {
@@ -353,7 +354,7 @@ std::string review_text(const Record& record, const Change& change, ReviewDetail
             );
         }
     }
-    if (detail == ReviewDetail::summary && !plan.conversion.empty()) {
+    if (detail == ReviewDetail::summary && traits_of(plan).is_generated) {
         text += conversion_summary(record);
     }
     if (!own.empty()) {

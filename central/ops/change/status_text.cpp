@@ -15,6 +15,7 @@
 #include "central/ops/change/report.hpp"
 #include "central/ops/change/review.hpp"
 #include "central/ops/change/transfer.hpp"
+#include "central/ops/plan/change_traits.hpp"
 #include "central/ops/rollback/lost_files.hpp"
 #include "central/ops/rollback/restore.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
@@ -218,12 +219,7 @@ std::string finish_half_done_rollback(const Change& change) {
     if (std::string finish = finish_rollback(change); !finish.empty()) {
         return finish;
     }
-    return change.planned().conversion.empty()
-               ? fmt::format("`change recover {}` finishes the rollback", change.id)
-               : fmt::format(
-                     "`change recover {} --phases current` finishes the rollback of this phase",
-                     change.id
-                 );
+    return fmt::format(fmt::runtime(traits_of(change.planned()).half_done_status), change.id);
 }
 
 std::string why_still_unverified(const Record& record, const Change& change) {

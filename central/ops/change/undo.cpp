@@ -1,16 +1,11 @@
 #include "central/ops/change/undo.hpp"
 
-#include <algorithm>
-
 #include <fmt/format.h>
 
-#include "central/ingest/settle/core/statements.hpp"
 #include "central/ops/backup/take.hpp"
+#include "central/ops/change/kinds/change_kind.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/steps.hpp"
-#include "central/ops/rollback/change_effects.hpp"
-#include "central/schema/rekey/rollback.hpp"
-#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -18,67 +13,6 @@
 namespace tapline::change {
 
 namespace {
-
-/// Returns false if only the dropped data could be listed, and not what the statements alter.
-bool preview_downgrade(const ChangeContext& context, const Plan& plan, Losses& losses) {
-    const sql::StatementInfo effects = analyze_downgrades(plan);
-    const bool writes_rows = !effects.writes.empty() || effects.may_write_anything;
-    pg::Session session(context.connect);
-    losses.resume_from(backup::heads_of(session));
-    // One snapshot is enough to compare rows, but statements that rewrite them see newer ones too.
-    const pg::Transaction never_committed(
-        session,
-        writes_rows ? "SET TRANSACTION ISOLATION LEVEL READ COMMITTED"
-                    : "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ"
-    );
-    const auto pause_settling = [&session] {
-        session.run("SET LOCAL lock_timeout = '5s'");
-        session.query("SELECT pg_advisory_xact_lock($1::bigint)", settle::sql::hold_lock_key);
-    };
-    if (writes_rows) {
-        pause_settling();
-        lock_writers_out(session, read_columns(session));
-    }
-    losses.check_before_step(session);
-    // ROLLBACK doesn't undo setval().
-    if (std::ranges::count(effects.calls, "setval", &sql::Name::name) > 0) {
-        return false;
-    }
-    try {
-        pause_settling();
-        // Give way before PostgreSQL looks for a deadlock, which might end a till's transaction.
-        session.run("SET LOCAL lock_timeout = '500ms'");
-        revision::RunOptions run = context.run;
-        run.discard_rows = true;
-        const auto tried = try_downgrade(session, plan, 1, run, [&](const std::string& step) {
-            losses.note_trial(session, step);
-        });
-        losses.evaluate_trial(session, tried.whole);
-        return tried.whole || !writes_rows;
-    } catch (const Error& error) {
-        // lock_not_available and transaction_rollback
-        if (error.sqlstate() != "55P03" && !error.sqlstate().starts_with("40")) {
-            throw;
-        }
-        return false;
-    }
-}
-
-std::vector<std::string> preview_conversion(pg::Session& session, const Plan& plan) {
-    const rekey::Conversion conversion = rekey::position_of(session).conversion;
-    const bool drops_maps =
-        std::ranges::count(plan.steps, conversion.steps().front(), &PlannedStep::id) > 0;
-    const std::int64_t keys = drops_maps ? rekey::chosen_keys(session, conversion) : 0;
-    if (keys == 0) {
-        return {};
-    }
-    report_lines(fmt::format(
-        "  {}: {} that programs chose would be lost; their rows stay\n",
-        conversion.schema(),
-        counted(keys, "uuid")
-    ));
-    return {conversion.schema()};
-}
 
 RollbackPreview preview_strategy(
     const ChangeContext& context,
@@ -92,18 +26,15 @@ RollbackPreview preview_strategy(
         return {strategy};
     }
     Losses losses(change, record, request.lose, Losses::Mode::preview);
-    pg::Session session(context.connect);
-    if (strategy.way == RollbackMethod::restore) {
-        losses.resume_from(backup::heads_of(session));
-        preview_restore(context, {request.hold, request.charge_again}, record, losses);
-    } else if (!change.planned().conversion.empty()) {
-        auto names = preview_conversion(session, change.planned());
-        std::erase_if(names, [&](const auto& name) { return has_item(request.lose, name); });
-        return {strategy, names};
-    } else if (!preview_downgrade(context, change.planned(), losses)) {
-        report_lines("the downgrade couldn't be tried beforehand; it stops if it would lose more\n"
-        );
+    if (strategy.way == RollbackMethod::downgrade) {
+        auto unaccepted =
+            kind_of(change.planned())
+                .preview_downgrade(context, {change, record, losses, request.hold, request.lose});
+        return {strategy, std::move(unaccepted), losses.shown()};
     }
+    pg::Session session(context.connect);
+    losses.resume_from(backup::heads_of(session));
+    preview_restore(context, {request.hold, request.charge_again}, record, losses);
     return {strategy, losses.unaccepted(), losses.shown()};
 }
 

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/ops/backup/take.hpp"
+#include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/legacy_record.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "common/error.hpp"
@@ -65,7 +66,7 @@ RollbackStrategy choose(pg::Session& session, const Change& change) {
     if (half.empty() && at_start) {
         return {RollbackMethod::nothing, "no step is done: the schema is as it was"};
     }
-    if (!half.empty() && plan.conversion.empty()) {
+    if (!half.empty() && !traits_of(plan).can_downgrade_half_done_step) {
         return {RollbackMethod::restore, half + " is half done; `change run` could finish it"};
     }
     if (brings_tapline(change.planned())) {

@@ -7,6 +7,7 @@
 #include "central/db/level/schema_level.hpp"
 #include "central/ops/change/impact/money_unit.hpp"
 #include "central/ops/change/impact/settling_impact.hpp"
+#include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/rules_table.hpp"
@@ -167,8 +168,7 @@ void place_long_steps(
 std::vector<std::string> steps_that_pause(
     pg::Session& session, const revision::LineageSet& set, const Plan& plan
 ) {
-    // Settling is right in every phase of a key conversion.
-    if (!plan.conversion.empty() || plan.steps.empty() ||
+    if (traits_of(plan).is_online || plan.steps.empty() ||
         !level::has(session, level::Feature::holds)) {
         return {};
     }

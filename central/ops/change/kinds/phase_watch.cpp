@@ -184,7 +184,12 @@ std::jthread PhaseWatch::beside_steps() {
     });
 }
 
-void PhaseWatch::inspect_everything() {
+void PhaseWatch::record_step(const Json& step) {
+    const std::lock_guard lock(record_mutex_);
+    record_.add(EventKind::step, step);
+}
+
+void PhaseWatch::verify() {
     if (!objection()) {
         inspect(Moment::after_steps);
     }
@@ -193,7 +198,7 @@ void PhaseWatch::inspect_everything() {
     }
 }
 
-void PhaseWatch::watch(std::chrono::seconds length) {
+bool PhaseWatch::watch(std::chrono::seconds length) {
     {
         pg::Session session(context_.connect);
         meter_ = Meter(health(session));
@@ -212,6 +217,7 @@ void PhaseWatch::watch(std::chrono::seconds length) {
     if (halt_) {
         record_.add(EventKind::watched, {{"advice", "fine"}, {"stopped_early", true}});
     }
+    return true;
 }
 
 std::optional<Error> PhaseWatch::objection() const {

@@ -8,6 +8,7 @@
 #include <set>
 #include <thread>
 
+#include "central/ops/change/kinds/change_kind.hpp"
 #include "central/ops/change/monitoring/matrix.hpp"
 #include "central/ops/change/notices/notice.hpp"
 #include "central/ops/plan/change_context.hpp"
@@ -15,29 +16,22 @@
 
 namespace tapline::change {
 
-class PhaseWatch {
+class PhaseWatch final : public RunMonitor {
   public:
     /// Takes the baseline from the conversion's earlier runs, or measures it, and records it.
     PhaseWatch(const ChangeContext& context, Record& record);
 
-    /// Looks from a thread of its own, because one index build may take hours. Until the result is
-    /// destroyed, the caller uses only halt(), and the record only under record_mutex().
-    [[nodiscard]] std::jthread beside_steps();
+    [[nodiscard]] const std::atomic<bool>& halt() const override { return halt_; }
 
-    /// Set by Ctrl-C, or by a verdict that ends the run.
-    [[nodiscard]] const std::atomic<bool>& halt() const { return halt_; }
-
-    [[nodiscard]] std::mutex& record_mutex() { return record_mutex_; }
-
-    /// Reads every row. Throws the objection, as watch() does.
-    void inspect_everything();
-    void watch(std::chrono::seconds length);
-
-    /// Error{data, "decide" or "taken_back"} once a verdict has ended the run.
-    [[nodiscard]] std::optional<Error> objection() const;
-    /// Takes back what the verdict names, if anything. patience: for a server that refuses
-    /// connections. Throws as roll_back_phases.
-    void react(std::chrono::seconds patience);
+    /// Polls from a thread of its own, because one index build may take hours.
+    [[nodiscard]] std::jthread beside_steps() override;
+    void record_step(const Json& step) override;
+    /// Reads every row.
+    void verify() override;
+    [[nodiscard]] bool watch(std::chrono::seconds length) override;
+    [[nodiscard]] std::optional<Error> objection() const override;
+    /// Throws as roll_back_phases().
+    void react(std::chrono::seconds patience) override;
 
   private:
     enum class Moment { beside_steps, after_steps, later };

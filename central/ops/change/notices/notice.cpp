@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/db/level/schema_level.hpp"
+#include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/ops/webhook/webhook.hpp"
 #include "central/schema/revision/ledger.hpp"
@@ -134,7 +135,7 @@ void send_due_reminder(const Settings& settings, Record& record) {
     const auto opens_within = [&from](int hours) {
         return from < format_utc(system_clock().now_utc() + std::chrono::hours(hours));
     };
-    const int lead_hours = change.planned().conversion.empty() ? 24 : 7 * 24;
+    const int lead_hours = traits_of(change.planned()).reminder_lead_hours;
     if (change.state > State::approved || opens_within(0) || !opens_within(lead_hours)) {
         return;
     }
