@@ -5,6 +5,8 @@ import contextlib
 import http.server
 import json
 import os
+import signal
+import subprocess
 import threading
 import unittest
 import urllib.request
@@ -12,10 +14,11 @@ from datetime import datetime, timedelta, timezone
 
 import psycopg2
 
-from lab import wait_until
+from lab import freeze, program, wait_until
 from lab.change_case import MORE, WORD, ChangeCase, revision
 from lab.kept import begins_with
 from lab.long_run import only_long
+from lab.programs import clean_environment
 
 POPULATED = 200_000  # pours before a change at full length
 COLUMN = revision("bbbb", "aaaa", "ALTER TABLE kegs ADD COLUMN note text;", "ALTER TABLE kegs DROP COLUMN note;")
@@ -199,6 +202,22 @@ class Watched(ChangeCase):
         self.assertEqual((code, said.get("state")), (5, "failed"), errors)
         self.assertRegex(said["failure"], r"roll it back now: \d+ % of transactions fail")
         self.assertEqual(self.good("change", "recover", "--confirm", WORD, "--spread", "0")["way"], "downgrade")
+
+    @begins_with(ChangeCase.more_is_approved)
+    def test_a_watch_that_cannot_connect_at_its_end_does_not_close_the_change(self):
+        with contextlib.closing(self.stage.cluster.connect("postgres")) as other:
+            run = self.enterContext(subprocess.Popen(
+                [program("tapline-central"), "change", "run", "--confirm", WORD, "--spread", "0", "--watch", "5s",
+                 "--config", self.config], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,
+                env=clean_environment({"DATABASE_URL": self.stage.database_url})))
+            self.addCleanup(run.kill)
+            self.assertTrue(any("monitoring the bar" in line for line in run.stderr))
+            freeze(run.pid)
+            other.cursor().execute("ALTER DATABASE bar ALLOW_CONNECTIONS false")
+            run.send_signal(signal.SIGCONT)
+            run.communicate(timeout=120)
+            other.cursor().execute("ALTER DATABASE bar ALLOW_CONNECTIONS true")
+        self.assertRegex(str(self.state()["failure"]), "decide: the database can't be queried")
 
     @begins_with(ChangeCase.more_is_approved)
     def test_a_quiet_bar_is_closed_at_the_end_of_its_watch(self):

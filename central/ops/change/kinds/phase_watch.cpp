@@ -95,12 +95,12 @@ PhaseWatch::PhaseWatch(const ChangeContext& context, Record& record)
 }
 
 Health PhaseWatch::health(pg::Session& session) const {
-    return measure_counters(
-        session,
-        context_.metrics.empty()
-            ? ""
-            : webhook::fetch("http://" + context_.metrics + "/metrics").value_or("")
-    );
+    const auto metrics = context_.metrics.empty()
+                             ? std::optional<std::string>("")
+                             : webhook::fetch("http://" + context_.metrics + "/metrics");
+    Health counters = measure_counters(session, metrics.value_or(""));
+    counters.metrics_unread = !metrics;
+    return counters;
 }
 
 Verdict PhaseWatch::observe(Moment moment) {
@@ -113,12 +113,15 @@ Verdict PhaseWatch::observe(Moment moment) {
     position->running = moment == Moment::beside_steps;
     phase_ = position->half ? position->half->id : position->last_whole();
     Health counters = health(session);
-    if (moment != Moment::later) {
+    if (moment < Moment::later) {
         counters.calls = 0;  // the mean would be that of our own long statements
     }
     Figures now = meter_.read(counters);
     now.index_bytes = index_sizes(session, position->conversion);
     Verdict verdict = compare(baseline_, now, context_.settings);
+    if (counters.metrics_unread) {
+        verdict.add(Reaction::warn, metrics_unread_text, "");
+    }
     const auto slice = moment == Moment::after_steps ? std::nullopt : std::optional(polls_++);
     for (const rekey::Remark& finding : rekey::broken_integrity(session, *position, slice)) {
         verdict.add(context_.settings.rekey.broken, finding.table, ": " + finding.message);
@@ -131,10 +134,13 @@ void PhaseWatch::inspect(Moment moment) {
     try {
         verdict_ = observe(moment);
     } catch (const Error& error) {
-        // The change must not close without its one full check.
-        const Reaction blind = moment == Moment::after_steps ? Reaction::ask : Reaction::warn;
+        // The change must not close without its one full check, or without its last poll.
+        const Reaction blind = moment == Moment::after_steps || moment == Moment::last
+                                   ? Reaction::ask
+                                   : Reaction::warn;
         verdict_.add(
-            error.code() == "connect_failed" ? context_.settings.rekey.refused : blind,
+            error.code() == "connect_failed" ? std::max(context_.settings.rekey.refused, blind)
+                                             : blind,
             "the database can't be queried",
             ": " + strip_error_detail(error.what())
         );
@@ -209,7 +215,7 @@ bool PhaseWatch::watch(std::chrono::seconds length) {
     const auto end = std::chrono::steady_clock::now() + length;
     poll_until(Moment::later, [end] { return std::chrono::steady_clock::now() >= end; });
     if (!halt_) {
-        inspect(Moment::later);
+        inspect(Moment::last);
     }
     if (const auto error = objection()) {
         throw Error(*error);

@@ -34,7 +34,7 @@ class PhaseWatch final : public RunMonitor {
     void react(std::chrono::seconds patience) override;
 
   private:
-    enum class Moment { beside_steps, after_steps, later };
+    enum class Moment { beside_steps, after_steps, later, last };
 
     [[nodiscard]] Health health(pg::Session& session) const;
     [[nodiscard]] Verdict observe(Moment moment);

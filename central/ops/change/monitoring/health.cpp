@@ -245,11 +245,7 @@ Judgement judge(
         }
     }
     if (before.metrics_unread || released.metrics_unread || now.metrics_unread) {
-        judging.say(
-            Advice::warn,
-            "central's metrics couldn't be read with curl, so its failed requests and settling "
-            "time weren't checked"
-        );
+        judging.say(Advice::warn, metrics_unread_text);
     }
     judging.failing(
         "transactions",

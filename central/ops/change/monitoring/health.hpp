@@ -11,6 +11,10 @@
 
 namespace tapline::change {
 
+inline constexpr const char* metrics_unread_text =
+    "central's metrics couldn't be read with curl, so its failed requests and settling time "
+    "weren't checked";
+
 /// Change records store the figure under this key.
 inline constexpr const char* settling_p99_key = "settling (p99)";
 

@@ -89,15 +89,19 @@ Judgement ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool
     const auto end = std::chrono::steady_clock::now() + length;
     const auto pause = std::max(shortest_pause, length / max_polls);
     Judgement last;
-    while (std::chrono::steady_clock::now() < end && (stop == nullptr || !*stop)) {
-        const auto left =
-            std::chrono::ceil<std::chrono::seconds>(end - std::chrono::steady_clock::now());
+    for (bool is_last = false; !is_last && (stop == nullptr || !*stop);) {
+        const auto left = std::max(
+            std::chrono::seconds(0),
+            std::chrono::ceil<std::chrono::seconds>(end - std::chrono::steady_clock::now())
+        );
         report_lines(fmt::format(
             "monitoring the bar, {} min {} s left; Ctrl-C closes the change now\n",
             left.count() / 60,
             left.count() % 60
         ));
         rest(std::min(pause, left), stop);
+        // A later poll covers the time of one that fails, so only the last one must succeed.
+        is_last = std::chrono::steady_clock::now() >= end;
         Judgement now;
         try {
             now = judge({}, before_, released, measure(), policy_);
@@ -105,9 +109,11 @@ Judgement ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool
             if (error.kind() != ErrorKind::unreachable) {
                 throw;
             }
-            now = {Advice::warn, {std::string("the database can't be queried: ") + error.what()}};
+            now = {
+                is_last ? Advice::ask : Advice::warn,
+                {std::string("the database can't be queried: ") + error.what()}};
         }
-        if (now.reasons != last.reasons) {
+        if (now.reasons != last.reasons || now.advice != last.advice) {
             record_.add(
                 EventKind::watched, {{"advice", name_of(now.advice)}, {"reasons", now.reasons}}
             );
