@@ -15,13 +15,17 @@ Gate with_restore_needs(Gate gate, const GateInput& input, const backup::Manifes
         pg::Session(connect).run("SELECT current_setting('is_superuser')::bool")[0].boolean(0)) {
         return gate;
     }
+    const bool may_downgrade = !change.rehearsal || change.rehearsal->downgrade_proven;
     std::vector<backup::RestoreNeed> needs;
     try {
         needs = backup::find_restore_needs(backup::Store(input.context.backups), newest, connect);
     } catch (const Error& error) {
-        gate.measured +=
-            "; this role's rights couldn't be checked: " + printable_message(error.what());
-        return gate;
+        return {
+            gate.name,
+            gate.open && may_downgrade,
+            gate.measured +
+                "; this role's rights couldn't be checked: " + printable_message(error.what()),
+            "only a restore can roll this change back, so remove the cause and try again"};
     }
     // The gate `sessions` reports these.
     std::erase_if(needs, [](const backup::RestoreNeed& need) {
@@ -34,7 +38,7 @@ Gate with_restore_needs(Gate gate, const GateInput& input, const backup::Manifes
     }
     return {
         gate.name,
-        !change.rehearsal || change.rehearsal->downgrade_proven,
+        may_downgrade,
         gate.measured + ", but this role can't restore it: " + joined(lines, "; "),
         "only a restore can roll this change back, so give the role what it lacks; or remove the "
         "cause and run `tapline-central backup take`"};

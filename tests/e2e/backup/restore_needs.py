@@ -130,6 +130,10 @@ class RestoreNeeds(ChangeCase):
                                        "--accept", "extension dblink=reports", *scratch, *CONFIRM)
         self.assertEqual(code, 3, f"{said}{errors}")
         self.assertIn("only a superuser may create the extension dblink", f"{said}{errors}")
+        self.sql("REVOKE SELECT ON pg_available_extensions FROM PUBLIC")
+        self.old.rows("REVOKE SELECT ON pg_available_extensions FROM PUBLIC", database="postgres")
+        gate, = (gate for gate in self.verb("change", "run", *CONFIRM)[1]["gates"] if gate["gate"] == "backup")
+        self.assertEqual((gate["open"], "couldn't be checked" in gate["measured"]), (False, True), gate)
         self.sql("ALTER ROLE keeper SUPERUSER")
         self.good("change", "apply", "--dir", self.files, *scratch, *CONFIRM)
 
