@@ -71,18 +71,20 @@ IndexLine parse_index_line(const SqlStatement& section, std::string_view text) {
 
 /// The planner avoids the sort only if a valid index starts with these keys. Asking it saves
 /// comparing expressions, casts and partitions in the catalog.
-std::optional<std::int64_t> rows_without_index(pg::Session& session, const IndexLine& line) {
+bool may_be_missing(pg::Session& session, const IndexLine& line, MissingIndex& index) {
     const pg::Savepoint rolled_back(session);
     session.run(avoid_sorting_sql);
     try {
         const pg::Result plan = session.run("EXPLAIN (FORMAT JSON) " + line.ordered_sql);
         const pg::Result read = session.query(read_plan_sql, plan[0].text(0));
-        return read[0].boolean(0) ? std::optional(read[0].integer(1)) : std::nullopt;
+        index.table_rows = read[0].integer(1);
+        return read[0].boolean(0);
     } catch (const Error& error) {
         if (error.sqlstate() != "42501") {  // insufficient_privilege
             throw;
         }
-        return std::nullopt;
+        index.is_unchecked = true;
+        return true;
     }
 }
 
@@ -110,14 +112,10 @@ std::vector<MissingIndex> find_missing_indexes(pg::Session& session, const Rules
                 continue;
             }
             const IndexLine line = parse_index_line(*section, trimmed(text));
-            if (const auto rows = rows_without_index(session, line)) {
-                missing.push_back(
-                    {std::string(section->section),
-                     line.table,
-                     line.create_sql,
-                     *rows,
-                     is_run_by_settling(rules, *section)}
-                );
+            MissingIndex index{std::string(section->section), line.table, line.create_sql};
+            index.slows_settling = is_run_by_settling(rules, *section);
+            if (may_be_missing(session, line, index)) {
+                missing.push_back(std::move(index));
             }
         }
     }
@@ -125,6 +123,13 @@ std::vector<MissingIndex> find_missing_indexes(pg::Session& session, const Rules
 }
 
 std::string missing_index_text(const MissingIndex& index) {
+    if (index.is_unchecked) {
+        return fmt::format(
+            "an index of {} for `{}` wasn't checked, because this role may not read its columns",
+            index.table,
+            index.section
+        );
+    }
     return fmt::format(
         "{} slower as {} grows, because the section `{}` lacks an index: {}",
         index.slows_settling ? "settling gets" : "reports get",

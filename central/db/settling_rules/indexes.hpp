@@ -16,15 +16,16 @@ struct MissingIndex {
     std::string create_sql;
     std::int64_t table_rows = 0;  ///< the planner's estimate
     bool slows_settling = true;   ///< otherwise only commands run the section
+    bool is_unchecked = false;    ///< this role may not read its columns, so it may well exist
 };
 
-/// Reads no rows, and needs an open transaction. Skips an index whose columns this role may not
-/// read. Throws Error{data, "bad_rules"} for a malformed line, and what the session throws.
+/// Reads no rows, and needs an open transaction. Throws Error{data, "bad_rules"} for a malformed
+/// line, and what the session throws.
 [[nodiscard]] std::vector<MissingIndex> find_missing_indexes(
     pg::Session& session, const Rules& rules
 );
 
-/// One sentence, which ends with the SQL.
+/// One sentence. If the index is known to be missing, it ends with the SQL.
 [[nodiscard]] std::string missing_index_text(const MissingIndex& index);
 
 }  // namespace tapline::bar

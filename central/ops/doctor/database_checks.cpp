@@ -190,10 +190,20 @@ void check_indexes(pg::Session& session, Report& report) {
         return;
     }
     std::erase_if(missing, [](const bar::MissingIndex& index) {
-        return !index.slows_settling || index.table_rows < large_table_rows;
+        return !index.slows_settling ||
+               (!index.is_unchecked && index.table_rows < large_table_rows);
     });
     for (const bar::MissingIndex& index : missing) {
-        report.add_finding("indexes", "missing_index", bar::missing_index_text(index));
+        if (index.is_unchecked) {
+            report.add(
+                {"indexes",
+                 Verdict::unknown,
+                 bar::missing_index_text(index),
+                 "Run the doctor as the owner of the bar's tables."}
+            );
+        } else {
+            report.add_finding("indexes", "missing_index", bar::missing_index_text(index));
+        }
     }
     if (missing.empty()) {
         report.add(

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/indexes.hpp"
 #include "central/ingest/offline/replay.hpp"
 #include "central/ingest/reconcile/read_accounts.hpp"
 #include "central/ingest/settle/release.hpp"
@@ -628,6 +629,19 @@ TEST_CASE("pours wait while no rules fit the schema, and are settled when some d
     CHECK(f.settle_all().quarantined.empty());
     CHECK(f.bar.quarantined_code().empty());
     CHECK(f.bar.balance_cents(1) == 10'000 - 450);
+}
+
+TEST_CASE("An index that the role can't check is listed as unchecked", "[rules]") {
+    TestDatabase database;
+    pg::Session session = database.connect();
+    bar::Rules rules;
+    rules.book.sql = "-- Index: guests (guest_id)";
+    const pg::Transaction rolled_back(session);
+    CHECK(bar::find_missing_indexes(session, rules).empty());
+    session.run("SET LOCAL ROLE pg_monitor");
+    const auto listed = bar::find_missing_indexes(session, rules);
+    REQUIRE(listed.size() == 1);
+    CHECK_THAT(bar::missing_index_text(listed.front()), Catch::Contains("wasn't checked"));
 }
 
 TEST_CASE(
