@@ -15,6 +15,7 @@
 #include "agent/salvage/salvage.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
+#include "common/spdlog.hpp"
 
 namespace tapline::service {
 
@@ -65,12 +66,20 @@ sync::Mending mending_of(std::string file, bool mark_held, boost::asio::any_io_e
         return words_of(salvage::salvage(file, options));
     };
     const auto check = std::make_shared<journal::DamageCheck>();
-    mending.check = [file, check] {
+    const auto stopping = std::make_shared<std::atomic<bool>>(false);
+    mending.check = [file, check, stopping] {
         auto found = check->run(journal::real_journal_path(file), check_limit);
         ::malloc_trim(0);  // an idle agent gives back what a check took
-        return found;
+        if (!found && !*stopping) {
+            spdlog::warn(
+                "{}: the damage check didn't finish, because the file was locked or took more than "
+                "{} s to read. Run `tapline-agent journal check`",
+                file,
+                check_limit.count()
+            );
+        }
+        return found.value_or("");
     };
-    const auto stopping = std::make_shared<std::atomic<bool>>(false);
     mending.take_back = [file, mark_held, stopping] {
         const auto cancelled = [&stopping] { return stopping->load(); };
         return journal::take_back(file, {.mark_held = mark_held, .cancelled = cancelled});

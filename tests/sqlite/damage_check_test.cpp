@@ -36,12 +36,12 @@ TEST_CASE("a check tells damage, nothing of a sound file, and nothing once it wa
     const auto file = dir / "local_journal.db";
     make_known_journal(file, {40, 20, 20});
     journal::DamageCheck check;
-    CHECK(check.run(file, 60s).empty());
+    CHECK(check.run(file, 60s).value().empty());
     const auto map = map_pages(file);
     flip_bit(file, (map.rows.begin()->first - 1) * map.page_size + 3, 7);
-    CHECK_FALSE(check.run(file, 60s).empty());
+    CHECK_FALSE(check.run(file, 60s).value().empty());
     check.stop();
-    CHECK(check.run(file, 60s).empty());
+    CHECK_FALSE(check.run(file, 60s));
 }
 
 TEST_CASE("a check ends at its limit and when it is stopped, in the middle of a large b-tree") {
@@ -49,10 +49,10 @@ TEST_CASE("a check ends at its limit and when it is stopped, in the middle of a 
     const auto file = dir / "large.db";
     make_large_and_damaged(file);
     journal::DamageCheck check;
-    REQUIRE_FALSE(check.run(file, 600s).empty());
-    CHECK(check.run(file, 1ms).empty());
+    REQUIRE_FALSE(check.run(file, 600s).value().empty());
+    CHECK_FALSE(check.run(file, 1ms));
     auto running = std::async(std::launch::async, [&] { return check.run(file, 600s); });
     std::this_thread::sleep_for(5ms);
     check.stop();
-    CHECK(running.get().empty());
+    CHECK_FALSE(running.get());
 }

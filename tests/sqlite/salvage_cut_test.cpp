@@ -141,7 +141,7 @@ TEST_CASE("pours of a page that the card never wrote are found, though a batch w
         << old;
     const auto lost = 400 - std::stoll(Plain(file).one("SELECT count(*) FROM pours NOT INDEXED"));
     REQUIRE(lost > 0);
-    CHECK_FALSE(journal::DamageCheck().run(file, std::chrono::seconds(60)).empty());
+    CHECK_FALSE(journal::DamageCheck().run(file, std::chrono::seconds(60)).value().empty());
     if (GENERATE(false, true)) {
         auto journal = journal::Journal::open(file);
         const auto batch = journal->next_batch(0, {}, {});

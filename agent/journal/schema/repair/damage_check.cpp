@@ -141,17 +141,19 @@ class DamageCheck::Watcher {
     std::thread thread_;
 };
 
-std::string DamageCheck::run(const std::filesystem::path& file, std::chrono::milliseconds limit) {
+std::optional<std::string> DamageCheck::run(
+    const std::filesystem::path& file, std::chrono::milliseconds limit
+) {
     try {
         Database database(file);
         database.exec(sql_small_cache);
         Watcher watcher(*this, database, limit);
         auto found = quick_finding(database);
         // What was cut may call the pages that it didn't come to unused.
-        return watcher.cut() ? std::string() : found;
+        return watcher.cut() ? std::nullopt : std::optional(found);
     } catch (const Error& error) {
         if (error.kind() == ErrorKind::storage_busy) {
-            return {};
+            return std::nullopt;
         }
         if (error.kind() != ErrorKind::storage_corrupt) {
             throw;

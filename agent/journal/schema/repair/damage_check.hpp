@@ -5,6 +5,7 @@
 #include <condition_variable>
 #include <filesystem>
 #include <mutex>
+#include <optional>
 #include <string>
 
 namespace tapline::journal {
@@ -24,10 +25,10 @@ class Database;
 
 class DamageCheck {
   public:
-    /// quick_finding by a connection of its own; empty: nothing, or it wasn't done within `limit`,
-    /// or somebody stopped it. Becomes nobody: the caller is the owner already. Throws what keeps
-    /// it from looking. One at a time; blocks on the disk.
-    [[nodiscard]] std::string run(
+    /// quick_finding by a connection of its own; empty: nothing. nullopt: it wasn't done within
+    /// `limit`, or somebody stopped it. Becomes nobody: the caller is the owner already. Throws
+    /// what keeps it from looking. One at a time; blocks on the disk.
+    [[nodiscard]] std::optional<std::string> run(
         const std::filesystem::path& file, std::chrono::milliseconds limit
     );
 
