@@ -58,7 +58,8 @@ WITH side AS ({}), shared AS (
     JOIN tapline.journal j ON j.journal_id = p.journal_id
     LEFT JOIN tapline.journal_revision n ON n.revision = p.revision
     LEFT JOIN tapline.journal_revision o ON o.revision = p.oldest_unacked_revision
-    WHERE to_jsonb(j) ->> 'retired_at' IS NULL OR p.reported_at > (to_jsonb(j) ->> 'retired_at')::timestamptz
+    CROSS JOIN LATERAL (SELECT to_jsonb(j) ->> 'retired_at' AS retired_at, p.reported_at) report
+    WHERE @in_use(report)
 )
 )sql";
 // $1 a built-in revision. The last column is a Reason, here and in user_blockers_sql.
@@ -144,7 +145,7 @@ constexpr std::string_view reads_published_sql =
 
 std::string streams(pg::Session& session) {
     const bool has_sides = level::has(session, level::Feature::epochs);
-    return fmt::format(fmt::runtime(streams_sql), has_sides ? sides_sql : no_sides_sql);
+    return fleet_sql(fmt::format(fmt::runtime(streams_sql), has_sides ? sides_sql : no_sides_sql));
 }
 
 std::string with_user_reports(pg::Session& session, std::string_view select) {

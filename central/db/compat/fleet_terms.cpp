@@ -20,8 +20,8 @@ constexpr FleetTerm fleet_terms[] = {
 (to_jsonb({0}) ->> 'retired_at' IS NULL OR {0}.reported_at > (to_jsonb({0}) ->> 'retired_at')::timestamptz)
 )sql"},
     {"@silent(", R"sql(
-(coalesce({0}.reported_at, {0}.created_at) < now() - interval '10 minutes'
-    - coalesce((to_jsonb({0}) ->> 'heartbeat_s')::int, 0) * interval '2 seconds')
+(coalesce({0}.reported_at, {0}.created_at) < now() - interval '{1} seconds'
+    - coalesce((to_jsonb({0}) ->> 'heartbeat_s')::int, 0) * interval '{2} seconds')
 )sql"},
     {"@waiting(", R"sql(
 least(coalesce({0}.depth, 0), greatest(0, coalesce({0}.max_seq, 0) - coalesce(
@@ -35,7 +35,11 @@ void expand_term(std::string& text, const FleetTerm& term) {
         const std::size_t close = text.find(')', first);
         TAPLINE_CHECK(close != std::string::npos);
         const std::string alias = text.substr(first, close - first);
-        text.replace(at, close + 1 - at, fmt::format(fmt::runtime(term.sql), alias));
+        text.replace(
+            at,
+            close + 1 - at,
+            fmt::format(fmt::runtime(term.sql), alias, long_grace_s, missed_hellos)
+        );
     }
 }
 

@@ -1,6 +1,7 @@
 // What "in service", "silent" and "waiting" mean, for every query about the fleet.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -10,11 +11,21 @@ namespace tapline::compat {
     return status != "revoked" && status != "retired";
 }
 
+/// A device is silent once it has missed two hellos and this time has passed too. People see it
+/// soon; the metrics and a rollback allow for a short outage.
+inline constexpr std::int64_t missed_hellos = 2;
+inline constexpr std::int64_t short_grace_s = 60;
+inline constexpr std::int64_t long_grace_s = 600;
+
+[[nodiscard]] constexpr std::int64_t silent_after_s(std::int64_t heartbeat_s) {
+    return missed_hellos * heartbeat_s + short_grace_s;
+}
+
 /// Expands these terms in SQL of ours. They work at every level of the schema. The argument is the
 /// alias of a row of tapline.controller (c) or tapline.journal (j).
 ///   @in_service(c)  The device is neither revoked nor retired.
 ///   @in_use(j)      The journal isn't retired, or has reported since.
-///   @silent(j)      It has sent no hello for ten minutes, plus two heartbeats on a metered link.
+///   @silent(j)      It has sent no hello for long_grace_s, plus missed_hellos on a metered link.
 ///   @waiting(j)     The backlog of its last hello, less the pours that have arrived since.
 [[nodiscard]] std::string fleet_sql(std::string_view sql);
 

@@ -116,9 +116,10 @@ Silence find_silence(pg::Session& session) {
     silence.history_readable = !session.run(may_read_events_sql).empty();
     const std::string sql =
         compat::fleet_sql(fmt::format(silent_controllers_sql, heartbeat_sql(session)));
-    auto rows = pg::decode_all<SilentRow>(session.query(sql, silent_after_s(default_heartbeat_s)));
+    auto rows =
+        pg::decode_all<SilentRow>(session.query(sql, compat::silent_after_s(default_heartbeat_s)));
     std::erase_if(rows, [](const SilentRow& row) {
-        return row.silent_s < silent_after_s(row.heartbeat_s);
+        return row.silent_s < compat::silent_after_s(row.heartbeat_s);
     });
     AgentHistory history;
     if (silence.history_readable && !rows.empty()) {

@@ -17,11 +17,6 @@ namespace tapline::fleet {
 /// The longest time between two hellos, unless a device says that it is slower.
 inline constexpr std::int64_t default_heartbeat_s = 60;
 
-/// A device may miss two hellos, and has another minute to connect.
-[[nodiscard]] constexpr std::int64_t silent_after_s(std::int64_t heartbeat_s) {
-    return 2 * heartbeat_s + 60;
-}
-
 /// Returns an SQL expression for the heartbeat of the journal `j`, in seconds.
 [[nodiscard]] std::string heartbeat_sql(pg::Session& session);
 

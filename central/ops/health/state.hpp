@@ -56,7 +56,7 @@ struct Device {
     [[nodiscard]] bool is_in_service() const { return compat::is_in_service(status); }
 
     [[nodiscard]] bool is_online(When now) const {
-        return heard.known() && now.utc_s - heard.utc_s <= fleet::silent_after_s(heartbeat_s);
+        return heard.known() && now.utc_s - heard.utc_s <= compat::silent_after_s(heartbeat_s);
     }
 };
 
