@@ -365,11 +365,11 @@ void report_problems(Context& context, const setup::Problems& problems, std::str
         fmt::format("nothing was changed; fix what is listed and run {} again", verb)
     );
     Json list = Json::array();
-    for (const setup::Problem& problem : problems) {
+    for (const checks::Check& problem : problems) {
         list.push_back(
-            {{"kind", problem.code}, {"message", problem.message}, {"hint", problem.hint}}
+            {{"kind", problem.id}, {"message", problem.measured}, {"hint", problem.what_to_do}}
         );
-        std::cerr << fmt::format("- {}\n  {}\n", problem.message, problem.hint);
+        std::cerr << fmt::format("- {}\n  {}\n", problem.measured, problem.what_to_do);
     }
     std::cerr << render_error(program_name, error);
     const Json body{

@@ -49,15 +49,19 @@ void ask_open_questions(setup::Answers& answers, setup::Problems& problems) {
     if (!prompt_if_empty(
             answers.names, "Name or address under which the taps reach this server: "
         )) {
-        problems.push_back(
-            {"no_name", "the certificate needs this server's name or address", "give --name HOST"}
+        setup::add_problem(
+            problems,
+            "no_name",
+            "the certificate needs this server's name or address",
+            "give --name HOST"
         );
     }
     if (!prompt_if_empty(answers.contacts, "Whom to call if a migration fails (name, number): ")) {
-        problems.push_back(
-            {"no_contact",
-             "nobody is named to call if a migration fails",
-             "give --contact 'NAME, NUMBER'"}
+        setup::add_problem(
+            problems,
+            "no_contact",
+            "nobody is named to call if a migration fails",
+            "give --contact 'NAME, NUMBER'"
         );
     }
     if (answers.one_person) {
@@ -69,10 +73,11 @@ void ask_open_questions(setup::Answers& answers, setup::Problems& problems) {
     if (answer == "yes" || answer == "y" || answer == "no" || answer == "n") {
         answers.one_person = answer.starts_with('y');
     } else {
-        problems.push_back(
-            {"no_roles",
-             "it isn't known whether one person holds all roles of a change",
-             "give --one-person, or --team if somebody else reviews"}
+        setup::add_problem(
+            problems,
+            "no_roles",
+            "it isn't known whether one person holds all roles of a change",
+            "give --one-person, or --team if somebody else reviews"
         );
     }
 }

@@ -37,10 +37,11 @@ void check_named_files(ConfigFile& config, const FilePlan& plan, setup::Problems
     for (const char* key : file_settings) {
         if (const std::string file = config.text(key).value_or("");
             !file.empty() && !plan.content(file)) {
-            problems.push_back(
-                {"tls_files",
-                 fmt::format("{} names {}, which is missing", key, printable(file)),
-                 "put that file in place"}
+            setup::add_problem(
+                problems,
+                "tls_files",
+                fmt::format("{} names {}, which is missing", key, printable(file)),
+                "put that file in place"
             );
         }
     }
@@ -71,31 +72,34 @@ std::vector<std::string> check_certificates(
             return served.empty() || has_item(served.front().names(), name);
         });
         if (!names.empty()) {
-            problems.push_back(
-                {"tls_name",
-                 "the existing certificate isn't for " + printable(joined(names)),
-                 "leave --name out, and add it afterwards with `tapline-central tls renew --name "
-                 "HOST`"}
+            setup::add_problem(
+                problems,
+                "tls_name",
+                "the existing certificate isn't for " + printable(joined(names)),
+                "leave --name out, and add it afterwards with `tapline-central tls renew --name "
+                "HOST`"
             );
         }
         return {};
     }
     if (!key) {
-        problems.push_back(
-            {"no_ca_key",
-             "the backup gives no key of the CA, so no device would trust this server",
-             "give the old server's ca.key with --ca-key FILE. If that is lost, run "
-             "`tapline-central tls init` first, and enrol every device again"}
+        setup::add_problem(
+            problems,
+            "no_ca_key",
+            "the backup gives no key of the CA, so no device would trust this server",
+            "give the old server's ca.key with --ca-key FILE. If that is lost, run "
+            "`tapline-central tls init` first, and enrol every device again"
         );
     }
     if (const auto* old = source.bundle.find(backup::FileKind::tls, "server.crt")) {
         names = trust::changed_names(pki::Certificate::from_pem(old->content).names(), {names});
     }
     if (names.empty()) {
-        problems.push_back(
-            {"no_name",
-             "the backup doesn't say under which name the taps reach central",
-             "give --name HOST"}
+        setup::add_problem(
+            problems,
+            "no_name",
+            "the backup doesn't say under which name the taps reach central",
+            "give --name HOST"
         );
     } else {
         trust::check_server_names(names, SystemClock().now_utc());

@@ -242,18 +242,19 @@ void check_conflicts(const FilePlan& plan, setup::Problems& problems) {
         }
     }
     if (!plan.dropped_settings.empty()) {
-        problems.push_back(
-            {"setting_differs",
-             "the existing central.toml would drop these settings: " +
-                 joined(plan.dropped_settings),
-             "move it away to get the backup's, or set them there"}
+        setup::add_problem(
+            problems,
+            "setting_differs",
+            "the existing central.toml would drop these settings: " + joined(plan.dropped_settings),
+            "move it away to get the backup's, or set them there"
         );
     }
     if (!conflicts.empty()) {
-        problems.push_back(
-            {"file_exists",
-             "these files differ from the backup's: " + first_few(conflicts, max_named_files),
-             "move them away; rebuild overwrites nothing"}
+        setup::add_problem(
+            problems,
+            "file_exists",
+            "these files differ from the backup's: " + first_few(conflicts, max_named_files),
+            "move them away; rebuild overwrites nothing"
         );
     }
 }

@@ -91,10 +91,11 @@ setup::Problems Rebuild::check() {
     progress_.kept_database = request_.keep_database;
     note(source.notes);
     if (!source.bundle.sealed_to.empty() && !request_.source.key && request_.ca_key.empty()) {
-        problems.push_back(
-            {"recovery_key",
-             "the backup's keys and passwords are encrypted",
-             "give the recovery key with --recovery-key FILE"}
+        setup::add_problem(
+            problems,
+            "recovery_key",
+            "the backup's keys and passwords are encrypted",
+            "give the recovery key with --recovery-key FILE"
         );
     }
     const auto* stored = source.bundle.find(backup::FileKind::config, "database_url");
@@ -187,17 +188,19 @@ void Rebuild::check_database(setup::Problems& problems) const {
     const bool exists = database_oid(session, progress_.database) != 0;
     const std::string name = printable(progress_.database);
     if (exists && !request_.keep_database) {
-        problems.push_back(
-            {"database_exists",
-             fmt::format("the database {} exists already", name),
-             "if it has survived, give --keep-database. If it is empty, damaged or from a drill, "
-             "rename it"}
+        setup::add_problem(
+            problems,
+            "database_exists",
+            fmt::format("the database {} exists already", name),
+            "if it has survived, give --keep-database. If it is empty, damaged or from a drill, "
+            "rename it"
         );
     } else if (!exists && request_.keep_database) {
-        problems.push_back(
-            {"no_database",
-             fmt::format("this server has no database {}", name),
-             "leave --keep-database out to restore it"}
+        setup::add_problem(
+            problems,
+            "no_database",
+            fmt::format("this server has no database {}", name),
+            "leave --keep-database out to restore it"
         );
     }
 }
@@ -209,10 +212,11 @@ void Rebuild::check_needs(setup::Problems& problems) const {
     for (const auto& need :
          backup::find_restore_needs(source.store, source.manifest, request_.work.connect)) {
         if (need.effect == backup::RestoreNeed::Effect::blocks) {
-            problems.push_back(
-                {"restore_needs",
-                 printable(need.problem, max_line),
-                 printable(need.remedy, max_line)}
+            setup::add_problem(
+                problems,
+                "restore_needs",
+                printable(need.problem, max_line),
+                printable(need.remedy, max_line)
             );
         }
     }

@@ -19,12 +19,13 @@ constexpr std::string_view has_or_creates_role_sql =
 void check_logins(pg::Session& session, const Logins& logins, setup::Problems& problems) {
     for (const auto& [role, password] : logins) {
         if (!role.empty() && session.query(has_or_creates_role_sql, role).empty()) {
-            problems.push_back(
-                {"restore_needs",
-                 fmt::format(
-                     "central logs in as {}, which this role may not create", printable(role)
-                 ),
-                 "connect as a superuser, or create it with LOGIN and its old password"}
+            setup::add_problem(
+                problems,
+                "restore_needs",
+                fmt::format(
+                    "central logs in as {}, which this role may not create", printable(role)
+                ),
+                "connect as a superuser, or create it with LOGIN and its old password"
             );
         }
     }

@@ -37,12 +37,13 @@ bool check_ownership(pg::Session& session, Problems& problems) {
     const pg::Result result = session.run(other_owners_sql);
     const auto owners = result[0].optional_text(1);
     if (owners) {
-        problems.push_back(
-            {"not_owner",
-             fmt::format(
-                 "the role {} doesn't own the database and all its tables", result[0].text(0)
-             ),
-             fmt::format("connect as their owner ({}) or as a superuser", *owners)}
+        add_problem(
+            problems,
+            "not_owner",
+            fmt::format(
+                "the role {} doesn't own the database and all its tables", result[0].text(0)
+            ),
+            fmt::format("connect as their owner ({}) or as a superuser", *owners)
         );
     }
     return !owners;
@@ -51,15 +52,16 @@ bool check_ownership(pg::Session& session, Problems& problems) {
 void check_server(pg::Session& session, const pg::ConnectOptions& connect, Problems& problems) {
     const int major = session.server_version() / 10'000;
     if (major < oldest_server_major) {
-        problems.push_back(
-            {"server_too_old",
-             fmt::format("this server is PostgreSQL {}", major),
-             "tapline needs PostgreSQL 15 to 18 (docs/install.md)"}
+        add_problem(
+            problems,
+            "server_too_old",
+            fmt::format("this server is PostgreSQL {}", major),
+            "tapline needs PostgreSQL 15 to 18 (docs/install.md)"
         );
     }
     collect(problems, [major] { return pg::client_programs(major, true); });
     for (const change::Gate& gate : change::restore_obstacles(session, connect)) {
-        problems.push_back({gate.name, gate.measured, gate.how});
+        add_problem(problems, gate.name, gate.measured, gate.how);
     }
 }
 
@@ -117,10 +119,11 @@ DatabaseState inspect_database(
         collect(problems, [&] { find_rules(session, state); });
         if (!state.rules.empty() && !level::has(session, level::Feature::settling) &&
             session.run(lacks_card_guest_sql)[0].boolean(0)) {
-            problems.push_back(
-                {"missing_column",
-                 "installing tapline needs the column cards.guest_id",
-                 "run ALTER TABLE cards ADD guest_id uuid; you can drop it again after setup"}
+            add_problem(
+                problems,
+                "missing_column",
+                "installing tapline needs the column cards.guest_id",
+                "run ALTER TABLE cards ADD guest_id uuid; you can drop it again after setup"
             );
         }
         collect(problems, [&] { state.change = needed_change(session, changes); });

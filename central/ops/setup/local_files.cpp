@@ -35,31 +35,34 @@ void merge_certificate_names(const LocalFiles& files, Answers& answers, Problems
     }
     for (const std::string& name : answers.names) {
         if (!has_item(certificate.names(), name)) {
-            problems.push_back(
-                {"tls_name",
-                 fmt::format(
-                     "the existing certificate is for {}, not for {}",
-                     joined(certificate.names()),
-                     printable(name)
-                 ),
-                 "leave --name out, or add the name with `tapline-central tls renew --name "
-                 "HOST`"}
+            add_problem(
+                problems,
+                "tls_name",
+                fmt::format(
+                    "the existing certificate is for {}, not for {}",
+                    joined(certificate.names()),
+                    printable(name)
+                ),
+                "leave --name out, or add the name with `tapline-central tls renew --name "
+                "HOST`"
             );
         }
     }
     const UtcTime now = SystemClock().now_utc();
     if (certificate.not_after() <= now && !trust::renews_itself(material, now)) {
-        problems.push_back(
-            {"tls_expired",
-             "the server's certificate has expired",
-             "run `tapline-central tls renew`"}
+        add_problem(
+            problems,
+            "tls_expired",
+            "the server's certificate has expired",
+            "run `tapline-central tls renew`"
         );
     }
     if (!material.authority) {
-        problems.push_back(
-            {"tls_files",
-             "no tap can be enrolled without the CA's key",
-             "restore ca.key (docs/trust.md)"}
+        add_problem(
+            problems,
+            "tls_files",
+            "no tap can be enrolled without the CA's key",
+            "restore ca.key (docs/trust.md)"
         );
     }
 }
@@ -100,10 +103,11 @@ void check_stored_url(const fs::path& file, const std::string& url, Problems& pr
     }
     const auto served = identify_url(pg::parse_database_url(*stored, file.string()).url);
     if (!served || served->cluster != wanted->cluster || served->name != wanted->name) {
-        problems.push_back(
-            {"other_database",
-             fmt::format("the service's URL in {} doesn't lead to this database", file.string()),
-             "correct or remove that file"}
+        add_problem(
+            problems,
+            "other_database",
+            fmt::format("the service's URL in {} doesn't lead to this database", file.string()),
+            "correct or remove that file"
         );
     }
 }
@@ -117,10 +121,11 @@ void merge_stored_answers(const LocalFiles& files, Answers& answers, Problems& p
             return;
         }
         if (answer != Value{} && answer != stored) {
-            problems.push_back(
-                {"setting_differs",
-                 fmt::format("{} has another value for {}", files.config.string(), key),
-                 "leave the option out, or edit the file"}
+            add_problem(
+                problems,
+                "setting_differs",
+                fmt::format("{} has another value for {}", files.config.string(), key),
+                "leave the option out, or edit the file"
             );
         }
         answer = stored;
@@ -138,10 +143,11 @@ void check_writable(const fs::path& directory, Problems& problems) {
         existing = existing.parent_path();
     }
     if (!fs::is_directory(existing, ignored) || ::access(existing.c_str(), W_OK | X_OK) != 0) {
-        problems.push_back(
-            {"not_writable",
-             fmt::format("the directory {} can't be written", directory.string()),
-             "check the path, and run the command with sudo"}
+        add_problem(
+            problems,
+            "not_writable",
+            fmt::format("the directory {} can't be written", directory.string()),
+            "check the path, and run the command with sudo"
         );
     }
 }

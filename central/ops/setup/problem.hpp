@@ -2,19 +2,22 @@
 #pragma once
 
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "common/check.hpp"
 #include "common/error.hpp"
 
 namespace tapline::setup {
 
-struct Problem {
-    std::string code;
-    std::string message;
-    std::string hint;
-};
+using Problems = std::vector<checks::Check>;
 
-using Problems = std::vector<Problem>;
+inline void add_problem(
+    Problems& problems, std::string code, std::string message, std::string hint
+) {
+    problems.push_back({std::move(code), checks::Verdict::fail, std::move(message), std::move(hint)}
+    );
+}
 
 /// Runs a check, and adds the Error that it throws to the list.
 template <typename Check>
@@ -22,7 +25,7 @@ void collect(Problems& problems, const Check& check) {
     try {
         static_cast<void>(check());
     } catch (const Error& error) {
-        problems.push_back({error.code(), error.what(), error.hint()});
+        add_problem(problems, error.code(), error.what(), error.hint());
     }
 }
 
