@@ -13,6 +13,14 @@ namespace {
 
 constexpr std::size_t max_rejection_bytes = 2'000;
 
+/// The page's accounts have no capitals, and the author may have used `sudo -u`.
+bool is_same_person(const std::string& author, const std::string& reviewer) {
+    const std::string name = lower_case(person_of(reviewer));
+    // What follows a comma is the CI job that named the author.
+    const std::string account = lower_case(author.substr(0, author.find(',')));
+    return name == lower_case(person_of(author)) || account.ends_with(" (" + name + ")");
+}
+
 void refuse_rejected(const Change& change) {
     if (change.rejection) {
         throw Error(
@@ -47,7 +55,7 @@ void check_approval(
 ) {
     require_waiting(change);
     const std::string& author = change.people.at("author").who;
-    if (role == "reviewer" && person_of(author) == person_of(who) && !settings.one_person) {
+    if (role == "reviewer" && is_same_person(author, who) && !settings.one_person) {
         throw Error(
             ErrorKind::refused,
             "own_review",

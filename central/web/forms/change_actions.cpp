@@ -9,14 +9,6 @@ namespace tapline::page {
 
 namespace {
 
-/// Stricter than the command: accounts have no capitals, and the author may have used `sudo -u`.
-bool is_author(const change::Change& found, const std::string& who) {
-    std::string_view author = found.people.at("author").who;
-    const std::string me = account_name(change::person_of(who));
-    const std::string user = change::person_of(std::string(take_until(author, '(')));
-    return me == account_name(user) || me == account_name(take_until(author, ')'));
-}
-
 change::LockRequest lock_request(const Action& action, const char* verb) {
     const Options& options = action.context.options;
     const auto connect = [&options] {
@@ -64,9 +56,6 @@ http::Response approve_change(Action& action) {
     const change::SharedLock lock(request);
     change::Record record = open_reviewed_record(action);
     const change::Change found = change::fold(record);
-    if (role == "reviewer" && !settings.one_person && is_author(found, action.who())) {
-        refuse("own_review");
-    }
     change::check_approval(found, role, action.who(), settings);
     change::approve(record, found, role);
     return redirect_to("/change?id=" + url_encoded(found.id) + "#approvals");

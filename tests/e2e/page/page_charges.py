@@ -222,7 +222,7 @@ class Charges(PageCase):
         self.tap.pour(at=local_time("yesterday", 12))
         self.tap.pour(card_uid="nobody", at=local_time("yesterday", 13))
         Sender(self.stage.central, "b").report_lost_pours(4)
-        anna = self.person(self.serve(), "anna", "settle")
+        anna = self.person(self.serve(tls=self.make_authority()), "anna", "approve")
         form = {**anna.get("/").form("/logout"), "reason": "x", "id": "1"}
         pour = {"id": anna.get(address_of(anna, id="a-1")).form(VOID)["id"]}
         why = ("--reason", "x")
@@ -255,6 +255,8 @@ class Charges(PageCase):
         both_refuse("pour_changed", on_charge)
         self.good("quarantine", "write-off", "1", *why)
         both_refuse("dismissed", on_waiting_pour)
+        enroll = ("controllers", "enroll", "a b", "--tls", self.stage.path("tls"))
+        both_refuse("bad_controller_name", [(enroll, "/enrol", {"name": "a b"})])
 
     def test_the_older_pages_work_without_the_new_grants_and_revisions(self):
         self.tap.pour(card_uid="nobody", at=local_time("yesterday", 12))

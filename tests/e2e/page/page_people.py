@@ -355,11 +355,15 @@ class People(PageCase):
         anna = self.person(site, "anna", "approve")
         author = self.person(site, os.environ.get("SUDO_USER") or getpass.getuser(), "approve")
         self.assertEqual(anna.submit(change, APPROVE, **{"as": "reviewer"}).refusal, (403, "not_rehearsed"))
+        self.refused("not_rehearsed", "change", "approve", "--as", "reviewer")
         self.good("change", "rehearse")
         self.assertIn("<script>", dict(anna.get("/").needs())["change_rehearsed"])
         self.assertIn("<script>", anna.get("/").facts()["Next window"])
         self.assertRegex(anna.get(change).text("review"), "ms in the rehearsal.*CREATE TABLE more")
         self.assertEqual(author.submit(change, APPROVE, **{"as": "reviewer"}).refusal, (403, "own_review"))
+        self.settings("")
+        self.refused("own_review", "change", "approve", "--as", "reviewer")
+        self.settings(self.SETTINGS + f'page_role = "{PAGE_ROLE}"\n')
         alias = self.person(site, "a.uthor@example.org", "approve", "--server-user", getpass.getuser().upper())
         self.assertEqual(alias.submit(change, APPROVE, **{"as": "reviewer"}).refusal, (403, "own_review"))
         self.assertEqual(anna.submit(change, APPROVE, plan="0").refusal, (403, "other_plan"))
@@ -399,6 +403,7 @@ class People(PageCase):
         form = {**anna.get(change).form(REJECT), "comment": NASTY}
         for comment in (" ", "x" * 2001):
             self.assertEqual(anna.post(REJECT, {**form, "comment": comment}).refusal, (400, "bad_comment"))
+            self.assertEqual(self.verb("change", "reject", "--comment", comment)[1]["error"]["kind"], "bad_comment")
         self.assertEqual(anna.post(REJECT, {**form, "plan": "0"}).refusal, (403, "other_plan"))
         self.assertTrue(self.sql(window))
 
@@ -407,6 +412,9 @@ class People(PageCase):
         self.assertRegex(page.facts()["Rejected by"], "^anna@page: .*<script>alert")
         self.assertNotRegex(" ".join(page.facts().values()), "`|rehearsal")
         self.assertEqual(anna.post(REJECT, form).refusal, (403, "wrong_state"))
+        self.refused("wrong_state", "change", "reject", "--comment", "again")
+        self.assertEqual(anna.post(APPROVE, {**form, "as": "reviewer"}).refusal, (403, "wrong_state"))
+        self.refused("wrong_state", "change", "approve", "--as", "reviewer")
         error = self.refused("wrong_state", "change", "run", "--confirm", WORD)
         self.assertIn("rejected by anna@page", error["message"])
 
