@@ -277,7 +277,13 @@ class RowDecider {
         price = rules_.price_is_rounded ? rounded_price(list_price) : list_price;
         const OpenPour* authorised =
             review.session ? open_.pricing_row(*review.session, price, pending) : nullptr;
-        if (authorised != nullptr && !has_void_price(session_, rules_, *authorised, list_price)) {
+        // An undated pour may fill a later pour's row, whose price its tap was never told.
+        const auto& pour = std::get<CleanPour>(*row.pour);
+        const bool is_contradicted = authorised != nullptr && facts.basis == Basis::tap_price &&
+                                     !row.best_time().assignment_us() &&
+                                     !tap_amount_fits(pour, authorised->price_cents_per_liter);
+        if (authorised != nullptr && !is_contradicted &&
+            !has_void_price(session_, rules_, *authorised, list_price)) {
             price = authorised->price_cents_per_liter;
         }
         if (std::abs(price - list_price) <= max_rounding_cents_per_liter) {
@@ -340,6 +346,7 @@ void queue_rows(
         rows[i].booked = false;
         rows[i].prior_booking.reset();
         rows[i].reopened_us.reset();
+        rows[i].latest_pending_us = INT64_MAX;
         rows[i].authorised_us.reset();
         rows[i].narrowed.reset();
     }

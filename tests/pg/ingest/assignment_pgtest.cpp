@@ -1,4 +1,6 @@
 // A pour is charged only if its payer, keg and price are certain throughout its interval.
+#include <utility>
+
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
@@ -25,6 +27,7 @@ struct AssignmentFixture {
     settle::GroupOptions options;
     std::vector<wire::Boot> boots;
     wire::ClockSample sample;
+    Seq sent = 0;
 
     explicit AssignmentFixture(const std::string& revision = "0001") {
         session.run("SET search_path = public");
@@ -64,13 +67,19 @@ struct AssignmentFixture {
         change(fmt::format("UPDATE taps SET keg_id = '{}'", keg_id(2)), second);
     }
 
-    void deliver(int second, Value tap_cents = {}, int arrival_s = 3'000) {
+    void record(int second, Value tap_cents = {}) {
         const Seq seq = std::ssize(journal.rows()) + 1;
         RawPour row = pour(seq, fmt::format("pour-{}", seq), 1'000);
         set(row, "recorded_at", Text{at(second + 4)});
         set(row, "price_cents", std::move(tap_cents));
         journal.add(std::move(row));
-        wire::Batch batch = journal.batch(seq, seq);
+    }
+
+    /// Records a pour, and sends it in one batch with those that are still unsent.
+    void deliver(int second, Value tap_cents = {}, int arrival_s = 3'000) {
+        record(second, std::move(tap_cents));
+        const Seq last = std::ssize(journal.rows());
+        wire::Batch batch = journal.batch(std::exchange(sent, last) + 1, last);
         batch.boots = boots;
         batch.clock = sample;
         const auto prepared =
@@ -224,6 +233,39 @@ TEST_CASE("A pending row dates an undated pour", "[assignment]") {
     f.deliver(10);
     CHECK(f.charges() == "2 1 4.50 authorisation");
     CHECK(f.backend.left_open() == 0);
+}
+
+TEST_CASE("An authorisation after the backend's booking dates no earlier pour", "[assignment]") {
+    AssignmentFixture f("0016");
+    f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));
+    // The first two pours share a pending row, which the second one uses up.
+    f.backend.authorise(1, 1, AssignmentFixture::at(100), "0.0045");
+    f.backend.sync(1, AssignmentFixture::at(120), "pour-2", 1'000);
+    f.swap_keg(200);
+    f.backend.authorise(1, 1, AssignmentFixture::at(300), "0.0140");
+    if (GENERATE(false, true)) {
+        f.backend.authorise(1, 1, AssignmentFixture::at(320), "0.0140");
+    }
+    SECTION("in one batch") {
+        const auto open_before = f.backend.left_open();
+        f.record(10);
+        f.deliver(20);
+        CHECK(settle::candidates_of(f.session, 1).size() == 2);
+        CHECK(f.charges() == fmt::format("1 1 4.50 booking {}", settle::flag_booked_by_backend));
+        CHECK(f.backend.left_open() == open_before);
+    }
+    SECTION("in two batches, where only the tap's amount tells") {
+        f.deliver(10, std::int64_t{450});
+        f.deliver(20);
+        CHECK(
+            f.charges() ==
+            fmt::format("1 1 4.50 tap_price, 1 1 4.50 booking {}", settle::flag_booked_by_backend)
+        );
+    }
+    CHECK(
+        f.bar.text("SELECT count(*) FROM tapline.receipt WHERE earliest_at > '2026-11-20 18:02Z'"
+        ) == "0"
+    );
 }
 
 TEST_CASE("Too many changes make a pour wait, but not those of other beers", "[assignment]") {

@@ -1,9 +1,11 @@
 #include "central/ingest/settle/booking/booked_pours.hpp"
 
+#include <tuple>
 #include <utility>
 
 #include "central/db/pg/array.hpp"
 #include "central/db/pg/decode.hpp"
+#include "central/ingest/settle/core/clock_offset.hpp"
 #include "central/ingest/settle/core/closed_period.hpp"
 
 namespace tapline::settle {
@@ -51,6 +53,26 @@ std::map<std::string, PriorBooking> read_booked_rows(
         }
     }
     return bookings;
+}
+
+/// Relies on the rows of each journal being in their order.
+void limit_pending_times(std::vector<SettleRow>& rows) {
+    using CardAtTap = std::tuple<std::string_view, std::string_view, std::int64_t>;
+    std::map<CardAtTap, std::int64_t> used_us;
+    for (std::size_t i = rows.size(); i-- > 0;) {
+        SettleRow& row = rows[i];
+        const auto* pour = std::get_if<CleanPour>(row.pour);
+        if (pour == nullptr) {
+            continue;
+        }
+        const CardAtTap key{*row.journal_id, pour->card_uid, pour->tap_id};
+        if (row.prior_booking || row.reopened_us) {
+            used_us[key] = row.prior_booking ? row.prior_booking->authorised_us : *row.reopened_us;
+        }
+        if (const auto used = used_us.find(key); used != used_us.end()) {
+            row.latest_pending_us = used->second + clock_margin_us;
+        }
+    }
 }
 
 }  // namespace
@@ -123,6 +145,9 @@ void find_prior_bookings(
     }
     if (!refused.empty()) {
         session.exec(rules.reopen_refused, refused);
+    }
+    if (!known.empty()) {
+        limit_pending_times(rows);
     }
 }
 

@@ -36,7 +36,7 @@ struct BookingMatch {
     MatchKind kind = MatchKind::none;
     std::optional<Booking> booking;  ///< set unless kind is none
     bool by_short_id = false;
-    /// Staff booked this session's authorisation, so any open one belongs to a later session.
+    /// This session's authorisation was booked, so any open one belongs to a later session.
     bool authorisation_booked = false;
 };
 

@@ -163,6 +163,8 @@ class VisitReviewer {
         });
         for (const std::size_t i : own) {
             RowReview& row = review.rows[row_of_[i]];
+            row.match.authorisation_booked |=
+                authorisation.first_us > rows_[row_of_[i]].latest_pending_us;
             row.keep_lock = keep_lock;
             row.keep_pending_row = keep_pending_row;
             // A clock that was never set is behind, so its sessions seem to precede their lock.

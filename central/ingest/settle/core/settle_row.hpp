@@ -44,6 +44,9 @@ struct SettleRow {
     std::optional<PriorBooking> prior_booking{};
     /// When it was authorised, if the backend had refused it and its row is pending again.
     std::optional<std::int64_t> reopened_us{};
+    /// Its pending row is no newer than this, because the backend has used a row of that time for
+    /// this pour, or for a later one of its card and tap.
+    std::int64_t latest_pending_us = INT64_MAX;
     /// Stands in for the pour's time if the tap's clock can't be trusted.
     std::optional<std::int64_t> authorised_us{};
     std::optional<PourTime> narrowed{};  ///< set if the bar's records say more than `time`

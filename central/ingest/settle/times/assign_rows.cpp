@@ -64,7 +64,11 @@ class Assigner {
             const auto& booking = rows[i].prior_booking;
             const bool needs_payer = booking ? !booking->before_opening : !facts_[i].existing;
             if (pour != nullptr && !rows[i].decision && needs_payer && facts_[i].card_uid) {
-                scopes_.push_back({*facts_[i].card_uid, pour->tap_id, start_interval(*rows[i].time)}
+                scopes_.push_back(
+                    {*facts_[i].card_uid,
+                     pour->tap_id,
+                     start_interval(*rows[i].time),
+                     rows[i].latest_pending_us}
                 );
                 row_of_.push_back(i);
             }
@@ -193,8 +197,10 @@ class Assigner {
             );
             return;
         }
-        // The authorisation of a pour that has been here before has ended.
-        if (candidates.is_in_doubt() && !options_.operator_decided && !row.was_acknowledged) {
+        // The authorisation of a pour that was booked, or has been here before, has ended.
+        const bool has_ended =
+            row.prior_booking || options_.operator_decided || row.was_acknowledged;
+        if (candidates.is_in_doubt() && !has_ended) {
             use_authorisation(pour, candidates);
         }
         candidates.narrow_by_tap_price();

@@ -15,7 +15,7 @@ namespace {
 bool may_have_served(const Authorisation& open, const PourScope& pour) {
     const std::int64_t until_us = open.locked_us ? *open.locked_us + clocks_differ_us : INT64_MAX;
     return open.tap_id == pour.tap_id && pour.interval.overlaps({open.first_us, until_us}) &&
-           open.card == normalised_card(pour.card_uid);
+           open.first_us <= pour.latest_pending_us && open.card == normalised_card(pour.card_uid);
 }
 
 }  // namespace

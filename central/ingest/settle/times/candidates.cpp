@@ -44,6 +44,13 @@ std::int64_t CandidateSet::price_of(const Keg& keg) const {
                                : keg.price_cents_per_liter;
 }
 
+bool CandidateSet::fits_tap_price(const Stretch& stretch) const {
+    const auto& keg = stretch.facts.keg;
+    return keg && tap_knew_price(pour_) &&
+           (tap_amount_fits(pour_, keg->price_cents_per_liter) ||
+            tap_amount_fits(pour_, price_of(*keg)));
+}
+
 bool CandidateSet::replace(std::vector<Stretch> remaining, Basis basis) {
     if (std::ranges::none_of(remaining, can_be_charged)) {
         return false;
@@ -65,7 +72,11 @@ bool CandidateSet::narrow_by(const AuthorisedTime& authorised) {
         return !stretch.interval.overlaps(authorised.interval) ||
                (!stretch.is_unexamined && stretch.facts.visit_id != authorised.visit_id);
     });
-    if (!replace(remaining, Basis::authorisation)) {
+    // If the tap was told the price of another time, the authorisation is a later pour's.
+    const auto fits = [this](const Stretch& stretch) { return fits_tap_price(stretch); };
+    const bool is_contradicted =
+        std::ranges::none_of(remaining, fits) && std::ranges::any_of(stretches_, fits);
+    if (is_contradicted || !replace(remaining, Basis::authorisation)) {
         return false;
     }
     std::erase_if(remaining, [&](const Stretch& stretch) {
@@ -82,9 +93,7 @@ void CandidateSet::narrow_by_tap_price() {
     }
     auto remaining = stretches_;
     std::erase_if(remaining, [this](const Stretch& stretch) {
-        return !hides_candidates(stretch) &&
-               !tap_amount_fits(pour_, stretch.facts.keg->price_cents_per_liter) &&
-               !tap_amount_fits(pour_, price_of(*stretch.facts.keg));
+        return !hides_candidates(stretch) && !fits_tap_price(stretch);
     });
     if (!std::ranges::all_of(remaining, hides_candidates)) {
         replace(std::move(remaining), Basis::tap_price);

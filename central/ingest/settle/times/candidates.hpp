@@ -49,6 +49,7 @@ class CandidateSet {
 
   private:
     [[nodiscard]] std::int64_t price_of(const Keg& keg) const;
+    [[nodiscard]] bool fits_tap_price(const Stretch& stretch) const;
     bool replace(std::vector<Stretch> remaining, Basis basis);
 
     const CleanPour& pour_;

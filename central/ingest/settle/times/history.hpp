@@ -24,6 +24,7 @@ struct PourScope {
     std::string card_uid;  ///< as the bar's table spells it
     std::int64_t tap_id = 0;
     Interval interval;
+    std::int64_t latest_pending_us = INT64_MAX;  ///< as in SettleRow
 };
 
 class History {
