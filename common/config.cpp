@@ -21,9 +21,21 @@ namespace {
 
 constexpr std::uintmax_t max_config_bytes = std::uintmax_t{1024} * 1024;
 constexpr std::size_t max_lines_left_out = 32;
+/// toml++ limits nested values, but recurses without a limit for each dot of a key.
+constexpr std::ptrdiff_t max_config_dots = 4'096;
 
 Error config_error(const std::string& what, const std::string& hint) {
     return Error(ErrorKind::usage, "config", what, hint);
+}
+
+toml::table parse_toml(std::string_view text, const std::string& name) {
+    if (std::count(text.begin(), text.end(), '.') > max_config_dots) {
+        throw config_error(
+            fmt::format("{} may be nested too deep: it has over {} dots", name, max_config_dots),
+            "shorten its keys and comments"
+        );
+    }
+    return toml::parse(text, name);
 }
 
 using Setting = std::variant<std::string, std::int64_t, bool, std::vector<std::string>>;
@@ -150,7 +162,7 @@ std::string filtered_config(
     std::string_view text, const std::function<bool(const std::string&)>& keep
 ) {
     try {
-        toml::table table = toml::parse(text);
+        toml::table table = parse_toml(text, "the configuration");
         filter_table(table, "", keep);
         std::ostringstream out;
         out << table << '\n';
@@ -238,7 +250,7 @@ void ConfigFile::take(std::string_view text) {
     std::optional<std::vector<Found>> all;
     for (std::size_t left_out = 0; !all && left_out <= max_lines_left_out; ++left_out) {
         try {
-            const toml::table table = toml::parse(rest, name_);
+            const toml::table table = parse_toml(rest, name_);
             gather(table, "", all.emplace());
         } catch (const toml::parse_error& failure) {
             const std::size_t line = failure.source().begin.line;

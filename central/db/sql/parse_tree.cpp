@@ -42,24 +42,34 @@ bool deepens(const revision::Token& token) {
 
 /// What would make libpg_query recurse too deep; nullopt: nothing.
 std::optional<SyntaxProblem> too_deep(const std::string& sql) {
-    std::size_t depth = 0;
+    struct Group {
+        std::size_t chain_before = 0;
+        std::size_t longest_chain = 0;
+    };
+
+    // An item of a list lies below the operators before and after the list's brackets.
+    std::vector<Group> groups(1);
     std::size_t nested = 0;
     std::size_t chain = 0;
     for (const revision::Token& token : revision::tokenize(sql, revision::Dialect::postgres)) {
         if (token.is_trivia()) {
             continue;
         }
-        chain = token.text == "," ? 0 : chain + 1;
+        groups.back().longest_chain = std::max(groups.back().longest_chain, ++chain);
         if (token.kind == revision::TokenKind::semicolon) {
-            nested = chain = depth = 0;
+            groups.assign(1, {});
+            nested = chain = 0;
+        } else if (token.text == ",") {
+            chain = groups.back().chain_before;
         } else if (token.text == "(" || token.text == "[" || revision::is_word(token, "CASE")) {
-            ++depth;
+            groups.push_back({chain, chain});
         } else if (token.text == ")" || token.text == "]" || revision::is_word(token, "END")) {
-            depth -= depth > 0 ? 1 : 0;
+            chain = groups.back().longest_chain;
+            groups.resize(std::max<std::size_t>(groups.size() - 1, 1));
         } else if (deepens(token)) {
             ++nested;
         }
-        if (depth > max_nesting || nested > max_nesting || chain > max_chain) {
+        if (groups.size() - 1 > max_nesting || nested > max_nesting || chain > max_chain) {
             return SyntaxProblem{"it is nested too deep to be checked", token.offset};
         }
     }

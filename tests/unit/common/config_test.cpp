@@ -138,3 +138,12 @@ TEST_CASE("A file without an end to its bad lines counts as empty, after 32 of t
     CHECK(troubles.size() == 1);
     std::filesystem::remove(file);
 }
+
+TEST_CASE("A dotted key is read up to the limit and refused beyond it") {
+    std::string line = "a = 1";
+    for (int dots = 0; dots < 4'096; ++dots) {
+        line.insert(0, "a.");
+    }
+    CHECK_NOTHROW(ConfigFile::parse(line, "x.toml"));
+    CHECK_THROWS_WITH(ConfigFile::parse("a." + line, "x.toml"), Contains("nested too deep"));
+}

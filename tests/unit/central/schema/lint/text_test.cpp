@@ -59,6 +59,8 @@ TEST_CASE("Lint.WhatIsNestedTooDeepIsAFindingAndNoCrash") {
     CHECK(error("SELECT 1" + repeated("+1", 300'000) + ";").starts_with("line 1 can't be parsed"));
     CHECK(error("SELECT 1" + repeated(" UNION ALL SELECT 1, 2", 2'000) + ";")
               .starts_with("line 1 can't be parsed"));
+    CHECK(error("SELECT 1" + repeated("||f(1,1)", 3'000) + ";") == "no error");
+    CHECK(error("SELECT 1" + repeated("||f(1,1)", 5'000) + ";").starts_with("line 1 can't be"));
     CHECK(error("SELECT " + repeated("NOT ", 9'000) + "true;") == "no error");
     CHECK(
         error("INSERT INTO t VALUES (1)" + repeated(", (1, -1, 'x')", 20'000) + ";") == "no error"
