@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/pg/time_zone.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/pours/bar_days.hpp"
@@ -207,7 +208,8 @@ void run_assign_bar(const Context& context, const BarOptions& options) {
 
 pg::Session connect_in_zone(const Context& context, const std::string& option) {
     pg::Session session(context.connect_options());
-    const std::string& zone = option.empty() ? context.settings().page.zone : option;
+    const std::string zone =
+        option.empty() ? context.settings().page.zone : pg::unambiguous_zone(option);
     if (pours::query_or_empty(session, set_named_zone_sql, zone).empty()) {
         throw Error(
             ErrorKind::usage,

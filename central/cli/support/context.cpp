@@ -6,6 +6,7 @@
 
 #include "central/cli/support/credentials.hpp"
 #include "central/db/pg/idle_connections.hpp"
+#include "central/db/pg/time_zone.hpp"
 #include "common/error.hpp"
 
 namespace tapline::cli {
@@ -124,7 +125,7 @@ page::Settings read_page(ConfigFile& file) {
     page::Settings read;
     read.listen = file.text("page.listen").value_or("");
     read.database_url = file.text("page.database_url").value_or("");
-    read.zone = file.text("page.zone").value_or(read.zone);
+    read.zone = pg::unambiguous_zone(file.text("page.zone").value_or(read.zone));
     read.url = file.text("page.url").value_or("");
     if (read.url.ends_with('/')) {
         read.url.pop_back();

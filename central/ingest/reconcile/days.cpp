@@ -7,6 +7,7 @@
 
 #include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
+#include "central/db/pg/time_zone.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/wire/wire.hpp"
@@ -133,7 +134,7 @@ Bounds bounds_of(pg::Session& session, const std::string& day, const std::string
         );
     }
     try {
-        return pg::decode<Bounds>(session.query(bounds_sql, day, zone)[0]);
+        return pg::decode<Bounds>(session.query(bounds_sql, day, pg::unambiguous_zone(zone))[0]);
     } catch (const Error& error) {
         if (!error.sqlstate().starts_with("22")) {
             throw;

@@ -8,6 +8,7 @@
 
 #include "central/db/access/environment.hpp"
 #include "central/db/access/grants.hpp"
+#include "central/db/pg/time_zone.hpp"
 #include "central/db/sql/parse_tree.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/ingest/hold/hold.hpp"
@@ -83,11 +84,13 @@ std::string read_time(pg::Session& session, const std::string& text) {
             "has a zone that PostgreSQL reads with the opposite sign: UTC+1 is west of Greenwich"
         );
     }
+    std::vector<std::string> words = split_at(text, ' ');
+    words.back() = pg::unambiguous_zone(words.back());
     try {
         const pg::Result time = session.query(
             "SELECT to_char($1::timestamptz AT TIME ZONE 'UTC', "
             "'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"') WHERE isfinite($1::timestamptz)",
-            text
+            joined(words, " ")
         );
         if (!time.empty()) {
             return std::string(time[0].text(0));

@@ -50,6 +50,13 @@ class Takings(ChangeCase):
         end = end or self.sql("SELECT now()")[0][0]
         self.good("period", "close", "--before", end.isoformat(), "--reason", "old")
 
+    def test_cet_has_summer_time_in_every_command(self):
+        self.settings('[page]\nzone = "CET"\n')
+        self.pour(self.a, 400, "06-10 22:30")
+        day = ("--day", "2025-06-11", "--zone", "cet")
+        self.assertEqual(self.rows("--from", "2025-06-10", "--to", "2025-06-11"), {("06-11", ""): 400})
+        self.assertEqual((self.listed(*day), self.reconciled(*day)), (400, 400))
+
     def test_days_follow_each_bars_zone_and_closing_time_across_summer_time(self):
         self.good("bars", "set", "Club", "--time-zone", "Europe/Berlin", "--hours", "fri 17:00-01:00; sun 20:00-02:30",
                   "--device", "a")
