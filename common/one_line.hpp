@@ -1,6 +1,7 @@
 // Messages of PostgreSQL and other programs often have several lines; ours quote them in one.
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 
@@ -20,11 +21,23 @@ namespace tapline {
     return line.append(message);
 }
 
-/// As printable, for a message instead of a name: its line breaks aren't shown as \x0a.
+/// Cuts a PostgreSQL error before its DETAIL and CONTEXT, which may quote a guest's row. It works
+/// on the text, because errors that the quarantine has stored exist in no other form.
+[[nodiscard]] inline std::string without_row_values(std::string_view message) {
+    const std::size_t end = std::min(message.find("DETAIL:  "), message.find("CONTEXT:  "));
+    if (end != std::string_view::npos) {
+        message = message.substr(0, end);
+        message = message.substr(0, message.find_last_not_of(" \n") + 1);
+    }
+    return std::string(message);
+}
+
+/// As printable, for an error instead of a name: it has no row values, and its line breaks aren't
+/// shown as \x0a.
 [[nodiscard]] inline std::string printable_message(
     std::string_view message, std::size_t limit = max_logged_bytes
 ) {
-    return printable(one_line(message), limit);
+    return printable(one_line(without_row_values(message)), limit);
 }
 
 }  // namespace tapline

@@ -7,6 +7,7 @@
 #include "central/ingest/gateway/problem.hpp"
 #include "central/ingest/gateway/server_impl.hpp"
 #include "common/log.hpp"
+#include "common/one_line.hpp"
 #include "common/spdlog.hpp"
 
 namespace asio = boost::asio;
@@ -49,7 +50,7 @@ asio::awaitable<http::Response> Server::Impl::handle(http::Request request) {
     const auto took = std::chrono::steady_clock::now() - started;
     const auto took_ms = std::chrono::duration_cast<std::chrono::milliseconds>(took).count();
     if (!why.empty()) {
-        spdlog::error("{}: {}", what, printable(why));
+        spdlog::error("{}: {}", what, printable_message(why));
     } else if (response.status >= 400) {
         const bool for_people = response.body.starts_with("<!doctype");
         spdlog::info(

@@ -110,7 +110,9 @@ wire::Ack acknowledge(
         const auto* rejection = std::get_if<Rejection>(&*row.decision);
         // For the tap's program a test is over, like any pour that got through.
         if (rejection != nullptr && rejection->code != test_pour_code) {
-            ack.quarantined.push_back({row.raw->seq, rejection->code, rejection->detail});
+            ack.quarantined.push_back(
+                {row.raw->seq, rejection->code, without_row_values(rejection->detail)}
+            );
         }
     }
     if (EvidenceSigner* signer = resends.signer()) {

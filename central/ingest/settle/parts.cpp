@@ -15,6 +15,7 @@
 #include "central/ingest/settle/recovery/ack_evidence.hpp"
 #include "central/ingest/settle/recovery/gaps.hpp"
 #include "central/ingest/settle/shape_gate.hpp"
+#include "common/one_line.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::settle {
@@ -67,6 +68,9 @@ void add_quarantined(pg::Session& session, const Part& part, wire::Ack& ack) {
         batch.first_seq,
         batch.rows[part.first - 1].seq
     ));
+    for (wire::Quarantined& row : ack.quarantined) {
+        row.detail = without_row_values(row.detail);
+    }
 }
 
 /// A batch that ends behind the cursor is acked only if its last row is known to be the one that

@@ -1,4 +1,5 @@
 #include "central/web/views/views.hpp"
+#include "common/one_line.hpp"
 
 namespace tapline::page {
 
@@ -70,7 +71,7 @@ Html error_text(const View& view, const Error& error) {
     const bool adds_facts =
         error.code() == "keg_uncertain" || error.code() == "insufficient_privilege";
     const Html details = view.admitted && (!translated || adds_facts)
-                             ? verbatim(error.what() + ("\n" + error.hint()))
+                             ? verbatim(without_row_values(error.what()) + ("\n" + error.hint()))
                              : Html();
     return html(
         "<p role='alert'>{} <code id='error'>{}</code></p>{}",

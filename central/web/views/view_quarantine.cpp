@@ -4,6 +4,7 @@
 
 #include "central/ingest/settle/core/decide.hpp"
 #include "central/web/views/views.hpp"
+#include "common/one_line.hpp"
 #include "common/row_hash.hpp"
 
 namespace tapline::page {
@@ -255,7 +256,8 @@ Page pour_page(const View& view, const PourStory& story, bool production) {
     }
     facts += fact(
         translate(waits ? "column.why" : "column.had_waited"),
-        why_it_waits(view, item.code) + (candidates.empty() ? verbatim(item.detail) : Html())
+        why_it_waits(view, item.code) +
+            (candidates.empty() ? verbatim(without_row_values(item.detail)) : Html())
     );
     if (waits) {
         facts += fact(
@@ -324,9 +326,9 @@ Page preview_page(
             );
         } else {
             // The detail names the card or tap that was typed.
-            const Html why = result.code.empty()
-                                 ? Html()
-                                 : why_it_waits(view, result.code) + verbatim(result.detail);
+            const Html why = result.code.empty() ? Html()
+                                                 : why_it_waits(view, result.code) +
+                                                       verbatim(without_row_values(result.detail));
             table.add(
                 {link, "", "", "", "", warning(translate("preview." + result.outcome)) + " " + why}
             );

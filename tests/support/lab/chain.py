@@ -109,6 +109,7 @@ class Sender:
         status, text = self.central.request("POST", path, json.dumps(body), timeout_s=60,
                                             headers={"Tapline-Controller": self.name})
         assert status == 200, text
+        return text
 
     def report_lost_pours(self, count: int) -> None:
         """Says that central has acknowledged more pours than it has, as after a restore."""
@@ -127,4 +128,4 @@ class Sender:
             usual = {"card_uid": CARD, "client_tx_id": f"{self.name}-{self.seq}", "tap_id": 1, "volume_ml": 250}
             body["rows"].append({"seq": self.seq, "columns": {**usual, **columns}})
             self.hash = chain(self.hash, body["rows"][-1])
-        self.send(f"/v1/journals/{self.journal}/1/pours", {**body, "last_seq": self.seq, "hash": self.hash})
+        return self.send(f"/v1/journals/{self.journal}/1/pours", {**body, "last_seq": self.seq, "hash": self.hash})

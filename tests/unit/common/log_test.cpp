@@ -18,7 +18,8 @@ TEST_CASE("Text from outside can't break out of its log line") {
 
 TEST_CASE("A message of several lines is quoted in one, without escaped line breaks") {
     CHECK(printable_message("refused\n\tIs it running?\n") == "refused Is it running?");
-    CHECK(printable_message("\n\nERROR:  a\nDETAIL:  b\x1b") == "ERROR:  a DETAIL:  b\\x1b");
+    CHECK(printable_message("\n\nERROR:  a\nHINT:  b\x1b") == "ERROR:  a HINT:  b\\x1b");
+    CHECK(printable_message("ERROR:  a\nDETAIL:  a row") == "ERROR:  a");
     CHECK(printable_message("").empty());
 }
 
