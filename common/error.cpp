@@ -3,6 +3,8 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "common/system/output.hpp"
+
 namespace tapline {
 
 int exit_code(ErrorKind kind) noexcept {
@@ -35,7 +37,7 @@ std::string render_error(const std::string& program, const Error& error) {
     if (!error.hint().empty()) {
         text += "  What to do: " + error.hint() + '\n';
     }
-    return text;
+    return terminal_text(text);
 }
 
 void check_failed(const char* condition, const char* file, int line) noexcept {

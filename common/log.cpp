@@ -7,6 +7,7 @@
 
 #include "common/pour.hpp"
 #include "common/spdlog.hpp"
+#include "common/system/output.hpp"
 
 // Declared in common/format.hpp.
 template void fmt::detail::vformat_to<char>(
@@ -18,8 +19,28 @@ template void fmt::detail::vformat_to<char>(
 
 namespace tapline {
 
+namespace {
+
+/// Errors quote names from journals, so no line of the log is trusted.
+class EscapingLogger final : public spdlog::logger {
+  public:
+    using spdlog::logger::logger;
+
+  protected:
+    void sink_it_(const spdlog::details::log_msg& message) override {
+        const std::string text = terminal_text({message.payload.data(), message.payload.size()});
+        spdlog::details::log_msg escaped = message;
+        escaped.payload = text;
+        spdlog::logger::sink_it_(escaped);
+    }
+};
+
+}  // namespace
+
 void start_logging(const std::string& program, const std::string& level) {
-    auto logger = spdlog::stderr_logger_mt(program);
+    auto logger = std::make_shared<EscapingLogger>(
+        program, std::make_shared<spdlog::sinks::stderr_sink_mt>()
+    );
     logger->set_level(spdlog::level::from_str(level));
     const bool under_systemd = std::getenv("JOURNAL_STREAM") != nullptr;
     logger->set_pattern(under_systemd ? "%l: %v" : "%Y-%m-%dT%H:%M:%S.%e %l %v");
@@ -47,7 +68,7 @@ std::string printable(const std::string& text, std::size_t limit) {
             out.push_back(c);
         }
     }
-    return out;
+    return terminal_text(out);
 }
 
 }  // namespace tapline

@@ -13,6 +13,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/cli/support/journal_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/doctor/tap_program.hpp"
 #include "agent/identity/address_search.hpp"
 #include "agent/identity/boot_file.hpp"
@@ -77,7 +78,7 @@ nlohmann::json report_identity(
     if (arguments.json) {
         return result;
     }
-    fmt::print(
+    print_safely(
         "{} as {} at {}; the certificate is renewed automatically before {}\n",
         fresh ? "enrolled" : "this device is already enrolled",
         identity.name,
@@ -85,10 +86,10 @@ nlohmann::json report_identity(
         format_utc(identity.not_after)
     );
     if (!fresh) {
-        fmt::print("To enrol it with a new token, run `enroll` with --again.\n");
+        print_safely("To enrol it with a new token, run `enroll` with --again.\n");
     }
     if (enrollment.pending) {
-        fmt::print(
+        print_safely(
             "Its pours wait until an operator runs: tapline-central controllers approve {}\n",
             identity.name
         );
@@ -197,7 +198,7 @@ nlohmann::json enroll_unattended(const EnrollArguments& arguments) {
             // A line for each attempt would wear the card.
             if (error.code() != logged_code) {
                 logged_code = error.code();
-                fmt::print(stderr, "{}  Trying again.\n", render_error("tapline-agent", error));
+                print_safely(stderr, "{}  Trying again.\n", render_error("tapline-agent", error));
             }
         }
         std::this_thread::sleep_for(
@@ -247,7 +248,7 @@ nlohmann::json run_enroll(const EnrollArguments& arguments) {
     give_to_owner(directory, settings);
     const bool is_proxy_from_shell = process_environment()(settings.proxy.source).has_value();
     if (is_proxy_from_shell && !arguments.json) {
-        fmt::print(
+        print_safely(
             "The service doesn't see this shell's {}. If it needs that proxy, set `proxy` in "
             "agent.toml.\n",
             settings.proxy.source

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/service/run.hpp"
 #include "agent/service/settings.hpp"
 #include "common/command_line.hpp"
@@ -26,7 +27,7 @@ int run_agent(const RunArguments& arguments) {
         const auto environment = process_environment();
         if (arguments.check) {
             service::check(flags, environment);
-            fmt::print("The settings are valid.\n");
+            print_safely("The settings are valid.\n");
             return 0;
         }
         test_slow_at("run.settings");

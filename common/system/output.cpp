@@ -31,4 +31,22 @@ int exit_code_after_output(const char* program, int code) {
     return exit_code(error.kind());
 }
 
+std::string terminal_text(std::string_view text) {
+    std::string shown;
+    for (std::size_t i = 0; i < text.size(); ++i) {
+        const auto byte = static_cast<unsigned char>(text[i]);
+        const auto next = static_cast<unsigned char>(i + 1 < text.size() ? text[i + 1] : '\0');
+        const bool is_layout = byte == '\n' || byte == '\t' || (byte == '\r' && next == '\n');
+        if (byte == 0xC2 && next >= 0x80 && next < 0xA0) {  // a C1 control in UTF-8
+            shown += fmt::format("\\x{:02x}", next);
+            ++i;
+        } else if ((byte < 0x20 && !is_layout) || byte == 0x7F) {
+            shown += fmt::format("\\x{:02x}", byte);
+        } else {
+            shown += text[i];
+        }
+    }
+    return shown;
+}
+
 }  // namespace tapline

@@ -10,6 +10,7 @@
 #include "agent/cli/diagnostics/bundle_parts.hpp"
 #include "agent/cli/diagnostics/tar_writer.hpp"
 #include "agent/cli/support/journal_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/cli/support/whole_file.hpp"
 #include "agent/service/living.hpp"
@@ -127,7 +128,7 @@ std::string fill_bundle(
         settings.journals = journals_served(settings.status_file);
     }
     if (settings.journals.empty()) {
-        fmt::print(
+        print_safely(
             stderr,
             "The bundle covers no journal, because the settings name none. Give --journal FILE.\n"
         );
@@ -183,7 +184,7 @@ int bundle(const BundleArguments& arguments) {
         print_json(said);
         return 0;
     }
-    fmt::print("{}\n", output);
+    print_safely("{}\n", output);
     const TextTable table({{"", 24}, {"", 9, TextTable::right}, {}}, 2);
     for (const auto& part : said.at("parts")) {
         const auto note = part.at("note").get<std::string>();
@@ -192,9 +193,9 @@ int bundle(const BundleArguments& arguments) {
             part.at("bytes").get<std::int64_t>(),
             note.empty() ? "bytes" : "bytes   " + note
         );
-        fmt::print("{}", row);
+        print_safely("{}", row);
     }
-    fmt::print(
+    print_safely(
         "Keys, codes and passwords are left out, cards are masked. Look inside before you send it: "
         "tar -tzf {}\n",
         in_shell_quotes(output)

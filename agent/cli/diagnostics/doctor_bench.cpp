@@ -7,6 +7,7 @@
 
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/json_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/doctor/card_bench.hpp"
 #include "agent/service/settings.hpp"
@@ -65,7 +66,7 @@ json figures_json(const doctor::CardFigures& figures) {
 }
 
 void print_spread(const char* name, const doctor::Spread& spread) {
-    fmt::print(
+    print_safely(
         "  {:<26} p50 {:>7.1f} ms   p99 {:>7.1f} ms   max {:>7.1f} ms   samples: {}\n",
         name,
         static_cast<double>(spread.p50_us) / 1000,
@@ -76,7 +77,7 @@ void print_spread(const char* name, const doctor::Spread& spread) {
 }
 
 void print_figures(const doctor::CardFigures& figures) {
-    fmt::print(
+    print_safely(
         "{}: {}{}{}\n",
         figures.directory.string(),
         figures.file_system,
@@ -84,16 +85,16 @@ void print_figures(const doctor::CardFigures& figures) {
         figures.card
     );
     print_spread("fsync of 4 KiB", figures.sync);
-    fmt::print(
+    print_safely(
         "  {:<26} {:.1f} MiB/s   {} MiB written\n",
         "writing in sequence",
         static_cast<double>(figures.sequential_kib_per_s) / 1024,
         figures.sequential_bytes / mib
     );
     print_spread("commit of one pour", figures.commit);
-    fmt::print("  {:<26} {} a second\n", "commits", figures.commits_per_s);
+    print_safely("  {:<26} {} a second\n", "commits", figures.commits_per_s);
     for (const auto& sentence : doctor::in_words(figures)) {
-        fmt::print("{}\n", sentence);
+        print_safely("{}\n", sentence);
     }
 }
 

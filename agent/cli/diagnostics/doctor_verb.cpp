@@ -9,6 +9,7 @@
 #include "agent/cli/diagnostics/report_schedule.hpp"
 #include "agent/cli/support/check_output.hpp"
 #include "agent/cli/support/journal_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/doctor/doctor.hpp"
 #include "common/command_line.hpp"
@@ -48,7 +49,7 @@ int examine(const DoctorArguments& arguments) {
         print_json({{"checks", to_json(report)}, {"exit_code", code}});
     } else {
         print_findings(report);
-        fmt::print("{}", checks::unchecked_text(report));
+        print_safely("{}", checks::unchecked_text(report));
     }
     return code;
 }
@@ -81,7 +82,7 @@ int report_to_central(const DoctorArguments& arguments) {
         print_json({{"checks", to_json(troubles)}, {"sent", sent}});
     } else {
         print_findings(troubles);
-        fmt::print(
+        print_safely(
             "{} Problems found: {}.\n",
             sent ? "Central has stored the report." : "No report is due.",
             troubles.size()

@@ -11,6 +11,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/cli/support/journal_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/journal/pours/test_pour.hpp"
 #include "agent/journal/reading.hpp"
@@ -125,7 +126,7 @@ void print_record(const std::string& file, const Outcome& outcome, bool as_json)
         );
         return;
     }
-    fmt::print(
+    print_safely(
         "{}: test pour {} of tap {} ({}); status after {:.1f} s: {}\n  {}\n",
         file,
         outcome.pour.seq,

@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 
 #include "agent/cli/support/journal_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/doctor/device_status.hpp"
 #include "agent/journal/schema/drift_log.hpp"
@@ -103,7 +104,7 @@ json line_json(const JournalStatus& line, const JournalSummary& summary) {
 
 void print_field(const char* name, const std::string& value) {
     if (!value.empty()) {
-        fmt::print("{}", TextTable({{"", 12}, {}}, 2).row(name, value));
+        print_safely("{}", TextTable({{"", 12}, {}}, 2).row(name, value));
     }
 }
 
@@ -123,7 +124,7 @@ std::string free_space(const JournalStatus& line) {
 }
 
 void print_line(const JournalStatus& line) {
-    fmt::print("{}\n", line.file);
+    print_safely("{}\n", line.file);
     print_field("state", line.state);
     if (line.facts) {
         const auto& facts = *line.facts;
@@ -195,7 +196,7 @@ json tell_refused(const std::vector<service::AgentStatus>& agents, bool as_json)
         }
         refused.push_back({{"name", agent.name}, {"why", agent.refused_settings}});
         if (!as_json) {
-            fmt::print("{}\n", agent.name);
+            print_safely("{}\n", agent.name);
             print_field("settings", "the new settings were refused: " + agent.refused_settings);
             print_field("what to do", "fix agent.toml, then run systemctl reload tapline-agent");
         }
@@ -209,7 +210,7 @@ json tell_troubles(const std::vector<Error>& troubles, bool as_json) {
     for (const auto& trouble : troubles) {
         told.push_back({{"why", trouble.what()}, {"what_to_do", trouble.hint()}});
         if (!as_json) {
-            fmt::print("{}\n", trouble.what());
+            print_safely("{}\n", trouble.what());
             print_field("what to do", trouble.hint());
         }
     }
@@ -238,7 +239,7 @@ json tell_wear(const std::vector<service::AgentStatus>& agents, bool as_json) {
             {"syncs_per_idle_hour", syncs_per_hour},
         });
         if (!as_json && wear.pours > 0) {
-            fmt::print("{}\n", agent.name);
+            print_safely("{}\n", agent.name);
             print_field(
                 "card",
                 fmt::format(
@@ -327,7 +328,7 @@ int status(const StatusArguments& arguments) {
         }
         certificates.push_back({{"name", agent.name}, {"until", agent.certificate_until}});
         if (!arguments.json) {
-            fmt::print("{}\n", agent.central);
+            print_safely("{}\n", agent.central);
             print_field("enrolled as", agent.name);
             print_field("certificate", "until " + agent.certificate_until);
         }
@@ -354,7 +355,7 @@ int watch(const StatusArguments& arguments) {
             fmt::print("\033[H\033[2J");
         }
         if (!arguments.json) {
-            fmt::print(
+            print_safely(
                 "{}, every {} s; stop with Ctrl-C\n",
                 format_utc(system_clock().now_utc()),
                 arguments.watch_s

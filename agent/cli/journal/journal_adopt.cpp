@@ -8,6 +8,7 @@
 
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/json_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/cli/support/writer_sql.hpp"
 #include "agent/journal/file/mount.hpp"
@@ -48,13 +49,13 @@ json report_json(const journal::AdoptReport& report) {
 
 void print_adoption(const journal::AdoptReport& report, const std::string& file) {
     if (!report.changed) {
-        fmt::print("{} is adopted already, at revision {}; nothing to do.\n", file, report.head);
+        print_safely("{} is adopted already, at revision {}; nothing to do.\n", file, report.head);
     } else {
         std::int64_t rows = 0;
         for (const auto& [status, count] : report.rows) {
             rows += count;
         }
-        fmt::print(
+        print_safely(
             "{}: {} -> {}; the journal already held {}, up to seq {}\n",
             file,
             report.recognised,
@@ -64,7 +65,7 @@ void print_adoption(const journal::AdoptReport& report, const std::string& file)
         );
     }
     for (const auto& [status, count] : report.rows) {
-        fmt::print("  {:>9} {}\n", count, status.empty() ? "(no status)" : status);
+        print_safely("  {:>9} {}\n", count, status.empty() ? "(no status)" : status);
     }
     print_extras(report.kept);
     print_differences(report.findings);
@@ -72,7 +73,7 @@ void print_adoption(const journal::AdoptReport& report, const std::string& file)
         print_locks(report.steps, report.longest_lock);
     }
     if (report.backup) {
-        fmt::print("  backup: {}\n", report.backup->string());
+        print_safely("  backup: {}\n", report.backup->string());
     }
 }
 
@@ -134,7 +135,9 @@ json run_adopt(const AdoptArguments& arguments) {
         print_adoption(report, arguments.file);
     }
     if (journal::is_in_memory(arguments.file)) {
-        fmt::print(stderr, "{} is in memory. {}\n", arguments.file, journal::out_of_memory_advice);
+        print_safely(
+            stderr, "{} is in memory. {}\n", arguments.file, journal::out_of_memory_advice
+        );
     }
     return report_json(report);
 }

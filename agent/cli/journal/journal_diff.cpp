@@ -7,6 +7,7 @@
 
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/json_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/journal/schema/sql/schema_diff.hpp"
 #include "common/command_line.hpp"
 
@@ -25,7 +26,7 @@ int print_diff(const DiffArguments& arguments) {
     if (arguments.json) {
         print_json({{"findings", differences}});
     } else if (differences.empty()) {
-        fmt::print("no differences\n");
+        print_safely("no differences\n");
     } else {
         print_differences(differences);
     }

@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/cli/support/journal_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/cli/support/whole_file.hpp"
 #include "agent/journal/export.hpp"
@@ -65,7 +66,7 @@ std::string export_from_copy(const ExportArguments& arguments, const Error& caus
         // Other errors would name a temporary file.
         throw Error(error.kind() == ErrorKind::storage_full ? error : cause);
     }
-    fmt::print(stderr, "{}; exporting from a repaired copy\n", printable(cause.what()));
+    print_safely(stderr, "{}; exporting from a repaired copy\n", printable(cause.what()));
     return fill_export(arguments, copy->path(), put);
 }
 
@@ -100,13 +101,13 @@ int run_export(const ExportArguments& arguments) {
     if (arguments.json) {
         print_json(said);
     } else if (rows == 0) {
-        fmt::print(
+        print_safely(
             "No pour {}; no file was written.\n",
             arguments.from > 0 ? fmt::format("has a seq of {} or higher", arguments.from)
                                : "is waiting to be sent to central"
         );
     } else {
-        fmt::print(
+        print_safely(
             "{}: {}, seq {} to {} of journal {}, epoch {}\n  sha256 {}\n"
             "  Take it to central and run `tapline-central import {}`; the journal stays as it "
             "is.\n",

@@ -8,6 +8,7 @@
 
 #include "agent/cli/support/check_output.hpp"
 #include "agent/cli/support/journal_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/handover/endpoint_files.hpp"
 #include "agent/handover/redirect.hpp"
@@ -84,7 +85,7 @@ nlohmann::json run_handover(const HandoverArguments& arguments) {
     };
     const auto waits = [&arguments] {
         if (!arguments.json) {
-            fmt::print(
+            print_safely(
                 "  The journal is watched for {} s. At first a test pour makes the tap refuse "
                 "guests, usually for 25 s. Then pour a glass. Ctrl-C ends the test at once.\n",
                 arguments.wait_s
@@ -95,9 +96,9 @@ nlohmann::json run_handover(const HandoverArguments& arguments) {
     const auto outcome = arguments.undo ? handover::undo_handover(order, arguments.keep_agent, tell)
                                         : handover::hand_over(order, tell, waits);
     if (!arguments.json) {
-        fmt::print("{}\n", last_line(outcome, arguments));
+        print_safely("{}\n", last_line(outcome, arguments));
         for (const auto& command : outcome.commands) {
-            fmt::print("  {}\n", command);
+            print_safely("  {}\n", command);
         }
     }
     return {

@@ -11,6 +11,7 @@
 #include "agent/cli/journal/journal_user_revisions.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/json_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/cli/support/writer_sql.hpp"
 #include "agent/journal/check.hpp"
@@ -52,7 +53,7 @@ int print_current(const LookArguments& arguments) {
     if (arguments.json) {
         print_json(body);
     } else {
-        fmt::print("{}", text);
+        print_safely("{}", text);
     }
     return 0;
 }
@@ -73,7 +74,7 @@ int print_history(const LookArguments& arguments) {
         entries.emplace_back(entry).found = user_revision_name(entry.found);
     }
     for (const auto& entry : entries) {
-        fmt::print(
+        print_safely(
             "{}  {:<9} {} (was {}), {} ms, agent {}\n",
             entry.applied_at,
             entry.direction,
@@ -84,7 +85,7 @@ int print_history(const LookArguments& arguments) {
         );
     }
     if (entries.empty()) {
-        fmt::print("tapline never changed this file.\n");
+        print_safely("tapline never changed this file.\n");
     }
     return 0;
 }
@@ -133,18 +134,18 @@ int print_check(const LookArguments& arguments) {
         print_json(body);
     } else {
         if (report.problem.empty()) {
-            fmt::print(
+            print_safely(
                 "{}: {}, {}, sound\n",
                 arguments.file,
                 report.recognised,
                 counted(report.totals.rows, "pour")
             );
         } else {
-            fmt::print("{}: {}\n", arguments.file, report.problem);
+            print_safely("{}: {}\n", arguments.file, report.problem);
         }
         print_differences(report.differences);
         print_extras(report.extras);
-        fmt::print("  What to do: {}\n", report.advice);
+        print_safely("  What to do: {}\n", report.advice);
     }
     if (report.problem.empty()) {
         return 0;

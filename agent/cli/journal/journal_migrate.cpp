@@ -9,6 +9,7 @@
 #include "agent/cli/journal/journal_user_revisions.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/json_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/cli/support/writer_sql.hpp"
 #include "agent/journal/schema/adoption/adopt.hpp"
@@ -59,16 +60,16 @@ int migrate(const MigrateArguments& arguments, Direction direction) {
         }
         print_json(body);
     } else if (!run.result.changed) {
-        fmt::print("{} is at {} already; nothing to do.\n", arguments.file, run.result.current);
+        print_safely("{} is at {} already; nothing to do.\n", arguments.file, run.result.current);
     } else {
-        fmt::print("{}: {} -> {}\n", arguments.file, run.result.found, run.result.current);
+        print_safely("{}: {} -> {}\n", arguments.file, run.result.found, run.result.current);
         print_extras(run.result.kept);
         print_locks(run.result.steps, run.result.longest_lock);
         if (run.backup) {
-            fmt::print("  backup: {}\n", run.backup->string());
+            print_safely("  backup: {}\n", run.backup->string());
         }
         if (!run.result.current.starts_with('j')) {
-            fmt::print(
+            print_safely(
                 "The agent no longer sends pours from this journal, not even waiting ones. To run "
                 "the tap without the agent, switch the old sync loop on again: tapline-agent "
                 "journal "
@@ -139,7 +140,7 @@ int stamp(const MigrateArguments& arguments) {
         );
     } else {
         const auto before = result.found.empty() ? std::string("nothing") : result.found;
-        fmt::print(
+        print_safely(
             "{}: the revision log said {} and now says {}\n", arguments.file, before, result.current
         );
     }

@@ -7,6 +7,7 @@
 
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/json_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/salvage/salvage.hpp"
 #include "common/command_line.hpp"
@@ -28,25 +29,27 @@ struct SalvageArguments {
 
 void print_salvage(const salvage::SalvageReport& report, const std::string& file) {
     if (!report.damaged) {
-        fmt::print("{} is sound; nothing was done.\n", file);
+        print_safely("{} is sound; nothing was done.\n", file);
         return;
     }
     if (report.brought_back > 0) {
-        fmt::print(
+        print_safely(
             "{}: recovered {} that followed a broken frame of its -wal\n",
             file,
             counted(report.brought_back, "pour")
         );
     }
     if (report.pages == 0) {
-        fmt::print("The damaged files are kept in {}\n", report.kept->string());
+        print_safely("The damaged files are kept in {}\n", report.kept->string());
         return;
     }
-    fmt::print("{}: damaged; {} of its {} pages are lost\n", file, report.lost_pages, report.pages);
+    print_safely(
+        "{}: damaged; {} of its {} pages are lost\n", file, report.lost_pages, report.pages
+    );
     for (const auto& finding : report.findings) {
-        fmt::print("  {}\n", printable(finding));
+        print_safely("  {}\n", printable(finding));
     }
-    fmt::print(
+    print_safely(
         "{:>9} pours are intact, {} of them verified by their hashes\n"
         "{:>9} of them will be sent; central already has the pours up to seq {}\n"
         "{:>9} are in doubt: central's operator reviews them\n",
@@ -57,32 +60,32 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
         report.doubtful
     );
     for (const auto& [kind, count] : report.doubts) {
-        fmt::print("          {:>9} {}\n", count, kind);
+        print_safely("          {:>9} {}\n", count, kind);
     }
     if (report.noted > 0) {
-        fmt::print(
+        print_safely(
             "{:>9} more were found by earlier salvages and are in quarantine already\n",
             report.noted
         );
     }
-    fmt::print(
+    print_safely(
         "{:>9} sequence numbers after {} are missing\n", report.missing, report.settled_through
     );
     if (report.new_identity) {
-        fmt::print(
+        print_safely(
             "  The journal's id is lost. The file becomes a new journal unless you give the id "
             "(--journal-id; `tapline-central fleet` shows it).\n"
         );
     }
     for (const auto& extra : report.left_behind) {
-        fmt::print("  not copied, or copied only in part: {}\n", printable(extra));
+        print_safely("  not copied, or copied only in part: {}\n", printable(extra));
     }
     if (report.changed) {
-        fmt::print(
+        print_safely(
             "The journal was rebuilt. The damaged file is kept in {}\n", report.kept->string()
         );
     } else {
-        fmt::print("Nothing was changed (--dry-run).\n");
+        print_safely("Nothing was changed (--dry-run).\n");
     }
 }
 

@@ -7,6 +7,7 @@
 
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/json_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/journal/reading.hpp"
 #include "agent/journal/stats.hpp"
@@ -95,17 +96,17 @@ std::string price_text(std::int64_t cents) {
 
 void print_counts(const char* title, const std::map<std::string, std::int64_t>& counts) {
     const TextTable table({{"", 14}, {"", 9, TextTable::right}}, 2);
-    fmt::print("{}\n", title);
+    print_safely("{}\n", title);
     for (const auto& [name, count] : counts) {
-        fmt::print("{}", table.row(name.empty() ? "(none)" : printable(name, 40), count));
+        print_safely("{}", table.row(name.empty() ? "(none)" : printable(name, 40), count));
     }
     if (counts.empty()) {
-        fmt::print("  none\n");
+        print_safely("  none\n");
     }
 }
 
 void print_stats(const std::string& file, const journal::Stats& stats) {
-    fmt::print(
+    print_safely(
         "{}: {}, {} for central{}\n",
         file,
         counted(stats.all.rows, "pour"),
@@ -125,7 +126,7 @@ void print_stats(const std::string& file, const journal::Stats& stats) {
          {"PRICE", 12, right}},
         2
     );
-    fmt::print("by day and tap\n{}", table.header());
+    print_safely("by day and tap\n{}", table.header());
     for (const auto& day : stats.days) {
         const auto row = table.row(
             day.day.empty() ? "(no date)" : printable(day.day),
@@ -134,9 +135,9 @@ void print_stats(const std::string& file, const journal::Stats& stats) {
             day.sum.volume_ml,
             price_text(day.sum.price_cents)
         );
-        fmt::print("{}", row);
+        print_safely("{}", row);
     }
-    fmt::print(
+    print_safely(
         "file {} KiB, WAL {} KiB, free {} MiB; {} may be pruned\n",
         stats.file_bytes / kib,
         stats.wal_bytes / kib,
@@ -165,7 +166,7 @@ int schema(const StatsArguments& arguments) {
     }
     for (const auto& object : objects) {
         if (!object.sql.empty()) {
-            fmt::print("{};\n", object.sql);
+            print_safely("{};\n", object.sql);
         }
     }
     return 0;

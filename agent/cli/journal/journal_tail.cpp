@@ -11,6 +11,7 @@
 
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/pour_json.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/journal/file/file_key.hpp"
 #include "agent/journal/journal.hpp"
@@ -47,7 +48,7 @@ void print_tail_line(
     if (as_json) {
         print_json(pour_json(pour, acked, cards));
     } else {
-        fmt::print("{}", pour_line(pour, acked, cards));
+        print_safely("{}", pour_line(pour, acked, cards));
     }
 }
 
@@ -88,7 +89,7 @@ void follow_all(
 ) {
     while (std::ferror(stdout) == 0) {
         after = follow(reading, after, arguments, cards);
-        fmt::print(
+        print_safely(
             stderr, "{} was replaced by another file; following the new one.\n", arguments.file
         );
         reading = journal::open_for_reading(arguments.file, true);
@@ -111,7 +112,7 @@ int tail(const TailArguments& arguments) {
         return 0;
     }
     if (!arguments.json) {
-        fmt::print(
+        print_safely(
             "{}",
             pours.empty() && arguments.count > 0 && !arguments.follow ? "No pour yet.\n"
                                                                       : pour_heading()
@@ -172,10 +173,10 @@ std::string fate_of(const journal::SeenPour& seen, const json& facts) {
 void print_pour(const journal::SeenPour& seen, const json& facts, const CardNames& cards) {
     const auto line = [](std::string_view name, const std::string& value) {
         if (!value.empty()) {
-            fmt::print("{}", TextTable({{"", 22}, {}}, 2).row(name, value));
+            print_safely("{}", TextTable({{"", 22}, {}}, 2).row(name, value));
         }
     };
-    fmt::print("pour {}\n", seen.pour.seq);
+    print_safely("pour {}\n", seen.pour.seq);
     for (const auto& column : seen.pour.columns) {
         const bool card = column.name == "card_uid" || column.name == "data";
         const auto value = card ? cards.shown(column.value) : column.value;
@@ -226,7 +227,7 @@ int show(const TailArguments& arguments) {
     if (arguments.json) {
         print_json({{"pours", list}});
     } else if (pours.empty()) {
-        fmt::print(
+        print_safely(
             "No pour has {} as its seq, client_tx_id or short_id.\n", printable(arguments.id)
         );
     }

@@ -9,6 +9,7 @@
 #include "agent/cli/journal/journal_adopt.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/json_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/journal/check.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/reading.hpp"
@@ -78,13 +79,15 @@ nlohmann::json user_report_json(const journal::UserMigrateReport& report) {
 void print_user_migration(const std::string& file, const journal::UserMigrateReport& report) {
     const std::string current = user_revision_name(report.current);
     if (report.revisions.empty()) {
-        fmt::print("{} is at {} already; nothing to do.\n", file, current);
+        print_safely("{} is at {} already; nothing to do.\n", file, current);
         return;
     }
-    fmt::print("{}: {} -> {}\n", file, user_revision_name(report.found), current);
-    fmt::print("  the tap's program was kept waiting {} ms at most\n", report.longest_lock.count());
+    print_safely("{}: {} -> {}\n", file, user_revision_name(report.found), current);
+    print_safely(
+        "  the tap's program was kept waiting {} ms at most\n", report.longest_lock.count()
+    );
     if (report.backup) {
-        fmt::print("  backup: {}\n", report.backup->string());
+        print_safely("  backup: {}\n", report.backup->string());
     }
 }
 
@@ -193,7 +196,7 @@ int stamp_user_revision(const MigrateArguments& arguments) {
     if (arguments.json) {
         print_json(user_report_json(report));
     } else {
-        fmt::print(
+        print_safely(
             "{}: the revision log said {} and now says {}; the schema wasn't checked\n",
             arguments.file,
             user_revision_name(report.found),

@@ -10,6 +10,7 @@
 
 #include "agent/cli/journal/journal_user_revisions.hpp"
 #include "agent/cli/support/journal_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/cli/support/writer_sql.hpp"
 #include "agent/journal/check.hpp"
@@ -52,12 +53,12 @@ nlohmann::json verified_json(const journal::VerifiedRevision& result) {
 }
 
 void print_verified(const journal::VerifiedRevision& result) {
-    fmt::print("{}: {}\n", result.id, verified_summary(result));
+    print_safely("{}: {}\n", result.id, verified_summary(result));
     for (const std::string& note : result.notes) {
-        fmt::print("  note: {}\n", note);
+        print_safely("  note: {}\n", note);
     }
     if (result.failure) {
-        fmt::print("  What to do: {}\n", result.failure->hint());
+        print_safely("  What to do: {}\n", result.failure->hint());
     }
 }
 
@@ -85,9 +86,9 @@ int run_verify(const VerifyArguments& arguments) {
     if (arguments.json) {
         print_json({{"passed", passed}, {"revisions", list}});
     } else if (results.empty()) {
-        fmt::print("{} has all these revisions already; nothing was tested.\n", arguments.file);
+        print_safely("{} has all these revisions already; nothing was tested.\n", arguments.file);
     } else if (results.back().id != chain.heads().front()) {
-        fmt::print("The later revisions weren't tested.\n");
+        print_safely("The later revisions weren't tested.\n");
     }
     return passed ? 0 : 1;
 }

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "agent/cli/support/json_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "common/counted.hpp"
 #include "common/json_text.hpp"
 
@@ -39,7 +40,7 @@ void print_json(const json& value) {
 
 void print_differences(const std::vector<journal::Difference>& differences) {
     for (const auto& difference : differences) {
-        fmt::print(
+        print_safely(
             stderr,
             "  {} {}: expected {}, found {}\n",
             difference.object,
@@ -52,7 +53,7 @@ void print_differences(const std::vector<journal::Difference>& differences) {
 
 void print_extras(const std::vector<journal::Extra>& extras) {
     for (const auto& extra : extras) {
-        fmt::print(
+        print_safely(
             "  kept: {} {} (added by hand or by your revision){}\n",
             extra.type,
             extra.name,
@@ -63,18 +64,18 @@ void print_extras(const std::vector<journal::Extra>& extras) {
 
 void print_locks(std::int64_t steps, std::chrono::milliseconds longest_lock) {
     if (steps == 0) {
-        fmt::print("  in one transaction");
+        print_safely("  in one transaction");
     } else {
-        fmt::print("  in {}", counted(steps, "step"));
+        print_safely("  in {}", counted(steps, "step"));
     }
-    fmt::print("; the tap's program was kept waiting {} ms at most\n", longest_lock.count());
+    print_safely("; the tap's program was kept waiting {} ms at most\n", longest_lock.count());
 }
 
 std::function<void(std::string_view)> progress_printer(bool as_json) {
     if (as_json || ::isatty(STDERR_FILENO) == 0) {
         return {};
     }
-    return [](std::string_view stage) { fmt::print(stderr, "  … {}\n", stage); };
+    return [](std::string_view stage) { print_safely(stderr, "  … {}\n", stage); };
 }
 
 int report_usage(bool as_json, const std::string& what) {

@@ -25,6 +25,7 @@
 #include "common/log.hpp"
 #include "common/pour.hpp"
 #include "common/strings.hpp"
+#include "common/system/output.hpp"
 
 namespace tapline::cli {
 
@@ -96,7 +97,7 @@ void show_waiting(const Context& context, const QuarantineOptions& options) {
     const auto item = settle::find_quarantined(session, options.id);
     const Json json = QuarantinePrinter(session, word_of(context, options)).details_json(item);
     // One layout for people and one for programs; the row itself is JSON in both.
-    std::cout << json_text(json, context.json ? -1 : 2) << '\n';
+    std::cout << (context.json ? json_text(json) : terminal_text(json_text(json, 2))) << '\n';
 }
 
 /// Exit code 5 tells that pours still wait.

@@ -46,6 +46,11 @@ class JournalVerbs(unittest.TestCase):
         said = self.verb("export", "-o", self.path(name), *options, **how)
         return said, pathlib.Path(self.path(name)).read_bytes()
 
+    def test_control_characters_of_a_journal_are_escaped(self):
+        sql(self.journal, 'CREATE TABLE "odd\x1b[2J\x9b" (id)')
+        done = run_command("tapline-agent", ["journal", "schema", self.journal])
+        self.assertIn(r"odd\x1b[2J\x9b", done.stdout)
+
     def test_tail_shows_the_newest_pours_oldest_first_and_goes_on_with_new_ones(self):
         lines = self.pour(30)
         seen = self.verb("tail", "-n", "5")["pours"]
