@@ -10,7 +10,6 @@
 #include "central/db/access/grants.hpp"
 #include "central/db/pg/deadlines.hpp"
 #include "central/db/pg/embedded.hpp"
-#include "central/db/pg/pool.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/gateway/pg_backend.hpp"
 #include "central/ingest/settle/settler.hpp"
@@ -75,7 +74,6 @@ bool check_database(const revision::LineageSet& set, const std::string& url) {
     revision::RunOptions options;
     options.connect.url = url;
     revision::Runner runner(set, options);
-    pg::refuse_transaction_pool(runner.session(), options.connect);
     check_at_head(set, runner.applied());
     static_cast<void>(bar::choose_rules(runner.session()));
     spdlog::info(

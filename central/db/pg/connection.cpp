@@ -5,6 +5,7 @@
 #include <boost/algorithm/string/replace.hpp>
 #include <fmt/format.h>
 
+#include "central/db/pg/first_login.hpp"
 #include "central/db/pg/hosts.hpp"
 #include "central/db/pg/settings.hpp"
 #include "central/db/pg/url.hpp"
@@ -89,7 +90,7 @@ ConnectOptions at_one_host(const ConnectOptions& options) {
 }
 
 Connection::Connection(const ConnectOptions& options)
-    : handle_(open_handle(settings_of(options))),
+    : handle_(open_handle(settings_of(options), warns_at_login(options.url))),
       backend_{options, handle_->settings()},
       watchdog_(*handle_, limits_),
       client_(pqxx::connection::seize_raw_connection(handle_->release())),

@@ -131,14 +131,14 @@ libpq::Settings settings_of(const ConnectOptions& options) {
     return {settings.begin(), settings.end()};
 }
 
-std::unique_ptr<libpq::Handle> open_handle(const libpq::Settings& settings) {
+std::unique_ptr<libpq::Handle> open_handle(const libpq::Settings& settings, bool quiet) {
     HostStates& states = HostStates::shared();
     std::multimap<HostState, libpq::Settings> hosts;
     for (const libpq::Settings& host : split_hosts(settings)) {
         hosts.emplace(states.get(host), host);
     }
     if (hosts.empty()) {
-        auto handle = std::make_unique<libpq::Handle>(settings);
+        auto handle = std::make_unique<libpq::Handle>(settings, quiet);
         if (!handle->is_open()) {
             throw connect_error(handle->last_error().message);
         }
@@ -147,7 +147,7 @@ std::unique_ptr<libpq::Handle> open_handle(const libpq::Settings& settings) {
     std::string reasons;
     for (const auto& [state, host] : hosts) {
         const auto started = std::chrono::steady_clock::now();
-        auto handle = std::make_unique<libpq::Handle>(host);
+        auto handle = std::make_unique<libpq::Handle>(host, quiet);
         if (handle->is_open()) {
             states.set(host, HostState::writable);
             return handle;

@@ -16,6 +16,8 @@ namespace tapline::pg {
 
 /// Tries first the host that this process last found writable, and last those that timed out.
 /// Throws Error{unreachable, "connect_failed"} with every host's reason.
-[[nodiscard]] std::unique_ptr<libpq::Handle> open_handle(const libpq::Settings& settings);
+[[nodiscard]] std::unique_ptr<libpq::Handle> open_handle(
+    const libpq::Settings& settings, bool quiet = false
+);
 
 }  // namespace tapline::pg

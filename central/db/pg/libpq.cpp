@@ -34,6 +34,19 @@ auto call_with(const Settings& settings, Function function) {
     return function(names.data(), values.data(), 0);
 }
 
+/// Only an existing PGconn takes a notice receiver, and only the blocking calls keep
+/// connect_timeout for each address. So this begins a connection, and lets PQreset replace it.
+PGconn* connect_quietly(const Settings& settings) {
+    PGconn* connection = call_with(settings, PQconnectStartParams);
+    if (PQstatus(connection) != CONNECTION_BAD) {
+        PQsetNoticeReceiver(
+            connection, [](void*, const PGresult*) {}, nullptr
+        );
+        PQreset(connection);
+    }
+    return connection;
+}
+
 std::string_view error_field(const PGresult* result, int field) {
     const char* text = PQresultErrorField(result, field);
     return text == nullptr ? "" : text;
@@ -156,9 +169,11 @@ std::optional<std::string_view> cell(const PGresult* result, int row, int column
     return std::string_view(PQgetvalue(result, row, column), size);
 }
 
-Handle::Handle(Settings settings)
+Handle::Handle(Settings settings, bool quiet)
     : settings_(std::move(settings)),
-      owned_(call_with(settings_, PQconnectdbParams), PQfinish),
+      owned_(
+          quiet ? connect_quietly(settings_) : call_with(settings_, PQconnectdbParams), PQfinish
+      ),
       connection_(owned_.get()) {
     if (!owned_ || PQregisterEventProc(connection_, on_event, "tapline", &outcome_) == 0) {
         throw std::bad_alloc();

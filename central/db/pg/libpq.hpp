@@ -82,7 +82,8 @@ struct Outcome {
 class Handle {
   public:
     /// If it can't connect, is_open() is false and last_error() says why.
-    explicit Handle(Settings settings);
+    /// Unless it is `quiet`, libpq prints the server's warnings during the login.
+    explicit Handle(Settings settings, bool quiet = false);
     ~Handle() = default;
     Handle(const Handle&) = delete;
     Handle& operator=(const Handle&) = delete;

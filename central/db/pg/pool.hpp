@@ -6,10 +6,6 @@
 
 namespace tapline::pg {
 
-/// options: those of the session, which is between transactions. Throws Error{refused,
-/// "transaction_pool"}, and as Session.
-void refuse_transaction_pool(Session& session, const ConnectOptions& options);
-
 /// Tries the database `postgres` of the same server, which a pooler or pg_hba.conf may refuse.
 /// Returns the refusal, or nothing if it connects.
 [[nodiscard]] std::string why_no_other_database(ConnectOptions options);

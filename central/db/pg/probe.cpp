@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/first_login.hpp"
 #include "central/db/pg/hosts.hpp"
 
 namespace tapline::pg {
@@ -32,8 +33,9 @@ struct ProbeAnswer {
 
 std::optional<ProbeAnswer> send_probe(const ProbeTarget& target) {
     try {
-        const auto row = open_handle(settings_of(target.options))
-                             ->query_row(fmt::format(probe_sql, target.pid), probe_timeout);
+        const auto row =
+            open_handle(settings_of(target.options), warns_at_login(target.options.url))
+                ->query_row(fmt::format(probe_sql, target.pid), probe_timeout);
         if (row.empty()) {
             return std::nullopt;
         }

@@ -4,6 +4,7 @@
 
 #include "central/db/pg/connection.hpp"
 #include "central/db/pg/errors.hpp"
+#include "central/db/pg/first_login.hpp"
 #include "central/db/pg/idle_connections.hpp"
 #include "central/db/pg/pipeline.hpp"
 
@@ -43,6 +44,7 @@ Session::Session(const ConnectOptions& options) {
     }
     if (!connection_) {
         connection_ = std::make_shared<Connection>(options);
+        check_first_login(*connection_);
         connection_->apply_session_defaults();
     }
 }

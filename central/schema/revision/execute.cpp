@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "central/db/access/maintainers.hpp"
-#include "central/db/pg/pool.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/half_done.hpp"
 #include "central/schema/revision/legacy_settings.hpp"
@@ -154,7 +153,6 @@ void Runner::take_runner_lock() {
     // A revision can leave state that no reset removes, such as a loaded library.
     session_.forbid_reuse();
     // The lock would stay with whoever gets the server's session next.
-    pg::refuse_transaction_pool(session_, options_.connect);
     const auto begin = steady_clock::now();
     bool told = false;
     while (!session_.run(take_lock_sql)[0].boolean(0)) {

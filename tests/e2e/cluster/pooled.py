@@ -69,6 +69,17 @@ class Pooled(WithPooler, unittest.TestCase):
             client.close()
         self.assertEqual(run_command("tapline-central", ["upgrade"], env={"DATABASE_URL": url}).returncode, 3)
 
+    def test_no_command_leaves_a_setting_in_a_pool_of_transactions(self):
+        url = self.pooler("transaction")
+        for verb in (["doctor"], ["fleet"], ["backup", "take", "--dir", self.stage.path("backups")]):
+            done = run_command("tapline-central", verb, env={"DATABASE_URL": url})
+            self.assertIn("pool_mode=session", done.stdout + done.stderr)
+        for till in [psycopg2.connect(url) for _ in range(3)]:
+            self.addCleanup(till.close)
+            cursor = till.cursor()
+            cursor.execute("SELECT name FROM pg_settings WHERE source = 'session' AND name <> 'application_name'")
+            self.assertEqual(cursor.fetchall(), [])
+
     def test_a_pool_of_transactions_is_refused_before_anything_is_done(self):
         env = {"DATABASE_URL": self.pooler("transaction")}
         for verb in (["serve", "--check"], ["upgrade"]):
