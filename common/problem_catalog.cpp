@@ -426,6 +426,15 @@ constexpr auto rows = std::to_array<ProblemType>({
     {"fsync_off",
      warning,
      "A power cut can destroy the database. Set fsync = on, and reload PostgreSQL."},
+    {"collation",
+     warning,
+     "Indexes on text may miss rows. As the owner, run REINDEX DATABASE CONCURRENTLY NAME, and "
+     "then "
+     "ALTER DATABASE NAME REFRESH COLLATION VERSION or ALTER COLLATION NAME REFRESH VERSION."},
+    {"encoding",
+     warning,
+     "Ordinary pours settle, but text outside this encoding is refused, and SQL_ASCII checks no "
+     "text. Move the bar into a UTF8 database with pg_dump, and run `change transfer`."},
     {"missing_index",
      warning,
      "Create the index in a revision of the bar's schema (docs/settling.md)."},

@@ -48,6 +48,16 @@ Decision decide_refused(const SettleRow& row, const Rejection& rejection, const 
     return compare_existing(*part, *facts.existing);
 }
 
+/// A database that isn't UTF8 may refuse other text, and the row would then block its journal.
+std::string in_any_encoding(pg::Session& session, std::string text) {
+    const auto is_beyond_ascii = [](unsigned char byte) { return byte >= 0x80; };
+    if (std::ranges::any_of(text, is_beyond_ascii) &&
+        session.run("SHOW server_encoding")[0].text(0) != "UTF8") {
+        std::ranges::replace_if(text, is_beyond_ascii, '?');
+    }
+    return text;
+}
+
 bool is_conflict(const SettleRow& row) {
     const auto* rejection = std::get_if<Rejection>(&*row.decision);
     return rejection != nullptr && rejection->code == "conflict";
@@ -409,9 +419,9 @@ std::int64_t keep_rows(
         revisions.text(*row.revision);
         raws.bytes(wire::encode_row(*row.raw));
         codes.text(rejection->code);
-        details.text(printable(rejection->detail));
+        details.text(in_any_encoding(session, printable(rejection->detail)));
         const auto id = storable_id(*row.raw);
-        id.empty() ? ids.null() : ids.text(id);
+        id.empty() || in_any_encoding(session, id) != id ? ids.null() : ids.text(id);
         const PourTime& time = row.best_time();
         // Without its interval, a retry would take the time as exact and overlook the doubt.
         const bool loses_doubt = !stores_interval && time.assignment_us() &&

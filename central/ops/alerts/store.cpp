@@ -57,6 +57,9 @@ WHERE message_id = (SELECT min(message_id) FROM tapline.alert_outbox WHERE recei
 RETURNING message_id, message, attempts, extract(epoch FROM now() - queued_at)::bigint
 )sql"};
 
+// Messages have dashes and quotes that an encoding such as LATIN1 lacks, so they pass unconverted.
+constexpr std::string_view unconverted_text_sql = "SET LOCAL client_encoding = 'SQL_ASCII'";
+
 void write_changes(pg::Session& session, const Alerts& before, const Alerts& after) {
     for (const auto& [key, alert] : before) {
         if (!after.contains(key)) {
@@ -135,6 +138,7 @@ std::int64_t record(pg::Session& session, Situation situation, const Settings& s
     for (const pg::Row row : session.run(closed_bars_sql)) {
         situation.closed_bars.emplace(row.text(0));
     }
+    session.run(unconverted_text_sql);
     const Alerts before = read_alerts(session);
     Alerts after = before;
     const News news = advance(after, situation, settings);
@@ -154,7 +158,9 @@ std::int64_t record(pg::Session& session, Situation situation, const Settings& s
 }
 
 std::optional<Queued> claim(pg::Session& session, const webhook::Receiver& receiver) {
+    pg::Transaction transaction(session, unconverted_text_sql);
     const pg::Result rows = session.exec(claim_message, receiver.id());
+    transaction.commit();
     return rows.empty() ? std::nullopt : std::optional(pg::decode<Queued>(rows[0]));
 }
 

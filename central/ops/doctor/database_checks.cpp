@@ -22,9 +22,21 @@ SELECT max(setting) FROM pg_settings
 WHERE name = 'data_directory' AND inet_server_addr() IS NOT DISTINCT FROM inet_client_addr()
 )sql";
 
+// -> the encoding, and the collations in use whose library has another version now
+constexpr std::string_view locale_state_sql = R"sql(
+SELECT current_setting('server_encoding'), string_agg(name, ', ' ORDER BY name) FROM (
+    SELECT 'the default collation' AS name FROM pg_database
+    WHERE datname = current_database() AND datcollversion <> pg_database_collation_actual_version(oid)
+    UNION ALL
+    SELECT format('the collation %I', collname) FROM (SELECT oid, collname, collversion FROM pg_collation
+        WHERE oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass) OFFSET 0) used
+    WHERE collversion <> pg_collation_actual_version(oid)) changed
+)sql";
+
 /// These need the database, and are skipped together without it.
 constexpr std::array state_check_ids{
     "durability",
+    "locale",
     "revisions",
     "rules",
     "indexes",
@@ -178,6 +190,28 @@ void check_revisions(const Scope& scope, pg::Session& session, Report& report) {
     }
 }
 
+void check_locale(pg::Session& session, Report& report) {
+    try {
+        const pg::Result found = session.run(locale_state_sql);
+        const std::string encoding(found[0].text(0));
+        const std::string changed(found[0].text(1));
+        if (!changed.empty()) {
+            report.add_finding(
+                "locale", "collation", "The system has another version of " + changed + "."
+            );
+        }
+        if (encoding != "UTF8") {
+            report.add_finding(
+                "locale", "encoding", "The database's encoding is " + encoding + "."
+            );
+        } else if (changed.empty()) {
+            report.add({"locale", Verdict::ok, "UTF8, and text sorts as when it was indexed"});
+        }
+    } catch (const Error& error) {
+        report.add_error("locale", error);
+    }
+}
+
 void check_indexes(pg::Session& session, Report& report) {
     // Reading a smaller table whole costs less than the rest of a pour.
     constexpr std::int64_t large_table_rows = 5'000;
@@ -237,6 +271,7 @@ DatabaseFacts check_state(const Scope& scope, const pg::DatabaseUrl& url, Report
     } else {
         report.add_finding("durability", "fsync_off", "PostgreSQL runs with fsync off.");
     }
+    check_locale(session, report);
     check_revisions(scope, session, report);
     checks.check_part("rules", "the settling rules fit the schema");
     check_indexes(session, report);

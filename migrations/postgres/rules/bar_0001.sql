@@ -65,7 +65,7 @@ WHERE lower(c.card_uid COLLATE "C") LIKE ANY (ARRAY(
 GROUP BY 1 HAVING count(*) = 1
 
 -- tapline: book
--- $1 pour_id … $10 poured_at, $11 visit_id, $12 short_id, $13 duration_ms; sorted by client_tx_id, so that two
+-- $1 pour_id to $10 poured_at, $11 visit_id, $12 short_id, $13 duration_ms; sorted by client_tx_id, so that two
 -- instances meet in one order
 INSERT INTO pours (pour_id, client_tx_id, guest_id, card_uid, tap_id, keg_id, volume_ml,
     amount_charged, price_per_ml_at_pour, poured_at)
