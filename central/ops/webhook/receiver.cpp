@@ -1,5 +1,8 @@
 #include "central/ops/webhook/receiver.hpp"
 
+#include <cctype>
+
+#include <boost/algorithm/string/replace.hpp>
 #include <fmt/format.h>
 
 #include "common/config.hpp"
@@ -22,13 +25,63 @@ bool has_http_scheme(const std::string& url) {
     return lower.starts_with("https://") || lower.starts_with("http://");
 }
 
+struct UrlParts {
+    std::string authority;  ///< with user, password and port
+    std::string host;       ///< with its port
+    std::string rest;
+};
+
+UrlParts split_url(const std::string& url) {
+    const std::size_t slashes = url.find("//");
+    const std::size_t start = slashes == std::string::npos ? 0 : slashes + 2;
+    const std::size_t end = std::min(url.find_first_of("/?#", start), url.size());
+    const std::string authority = url.substr(start, end - start);
+    return {authority, authority.substr(authority.rfind('@') + 1), url.substr(end)};
+}
+
+/// An unescaped /, ? or # in a password ends the authority early, so the password looks like a
+/// host.
+bool may_have_cut_password(const UrlParts& url) {
+    return has_item(url.authority, ':') && has_item(url.rest, '@');
+}
+
+bool has_cut_password(const Receiver& receiver) {
+    const UrlParts url = split_url(receiver.url);
+    const std::string after_colon = url.authority.substr(url.authority.rfind(':') + 1);
+    const bool has_port = after_colon.find_first_not_of("0123456789]") == std::string::npos;
+    // Other services have an @ in their paths.
+    return may_have_cut_password(url) &&
+           (receiver.format == Format::ntfy || (!has_port && url.host == url.authority));
+}
+
 }  // namespace
 
+std::string without_url_secrets(std::string text, const std::string& url) {
+    constexpr std::size_t shortest_secret = 4;
+    const UrlParts parts = split_url(url);
+    const std::size_t shown = may_have_cut_password(parts) ? 0 : parts.host.size();
+    const std::string secrets =
+        parts.authority.substr(0, parts.authority.size() - shown) + parts.rest + '/';
+    std::string word;
+    char before = '/';
+    for (const char c : secrets) {
+        if (std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_' || c == '-') {
+            word += c;
+            continue;
+        }
+        const bool is_parameter_name = c == '=' && (before == '?' || before == '&');
+        if (word.size() >= (shown == 0 ? 1 : shortest_secret) && !is_parameter_name) {
+            boost::replace_all(text, word, "***");
+        }
+        word.clear();
+        before = c;
+    }
+    return text;
+}
+
 std::string Receiver::host() const {
-    const std::size_t start = url.find("//");
-    std::string rest = start == std::string::npos ? url : url.substr(start + 2);
-    rest = rest.substr(0, rest.find_first_of("/?#"));
-    return printable(rest.substr(rest.rfind('@') == std::string::npos ? 0 : rest.rfind('@') + 1));
+    const UrlParts parts = split_url(url);
+    return may_have_cut_password(parts) ? "(hidden)" : printable(parts.host);
 }
 
 std::string Receiver::id() const {
@@ -86,6 +139,14 @@ void check_receivers(const std::vector<Receiver>& receivers, const std::string& 
                 "config",
                 key + " has an entry that isn't a URL",
                 "write the whole URL, with https:// and without spaces"
+            );
+        }
+        if (has_cut_password(receiver)) {
+            throw Error(
+                ErrorKind::usage,
+                "config",
+                key + " has a URL whose password contains /, ? or #",
+                "percent-encode the password: / is %2F, ? is %3F, # is %23 and @ is %40"
             );
         }
         if (receiver.format == Format::telegram && receiver.parameter("chat_id").empty()) {

@@ -38,4 +38,7 @@ struct Receiver {
 /// Throws Error{usage, "config"} for a URL that can't work, or more than max_receivers.
 void check_receivers(const std::vector<Receiver>& receivers, const std::string& table);
 
+/// Masks each word of the URL's login, path and query, which curl or a receiver may have quoted.
+[[nodiscard]] std::string without_url_secrets(std::string text, const std::string& url);
+
 }  // namespace tapline::webhook
