@@ -360,6 +360,10 @@ constexpr auto rows = std::to_array<ProblemType>({
      warning,
      "WAL fills the primary's disk meanwhile, and a point-in-time recovery ends before this file. "
      "PostgreSQL's log says why archive_command fails."},
+    {"webhook",
+     warning,
+     "Correct the receiver, or its URL in central.toml, and run `tapline-central alerts test`. "
+     "Dropped alerts aren't sent again."},
     {"synchronous_standby",
      critical,
      "The taps keep their pours. Start the standby, or switch synchronous replication off. See "

@@ -1,5 +1,7 @@
 #include "central/cli/alerts.hpp"
 
+#include <iostream>
+
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -9,6 +11,7 @@
 #include "common/counted.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
+#include "common/one_line.hpp"
 #include "common/system/clock.hpp"
 
 namespace tapline::cli {
@@ -39,6 +42,19 @@ std::string webhook_line(const webhook::Receiver& receiver, const std::string& o
     );
 }
 
+/// The test itself needs no database.
+void clear_failure(const Context& context, const webhook::Receiver& receiver) {
+    try {
+        if (context.find_database(context.settings())) {
+            pg::Session session(context.connect_options());
+            alerts::note_delivery(session, receiver);
+        }
+    } catch (const Error& error) {
+        std::cerr << "note: the delivery isn't recorded: " << printable_message(error.what())
+                  << '\n';
+    }
+}
+
 void run_alerts_test(Context& context) {
     const auto now_s = system_clock().now_utc().time_since_epoch() / std::chrono::seconds(1);
     const webhook::Message message = alerts::test_message(now_s);
@@ -48,7 +64,9 @@ void run_alerts_test(Context& context) {
         const std::string error = webhook::post(webhook::make_request(receiver, message)).error;
         webhooks.push_back(webhook_json(receiver, error));
         text += webhook_line(receiver, error.empty() ? "delivered" : "FAILED, " + error);
-        if (!error.empty()) {
+        if (error.empty()) {
+            clear_failure(context, receiver);
+        } else {
             context.exit_code = 1;
         }
     }

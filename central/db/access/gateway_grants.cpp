@@ -111,6 +111,7 @@ constexpr Right page_rights[] = {
     {"tapline.rollout, tapline.journal_report", "SELECT", since_t0016},
     {"tapline.pour_value", "SELECT, INSERT, UPDATE (added)", since_t0017},
     {"tapline.device_trust, tapline.served_trust, tapline.image_token_use", "SELECT", since_t0018},
+    {"tapline.alert_outbox, tapline.alert_check", "SELECT", since_t0018},
     {"tapline.central", "SELECT", since_t0019},
     {"tapline.former_bar, tapline.former_controller", "SELECT", since_t0021},
     {"tapline.archived_takings", "SELECT", since_t0021},

@@ -27,8 +27,8 @@ std::int64_t normal_for_s(const health::Problem& problem) {
         (kind == "backup" && !problem.since.known())) {
         return health::day_s;
     }
-    const bool passes =
-        kind == "hold" || kind == "unheard" || kind == "unread" || kind == "tls_differs";
+    const bool passes = kind == "hold" || kind == "unheard" || kind == "unread" ||
+                        kind == "tls_differs" || kind == "webhook";
     return passes ? health::hour_s / 2 : 0;
 }
 

@@ -27,7 +27,7 @@ std::int64_t retry_wait_s(std::int64_t first_s, std::int64_t attempts) {
 
 /// A message that the receiver keeps refusing for its content must not block the later ones.
 bool is_undeliverable(const webhook::Outcome& outcome, std::int64_t attempts) {
-    return attempts >= 3 &&
+    return attempts >= 3 && outcome.retry_after_s == 0 &&
            (outcome.status == 400 || outcome.status == 413 || outcome.status == 422);
 }
 
@@ -75,7 +75,7 @@ bool Sender::wait_until(std::chrono::steady_clock::time_point deadline) {
 }
 
 void Sender::send_queued(pg::Session& session) {
-    if (!wait_until({})) {
+    if (!wait_until({}) || std::chrono::steady_clock::now() < quiet_until_) {
         return;
     }
     if (const auto first = claim(session, receiver_)) {
@@ -85,9 +85,15 @@ void Sender::send_queued(pg::Session& session) {
 
 void Sender::report_database(bool lost) {
     if (wait_until({}) && lost != knows_database_lost_ &&
-        std::chrono::steady_clock::now() >= database_retry_at_) {
+        std::chrono::steady_clock::now() >= std::max(database_retry_at_, quiet_until_)) {
         work_ = std::async(std::launch::async, [this, lost] { send_database_message(lost); });
     }
+}
+
+webhook::Outcome Sender::post(const webhook::Message& message) {
+    webhook::Outcome outcome = webhook::post(webhook::make_request(receiver_, message), &stop_);
+    quiet_until_ = std::chrono::steady_clock::now() + std::chrono::seconds(outcome.retry_after_s);
+    return outcome;
 }
 
 void Sender::drain(std::optional<Queued> next) {
@@ -96,18 +102,21 @@ void Sender::drain(std::optional<Queued> next) {
         if (next->age_s >= late_after_s) {
             message.text = fmt::format("({} minutes ago) {}", next->age_s / 60, message.text);
         }
-        const auto outcome = webhook::post(webhook::make_request(receiver_, message), &stop_);
+        const auto outcome = post(message);
         pg::Session session = connect(database_url_);
-        if (is_undeliverable(outcome, next->attempts)) {
+        const std::string error = fmt::format("{} ({})", outcome.error, receiver_.host());
+        if (outcome.error.empty()) {
+            remove_message(session, next->id);
+            note_delivery(session, receiver_);
+        } else if (is_undeliverable(outcome, next->attempts)) {
             spdlog::error("an alert is dropped, because {} {}", receiver_.host(), outcome.error);
-        } else if (!outcome.error.empty()) {
+            drop_message(session, next->id, error);
+        } else {
             log_failure(outcome.error, next->attempts);
-            retry_later(
-                session, next->id, retry_wait_s(first_retry_s_, next->attempts), outcome.error
-            );
+            const std::int64_t wait_s = retry_wait_s(first_retry_s_, next->attempts);
+            retry_later(session, next->id, std::max(wait_s, outcome.retry_after_s), error);
             return;
         }
-        remove_message(session, next->id);
         next = sent < max_messages_per_check && !stop_ ? claim(session, receiver_) : std::nullopt;
     }
 }
@@ -115,7 +124,7 @@ void Sender::drain(std::optional<Queued> next) {
 void Sender::send_database_message(bool lost) {
     const auto now_s = system_clock().now_utc().time_since_epoch() / std::chrono::seconds(1);
     const webhook::Message message = database_message(lost, health::host_name(), now_s);
-    const auto outcome = webhook::post(webhook::make_request(receiver_, message), &stop_);
+    const auto outcome = post(message);
     if (!outcome.error.empty()) {
         log_failure(outcome.error, ++database_attempts_);
         database_retry_at_ = std::chrono::steady_clock::now() +

@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "central/ops/alerts/store.hpp"
+#include "central/ops/webhook/webhook.hpp"
 
 namespace tapline::alerts {
 
@@ -38,6 +39,7 @@ class Sender {
     bool wait_until(std::chrono::steady_clock::time_point deadline);
 
   private:
+    [[nodiscard]] webhook::Outcome post(const webhook::Message& message);
     void drain(std::optional<Queued> next);
     void send_database_message(bool lost);
     void log_failure(const std::string& error, std::int64_t attempts) const;
@@ -49,6 +51,7 @@ class Sender {
     bool knows_database_lost_ = false;
     std::int64_t database_attempts_ = 0;
     std::chrono::steady_clock::time_point database_retry_at_{};
+    std::chrono::steady_clock::time_point quiet_until_;  ///< as the receiver has asked
     std::atomic<bool> stop_ = false;
     std::future<void> work_;  ///< last, because its destructor waits for the thread
 };

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "central/db/level/schema_level.hpp"
+#include "central/db/pg/array.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ops/alerts/messages.hpp"
 #include "common/error.hpp"
@@ -48,8 +49,31 @@ ON CONFLICT (code, subject) DO UPDATE SET bar = excluded.bar, device = excluded.
 constexpr pg::Statement delete_alert{
     "alert_delete", "DELETE FROM tapline.alert WHERE code = $1 AND subject = $2"};
 
-constexpr std::string_view expire_sql =
-    "DELETE FROM tapline.alert_outbox WHERE queued_at < now() - interval '1 day'";
+// A dropped message leaves one row for its webhook, until another message gets through. That row's
+// receiver and time keep older centrals from sending or expiring it. $1 a message, or NULL for all
+// that are a day old; $2 its error.
+constexpr std::string_view drop_messages_sql = R"sql(
+WITH dropped AS (
+    DELETE FROM tapline.alert_outbox WHERE coalesce(message_id = $1::bigint, queued_at < now() - interval '1 day')
+    RETURNING receiver || ' dropped' AS receiver, last_error),
+earlier AS (DELETE FROM tapline.alert_outbox WHERE receiver IN (SELECT receiver FROM dropped)),
+noted AS (
+    INSERT INTO tapline.alert_outbox (receiver, message, queued_at, due_at, last_error)
+    SELECT receiver, '', 'infinity', 'infinity', coalesce($2::text, nullif(max(last_error), ''), 'a message has expired')
+    FROM dropped GROUP BY receiver)
+SELECT count(*) FROM dropped
+)sql";
+
+// $1 the webhooks in the settings. The failures of a replaced one are no problem any more.
+constexpr std::string_view forget_other_receivers_sql = R"sql(
+WITH noted AS (DELETE FROM tapline.alert_outbox WHERE message = '' AND split_part(receiver, ' ', 1) <> ALL ($1::text[]))
+UPDATE tapline.alert_outbox SET last_error = '' WHERE message <> '' AND last_error <> '' AND receiver <> ALL ($1::text[])
+)sql";
+
+constexpr std::string_view backlog_sql = R"sql(
+SELECT count(*) FILTER (WHERE receiver = $1), (array_agg(last_error ORDER BY due_at) FILTER (WHERE last_error <> ''))[1]
+FROM tapline.alert_outbox WHERE split_part(receiver, ' ', 1) = $1
+)sql";
 
 constexpr pg::Statement claim_message{"alert_claim", R"sql(
 UPDATE tapline.alert_outbox SET due_at = now() + interval '1 minute', attempts = attempts + 1
@@ -152,7 +176,13 @@ std::int64_t record(pg::Session& session, Situation situation, const Settings& s
             );
         }
     }
-    const std::int64_t expired = session.run(expire_sql).affected();
+    const std::optional<std::string> null;
+    const std::int64_t expired = session.query(drop_messages_sql, null, null)[0].integer(0);
+    pg::ArrayBuilder receivers;
+    for (const webhook::Receiver& receiver : settings.receivers) {
+        receivers.text(receiver.id());
+    }
+    session.query(forget_other_receivers_sql, receivers);
     transaction.commit();
     return expired;
 }
@@ -168,6 +198,16 @@ void remove_message(pg::Session& session, std::int64_t id) {
     session.query("DELETE FROM tapline.alert_outbox WHERE message_id = $1", id);
 }
 
+void drop_message(pg::Session& session, std::int64_t id, const std::string& error) {
+    session.query(drop_messages_sql, id, error);
+}
+
+void note_delivery(pg::Session& session, const webhook::Receiver& receiver) {
+    session.query(
+        "DELETE FROM tapline.alert_outbox WHERE receiver = $1 || ' dropped'", receiver.id()
+    );
+}
+
 void retry_later(
     pg::Session& session, std::int64_t id, std::int64_t wait_s, const std::string& error
 ) {
@@ -181,10 +221,7 @@ void retry_later(
 }
 
 Backlog read_backlog(pg::Session& session, const webhook::Receiver& receiver) {
-    return pg::decode<Backlog>(session.query(
-        "SELECT count(*), max(last_error) FROM tapline.alert_outbox WHERE receiver = $1",
-        receiver.id()
-    )[0]);
+    return pg::decode<Backlog>(session.query(backlog_sql, receiver.id())[0]);
 }
 
 std::optional<std::int64_t> seconds_since_check(pg::Session& session) {

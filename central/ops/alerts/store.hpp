@@ -33,6 +33,9 @@ struct Queued {
 /// Returns the receiver's oldest message if it is due. No other central gets it for a minute.
 [[nodiscard]] std::optional<Queued> claim(pg::Session& session, const webhook::Receiver& receiver);
 void remove_message(pg::Session& session, std::int64_t id);
+/// Gives the message up. Its webhook counts as failing until note_delivery().
+void drop_message(pg::Session& session, std::int64_t id, const std::string& error);
+void note_delivery(pg::Session& session, const webhook::Receiver& receiver);
 void retry_later(
     pg::Session& session, std::int64_t id, std::int64_t wait_s, const std::string& error
 );

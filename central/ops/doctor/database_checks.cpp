@@ -44,6 +44,7 @@ constexpr std::array state_check_ids{
     "gaps",
     "replication",
     "centrals",
+    "alerts",
     "backup",
     "backup_copy"};
 
@@ -98,6 +99,17 @@ class StateChecks {
                  "this needs the revision t0019_server and its grants",
                  "Run `tapline-central upgrade` (`change apply` in production), and repeat "
                  "`grants`."}
+            );
+        }
+    }
+
+    void check_alerts() {
+        if (state_.unread.contains("alerts") || (state_.alerts && state_.alerts->is_on)) {
+            check_part("alerts", "no webhook keeps failing");
+        } else if (state_.alerts) {
+            report_.add({"alerts", Verdict::skip, "no central sends alerts"});
+        } else {
+            report_.add({"alerts", Verdict::unknown, "this needs the revision t0018 and its grants"}
             );
         }
     }
@@ -279,6 +291,7 @@ DatabaseFacts check_state(const Scope& scope, const pg::DatabaseUrl& url, Report
     checks.check_part("gaps", "no lost period waits for review");
     checks.check_replication();
     checks.check_centrals();
+    checks.check_alerts();
     checks.check_backups();
     return facts;
 }

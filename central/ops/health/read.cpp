@@ -153,6 +153,7 @@ State read_server_state(pg::Session& session) {
         state.replication = read_replication(session);
     });
     read_part(session, state, "centrals", [&] { state.centrals = read_centrals(session); });
+    read_part(session, state, "alerts", [&] { state.alerts = read_alert_delivery(session); });
     return state;
 }
 

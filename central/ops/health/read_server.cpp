@@ -37,6 +37,12 @@ FROM tapline.central
 WHERE name IN (SELECT name FROM tapline.central WHERE NOT stopped ORDER BY seen_at DESC LIMIT 100) ORDER BY name
 )sql";
 
+// One or two failures are no problem yet, unless the next attempt is far off or will never come.
+constexpr std::string_view failing_webhooks_sql = R"sql(
+SELECT DISTINCT ON (1) split_part(receiver, ' ', 1), last_error FROM tapline.alert_outbox
+WHERE last_error <> '' AND (attempts >= 3 OR due_at > now() + interval '5 minutes') ORDER BY 1, due_at LIMIT 100
+)sql";
+
 }  // namespace
 
 DatabaseServer read_database_server(pg::Session& session) {
@@ -62,6 +68,20 @@ std::optional<std::vector<Central>> read_centrals(pg::Session& session) {
         return std::nullopt;
     }
     return pg::decode_all<Central>(session.run(centrals_sql));
+}
+
+std::optional<AlertDelivery> read_alert_delivery(pg::Session& session) {
+    constexpr std::string_view can_read_sql =
+        "SELECT WHERE has_table_privilege(to_regclass('tapline.alert_outbox'), 'SELECT')";
+    constexpr std::string_view is_on_sql =
+        "SELECT FROM tapline.alert_check WHERE checked_at > now() - interval '10 minutes'";
+    if (session.run(can_read_sql).empty()) {
+        return std::nullopt;
+    }
+    if (session.run(is_on_sql).empty()) {
+        return AlertDelivery{};
+    }
+    return AlertDelivery{true, pg::decode_all<FailingWebhook>(session.run(failing_webhooks_sql))};
 }
 
 }  // namespace tapline::health

@@ -12,5 +12,6 @@ namespace tapline::health {
 /// Those that haven't shut down in order, the 100 that reported last. Returns nullopt before
 /// t0019_server, or if this role may not read them.
 [[nodiscard]] std::optional<std::vector<Central>> read_centrals(pg::Session& session);
+[[nodiscard]] std::optional<AlertDelivery> read_alert_delivery(pg::Session& session);
 
 }  // namespace tapline::health

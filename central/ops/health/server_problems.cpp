@@ -201,6 +201,11 @@ void add_server_problems(const State& state, std::vector<Problem>& problems) {
     add_replication_problems(state.replication, running, problems);
     add_silent_centrals(state, running, problems);
     add_certificate_problems(state, running, problems);
+    if (state.alerts) {
+        for (const auto& [id, error] : state.alerts->failing) {
+            problems.push_back({"webhook", id, {}, error});
+        }
+    }
     for (const Central& central : running) {
         add_disk_problem(central.name, central.fullest_disk, problems);
         add_clock_problem(central.name, central.clock_offset_ms, problems);

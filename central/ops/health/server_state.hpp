@@ -63,4 +63,14 @@ struct Replication {
     std::vector<UnusedSlot> unused_slots;
 };
 
+struct FailingWebhook {
+    std::string id;
+    std::string error;  ///< with its host
+};
+
+struct AlertDelivery {
+    bool is_on = false;  ///< a central with webhooks looks for problems
+    std::vector<FailingWebhook> failing;
+};
+
 }  // namespace tapline::health

@@ -124,6 +124,7 @@ struct State {
     DatabaseServer database;
     Replication replication;
     std::optional<std::vector<Central>> centrals;  ///< absent before t0019_server
+    std::optional<AlertDelivery> alerts;           ///< absent if this role can't read the outbox
 };
 
 }  // namespace tapline::health

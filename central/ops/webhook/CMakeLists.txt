@@ -1,3 +1,3 @@
 tapline_library(tapline_webhook SMALL
-    SOURCES curl.cpp receiver.cpp webhook.cpp
+    SOURCES curl.cpp receiver.cpp refusal.cpp webhook.cpp
     LINK tapline_common)

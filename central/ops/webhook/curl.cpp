@@ -6,11 +6,14 @@
 
 #include <fmt/format.h>
 
+#include "central/ops/webhook/receiver.hpp"
+#include "central/ops/webhook/refusal.hpp"
 #include "common/config.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
 #include "common/system/child.hpp"
+#include "common/system/clock.hpp"
 #include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 
@@ -85,18 +88,36 @@ ChildEnd curl(const Desk& desk, const std::string& config, const std::atomic<boo
 
 // With globbing, curl would expand brackets in a URL, or quote the URL in an error.
 constexpr std::string_view common_options =
-    "silent\nshow-error\nfail\ngloboff\nproto = \"=http,https\"\nconnect-timeout = 4\n";
+    "silent\nshow-error\ngloboff\nproto = \"=http,https\"\nconnect-timeout = 4\n";
 
-Outcome outcome_of(const ChildEnd& end) {
+/// The last line of curl's output has the status and Retry-After. The body comes before it.
+Outcome outcome_of(const ChildEnd& end, const std::string& url) {
+    constexpr std::size_t max_reason_bytes = 200;
+    const std::size_t last_line = end.out.rfind('\n') + 1;
     Outcome outcome;
-    std::from_chars(end.out.data(), end.out.data() + end.out.size(), outcome.status);
+    std::from_chars(end.out.data() + last_line, end.out.data() + end.out.size(), outcome.status);
     if (outcome.status >= 300) {
-        outcome.error = fmt::format("answered {}", outcome.status);
+        const Refusal refusal = parse_refusal(
+            end.out.substr(0, last_line),
+            end.out.substr(end.out.find(' ', last_line) + 1),
+            system_clock().now_utc().time_since_epoch() / std::chrono::seconds(1)
+        );
+        outcome.retry_after_s = refusal.retry_after_s;
+        outcome.error = fmt::format(
+            "answered {}{}{}",
+            outcome.status,
+            refusal.reason.empty() ? "" : ": ",
+            without_url_secrets(refusal.reason, url).substr(0, max_reason_bytes)
+        );
     } else if (end.exit_code == 127) {
         outcome.error = "curl isn't installed";
     } else if (outcome.status < 200) {
         outcome.error = fmt::format(
-            "curl {}: {}", end.exit_code, printable(end.err.substr(0, end.err.find('\n')), 120)
+            "curl {}: {}",
+            end.exit_code,
+            printable(
+                without_url_secrets(end.err.substr(0, end.err.find('\n')), url), max_reason_bytes
+            )
         );
     }
     return outcome;
@@ -104,8 +125,8 @@ Outcome outcome_of(const ChildEnd& end) {
 
 Outcome post_from(const Desk& desk, const Request& request, const std::atomic<bool>* stop) {
     std::string config = fmt::format(
-        "{}max-time = 10\ndata-binary = {}\noutput = \"/dev/null\"\n"
-        "write-out = \"%{{http_code}}\"\nurl = {}\n",
+        "{}max-time = 10\ndata-binary = {}\nmax-filesize = 65536\n"
+        "write-out = \"\\n%{{http_code}} %header{{retry-after}}\"\nurl = {}\n",
         common_options,
         quoted("@" + desk.put("body", request.body)),
         quoted(request.url)
@@ -113,7 +134,7 @@ Outcome post_from(const Desk& desk, const Request& request, const std::atomic<bo
     for (const std::string& header : request.headers) {
         config += fmt::format("header = {}\n", quoted(header));
     }
-    return outcome_of(curl(desk, config, stop));
+    return outcome_of(curl(desk, config, stop), request.url);
 }
 
 }  // namespace
@@ -122,7 +143,7 @@ std::optional<std::string> fetch(const std::string& url) {
     try {
         ChildEnd end = curl(
             Desk(temporary_directory()),
-            fmt::format("{}max-time = 5\nurl = {}\n", common_options, quoted(url)),
+            fmt::format("{}fail\nmax-time = 5\nurl = {}\n", common_options, quoted(url)),
             nullptr
         );
         return end.exit_code == 0 ? std::optional(std::move(end.out)) : std::nullopt;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
@@ -16,8 +17,9 @@ struct Request {
 };
 
 struct Outcome {
-    std::string error;  ///< empty if the receiver answered 2xx
-    int status = 0;     ///< 0 if there was no HTTP answer
+    std::string error;               ///< empty if the receiver answered 2xx
+    int status = 0;                  ///< 0 if there was no HTTP answer
+    std::int64_t retry_after_s = 0;  ///< the receiver wants no request for so long
 };
 
 /// GET within 5 s, at most 8 MiB. Returns nullopt on any failure.

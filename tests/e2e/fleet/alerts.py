@@ -4,6 +4,7 @@ import http.server
 import json
 import os
 import pathlib
+import re
 import subprocess
 import tempfile
 import threading
@@ -41,7 +42,10 @@ class Alerts(unittest.TestCase):
                 if status == 200:
                     case.heard.append((name, body))
                 self.send_response(status)
+                if status == 429:
+                    self.send_header("Retry-After", "3600")
                 self.end_headers()
+                self.wfile.write(f"no room at {self.path}".encode())
 
             def log_message(self, *_: object) -> None:
                 pass
@@ -142,6 +146,23 @@ class Alerts(unittest.TestCase):
         self.statuses["down"] = 302
         self.assertEqual(self.command("test", 1).count("delivered"), 4)
 
+    def test_a_refusing_webhook_is_a_problem_until_a_message_gets_through(self) -> None:
+        self.statuses.update(refuses=400, busy=429)
+        self.start(QUICK, webhooks=["refuses", "busy"])
+        self.silence()
+        self.wait_for("SELECT count(*) FROM tapline.alert_outbox WHERE message = ''")
+        self.assertIn("0 messages wait; FAILED, answered 400: no room at", self.command("status", 1))
+        waiting = "SELECT attempts, due_at > now() + interval '50 min' FROM tapline.alert_outbox WHERE message <> ''"
+        self.assertEqual(self.stage.cluster.rows(waiting), [(1, True)])
+        self.assertEqual(self.failures_in_doctor(), ["400", "429"])
+        self.statuses.clear()
+        self.command("test", 0)
+        self.assertEqual(self.failures_in_doctor(), ["429"])
+
+    def failures_in_doctor(self) -> list[str]:
+        done = run_command("tapline-central", ["doctor"], env={"DATABASE_URL": self.stage.database_url})
+        return sorted(re.findall(r"reach a webhook: answered (\d+): no room", done.stdout))
+
     @only_long(SHORT)
     def test_a_hanging_webhook_delays_nothing_and_its_messages_expire(self) -> None:
         self.statuses["refuses"] = 400
@@ -160,8 +181,10 @@ class Alerts(unittest.TestCase):
         self.stage.wait_quiet()
         wait_until(lambda: "resolved silent" in self.events(), 30, "the end is told")
         wait_until(lambda: "an alert is dropped" in central.log_text(), 30, "the refused message is dropped")
-        self.stage.cluster.rows("UPDATE tapline.alert_outbox SET queued_at = now() - interval '25 hours'")
-        self.wait_for("SELECT count(*) = 0 FROM tapline.alert_outbox")
+        self.stage.cluster.rows("UPDATE tapline.alert_outbox SET queued_at = now() - interval '25 hours'"
+                                " WHERE message <> ''")
+        self.wait_for("SELECT count(*) = 0 FROM tapline.alert_outbox WHERE message <> ''")
+        self.assertEqual(self.command("status", 1).count("FAILED"), 2)
         self.assertEqual(central.stop(), 0)
 
     @staticmethod
