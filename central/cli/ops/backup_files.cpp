@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/ops/backup_offsite.hpp"
+#include "central/cli/ops/backup_remove.hpp"
 #include "central/cli/ops/backup_sources.hpp"
 #include "central/cli/ops/backup_work.hpp"
 #include "central/cli/support/revision_options.hpp"
@@ -83,20 +84,6 @@ std::string manifest_line(const Manifest& one) {
     return text;
 }
 
-std::vector<std::string> remove_expired(
-    const Context& context, const Store& store, const BackupOptions& options
-) {
-    backup::Retention retention{options.keep(context)};
-    retention.until_copied = !context.settings().backup.copy_command.empty();
-    auto old = backup::expired(
-        store.list(), retention, std::chrono::floor<std::chrono::seconds>(system_clock().now_utc())
-    );
-    for (const std::string& id : old) {
-        store.remove(id);
-    }
-    return old;
-}
-
 void take(Context& context, const BackupFileOptions& options) {
     context.reuse_connections();
     const Store store = options.common.store(context);
@@ -107,6 +94,7 @@ void take(Context& context, const BackupFileOptions& options) {
     backup::TakeOptions how{revision::who(), "", options.note};
     // Before the dump, which may take an hour: a copy that has no place is told at once.
     auto trial = options.no_verify ? nullptr : options.common.trial_server(context);
+    auto old = remove_expired(context, store, options.common);
     Manifest made = backup::take(store, work, how);
     const auto missing = missing_for_rebuild(store, made.id);
     try {
@@ -124,7 +112,7 @@ void take(Context& context, const BackupFileOptions& options) {
     trial.reset();
     const Json copies = copy_backups(context, store);
     made.copied_at = store.read(made.id).copied_at;
-    const auto old = remove_expired(context, store, options.common);
+    std::ranges::copy(remove_expired(context, store, options.common), std::back_inserter(old));
     Json json = manifest_json(made);
     json["removed"] = old;
     json["missing"] = missing;
@@ -294,6 +282,8 @@ void add_backup_file_verbs(Command& family, Context& context) {
         "Example:\n  tapline-central backup restore 20261120T031500-9f3c2a10 --into bar_monday"
     );
     verb->callback([&context, options] { restore(context, *options); });
+
+    add_backup_remove(family, context);
 
     verb = add_verb(family, context, "list", "list the backups and show which are verified");
     options->common.add_to(*verb);

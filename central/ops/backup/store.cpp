@@ -193,14 +193,17 @@ std::vector<Manifest> Store::list(std::vector<std::string>* unreadable) const {
     return found;
 }
 
+bool Store::has_dump(const Manifest& manifest) const {
+    std::error_code gone;
+    return static_cast<std::int64_t>(fs::file_size(dump(manifest.id), gone)) == manifest.bytes;
+}
+
 std::optional<Manifest> Store::newest_verified(
     const std::string& cluster, const std::string& database, const std::optional<std::string>& heads
 ) const {
     for (Manifest& each : list()) {
-        std::error_code gone;
         if (each.cluster == cluster && each.database == database && !each.verified_at.empty() &&
-            (!heads || each.heads == *heads) &&
-            static_cast<std::int64_t>(fs::file_size(dump(each.id), gone)) == each.bytes) {
+            (!heads || each.heads == *heads) && has_dump(each)) {
             return std::move(each);
         }
     }
@@ -230,20 +233,32 @@ void Store::sweep() const {
     }
 }
 
-std::vector<std::string> expired(
+std::map<std::string, KeepReason> needed_backups(
     const std::vector<Manifest>& all, const Retention& retention, std::chrono::sys_seconds now
 ) {
     std::map<std::pair<std::string, std::string>, std::size_t> verified;
+    std::map<std::string, KeepReason> needed;
+    for (const Manifest& each : all) {
+        const auto age = now - begun_at(each.id).value_or(now);
+        if (!each.verified_at.empty() &&
+            verified[{each.cluster, each.database}]++ < retention.least) {
+            needed[each.id] = KeepReason::newest_verified;
+        } else if (retention.until_copied && each.copied_at.empty()) {
+            needed[each.id] = KeepReason::awaits_copy;
+        } else if (!each.change.empty() && age <= kept_for_a_change) {
+            needed[each.id] = KeepReason::rollback;
+        }
+    }
+    return needed;
+}
+
+std::vector<std::string> expired(
+    const std::vector<Manifest>& all, const Retention& retention, std::chrono::sys_seconds now
+) {
+    const auto needed = needed_backups(all, retention, now);
     std::vector<std::string> ids;
     for (const Manifest& each : all) {
-        const bool is_verified = !each.verified_at.empty();
-        const bool needed =
-            is_verified && verified[{each.cluster, each.database}]++ < retention.least;
-        const auto keep =
-            each.change.empty() ? retention.keep : std::max(retention.keep, kept_for_a_change);
-        const auto begun = begun_at(each.id);
-        const bool awaits_copy = retention.until_copied && each.copied_at.empty();
-        if (!needed && !awaits_copy && begun && now - *begun > keep) {
+        if (!needed.contains(each.id) && now - begun_at(each.id).value_or(now) > retention.keep) {
             ids.push_back(each.id);
         }
     }

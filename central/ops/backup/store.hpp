@@ -31,6 +31,8 @@ class Store {
     [[nodiscard]] Manifest read(const std::string& id) const;
     /// The newest first. One that can't be read is left out and told to `unreadable`.
     [[nodiscard]] std::vector<Manifest> list(std::vector<std::string>* unreadable = nullptr) const;
+    /// Whether its dump exists and has the right size.
+    [[nodiscard]] bool has_dump(const Manifest& manifest) const;
     /// Of that database, verified, the newest; nullopt: none. heads: taken where it was at these.
     [[nodiscard]] std::optional<Manifest> newest_verified(
         const std::string& cluster,
@@ -57,8 +59,15 @@ struct Retention {
     bool until_copied = false;  ///< a backup stays until it has been copied off the machine
 };
 
-/// Ids that may go. now: ISO 8601, UTC. all: as Store::list gives them. Those that were taken
-/// inside a change stay for a year: they are its way back and its evidence. Pure.
+enum class KeepReason { newest_verified, awaits_copy, rollback };
+
+/// The backups that outlast Retention::keep, by id. `all` is as Store::list gives it. A change's
+/// backup is needed for a year. Pure.
+[[nodiscard]] std::map<std::string, KeepReason> needed_backups(
+    const std::vector<Manifest>& all, const Retention& retention, std::chrono::sys_seconds now
+);
+
+/// The ids of the others that are too old. Pure.
 [[nodiscard]] std::vector<std::string> expired(
     const std::vector<Manifest>& all, const Retention& retention, std::chrono::sys_seconds now
 );

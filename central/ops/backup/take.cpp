@@ -74,7 +74,8 @@ void check_room(const Store& store, const Manifest& last) {
                 free,
                 last.bytes
             ),
-            "no backup was started; make room, or keep fewer backups (--keep-days)"
+            "no backup was started; make room with `backup remove`, or keep fewer backups "
+            "(--keep-days)"
         );
     }
 }

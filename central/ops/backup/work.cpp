@@ -116,7 +116,8 @@ void check_end(const ChildEnd& end, const std::string& program) {
             ErrorKind::storage_full,
             "disk_full",
             fmt::format("{}: {}", program, telling_line(end.err)),
-            "its partial output was discarded; make room, or keep fewer backups (--keep-days)"
+            "its partial output was discarded; make room with `backup remove`, or keep fewer "
+            "backups (--keep-days)"
         );
     }
     const std::string line = telling_line(end.err);

@@ -3,6 +3,7 @@
 
 import json
 import os
+import pathlib
 import re
 import stat
 import time
@@ -35,6 +36,25 @@ class Backup(unittest.TestCase):
 
     def databases(self):
         return [name for (name,) in self.stage.cluster.rows("SELECT datname FROM pg_database ORDER BY 1")]
+
+    def test_expired_backups_go_first_and_needed_ones_stay(self):
+        newest = self.taken()["backup"]
+        directory = pathlib.Path(self.directory)
+        manifest = json.loads((directory / f"{newest}.json").read_text())
+        second, third, of_change, spare, expired = ids = [
+            time.strftime("%Y%m%dT000000-aaaaaaaa", time.gmtime(time.time() - days * 86400)) for days in range(40, 45)]
+        for one in ids:
+            os.link(directory / f"{newest}.dump", directory / f"{one}.dump")
+            change = "c0001" if one == of_change else ""
+            (directory / f"{one}.json").write_text(json.dumps({**manifest, "id": one, "change": change}))
+        config = directory.with_name("removal.toml")
+        config.write_text(f'[change]\ndir = "{self.stage.path("changes")}"\n')
+        for words in ((spare, third, "--lose-rollback"), (of_change, "--config", str(config))):
+            self.assertEqual(self.verb("remove", *words)[1]["error"]["kind"], "backup_needed")
+        self.assertEqual(self.verb("remove", spare)[1], {"removed": [spare]})
+        self.verb("take", env={"TAPLINE_TEST_STOP_AT": "backup.dump"})
+        self.assertEqual(self.verb("remove", of_change, "--lose-rollback", "--config", str(config))[0], 0)
+        self.assertEqual({file.stem for file in directory.glob("*.dump")}, {newest, second, third}, expired)
 
     def test_a_user_whose_name_is_not_utf8_takes_a_backup(self):
         code, made, errors = self.verb("take", env={"SUDO_USER": os.fsdecode(b"b\xe4r")})

@@ -42,6 +42,8 @@ class Apply(ChangeCase):
         self.assertIn("lock limit of 2000 ms", self.expect(5, "run_failed", "--dir", self.files)["failure"])
         self.assertIsNone(self.stage.cluster.one("SELECT to_regclass('by_status')"))
         self.assertIn("statement timeout", self.stage.cluster.log_tail())
+        backup = next(each["backup"] for each in self.good("backup", "list")["backups"] if each["change"])
+        self.assertIn("open change", str(self.refused("backup_needed", "backup", "remove", backup, "--lose-rollback")))
         self.stage.cluster.rows("DELETE FROM system_states")
         self.assertEqual(self.expect(0, "closed")["change"], "c0001")
 

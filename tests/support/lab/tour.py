@@ -166,6 +166,7 @@ class Tour(PageCase):
                          "change report", "change sync", "change transfer --reason none", "audit verify",
                          f"backup verify {self.backup}", "backup list",
                          "rebuild --from backups --recovery-key recovery.key --keep-database --check",
+                         "backup remove " + self.run_central("backup take --no-verify")["backup"],
                          "backup mark-verified " + self.run_central("backup begin")["backup"])
 
     def routes(self):
