@@ -109,7 +109,6 @@ void take(Context& context, const BackupFileOptions& options) {
         }
         throw;
     }
-    trial.reset();
     const Json copies = copy_backups(context, store);
     made.copied_at = store.read(made.id).copied_at;
     std::ranges::copy(remove_expired(context, store, options.common), std::back_inserter(old));
@@ -132,7 +131,6 @@ void verify(Context& context, const BackupFileOptions& options) {
     auto trial = options.common.trial_server(context);
     made = backup::verify(store, made, backup_work(context), trial->place(), jobs, revision::who())
                .manifest;
-    trial.reset();
     const Json copies = copy_backups(context, store);
     made.copied_at = store.read(made.id).copied_at;
     Json json = manifest_json(made);

@@ -94,7 +94,6 @@ change::ChangeContext ChangeOptions::site(const Context& context) const {
     site.run.stop = site.work.stop;
     site.report_error = [](const Error& error) { std::cerr << render_error(program_name, error); };
     site.open_scratch_server = [this, &context] {
-        // The function in the result keeps a private server running.
         const std::shared_ptr<backup::TrialServer> server = backups.trial_server(context);
         const auto connect = [server](const catalog::ScratchDatabase& copy) {
             return server->as_at_home(copy);

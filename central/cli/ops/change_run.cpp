@@ -66,7 +66,8 @@ void run_change(Context& context, const RunOptions& options) {
         found,
         set,
         std::chrono::minutes(options.migration.hold.minutes),
-        options.migration.hold_all};
+        options.migration.hold_all,
+        how.host_snapshot};
     const auto gates = change::evaluate_gates(input);
     const bool open = std::ranges::all_of(gates, &change::Gate::open);
     const Json json{{"change", found.id}, {"gates", change::gates_json(gates)}, {"open", open}};
@@ -115,6 +116,12 @@ void MigrationFlags::add_to(Command& verb) {
             "skip this `smoke` query; give its text exactly as in the plan"
     )
         ->type_name("STATEMENT");
+    verb.add_option(
+            "--host-snapshot",
+            migration.host_snapshot,
+            "record this snapshot of the database's host as the rollback, if you can't restore"
+    )
+        ->type_name("NAME");
     verb.add_flag(
         "--hold-all",
         migration.hold_all,
@@ -124,6 +131,7 @@ void MigrationFlags::add_to(Command& verb) {
 
 change::MigrateOptions MigrationFlags::read() const {
     change::MigrateOptions all = migration;
+    all.host_snapshot = printable(std::string(trimmed(migration.host_snapshot)));
     all.lock_wait = std::chrono::seconds(lock_wait_seconds);
     if (!watch.empty()) {
         all.watch = read_duration(watch, std::chrono::seconds(5), std::chrono::hours(24 * 7));

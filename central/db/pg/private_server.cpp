@@ -76,6 +76,11 @@ fs::path real(const fs::path& directory) {
     return ignored ? directory : known;
 }
 
+std::string next_private_name() {
+    static int count = 0;
+    return fmt::format("{}{}{}", prefix, ::getpid(), ++count == 1 ? "" : fmt::format("-{}", count));
+}
+
 }  // namespace
 
 void sweep_private_directories(const fs::path& beside) {
@@ -88,7 +93,7 @@ void sweep_private_directories(const fs::path& beside) {
 }
 
 PrivateDirectory::PrivateDirectory(const fs::path& beside)
-    : path_(real(beside) / fmt::format("{}{}", prefix, ::getpid())) {
+    : path_(real(beside) / next_private_name()) {
     sweep_private_directories(beside);
     // PostgreSQL's own account enters it, whatever root's umask is.
     std::error_code ignored;

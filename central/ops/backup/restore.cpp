@@ -215,38 +215,6 @@ void analyze_copy(const Manifest& manifest, const Work& work) {
     }
 }
 
-std::unique_ptr<catalog::ScratchDatabase> make_trial_database(
-    const TrialPlace& place, const Manifest& manifest
-) {
-    constexpr std::string_view unknown_locale = "42809";
-    const auto make = [&place](const std::string& locale) {
-        auto copy = std::make_unique<catalog::ScratchDatabase>(
-            place.server, catalog::scratch_restored, locale
-        );
-        if (!place.owner.empty()) {
-            pg::Session session(place.server);
-            const pg::Result alter = session.query(
-                "SELECT format('ALTER DATABASE %I OWNER TO %I', $1::text, $2::text)",
-                copy->name(),
-                place.owner
-            );
-            session.run(alter[0].text(0));
-        }
-        return copy;
-    };
-    try {
-        return make(manifest.locale);
-    } catch (const Error& error) {
-        if (place.purpose != Purpose::elsewhere || error.sqlstate() != unknown_locale) {
-            throw;
-        }
-    }
-    // "ENCODING 'UTF8' LC_COLLATE …". What is a letter stays so: a CHECK may ask.
-    const std::string encoding = manifest.locale.substr(0, manifest.locale.find(" LC_"));
-    const bool utf8 = encoding.find("UTF8") != std::string::npos;
-    return make(encoding + (utf8 ? " LC_COLLATE 'C' LC_CTYPE 'C.UTF-8'" : " LOCALE 'C'"));
-}
-
 }  // namespace
 
 std::vector<std::string> omitted_extensions(
@@ -258,7 +226,9 @@ std::vector<std::string> omitted_extensions(
 TrialCopy restore_for_trial(
     const Store& store, Manifest manifest, const Work& work, const TrialPlace& place, int jobs
 ) {
-    auto database = make_trial_database(place, manifest);
+    auto database = std::make_unique<catalog::ScratchDatabase>(
+        place.server, catalog::scratch_restored, manifest.locale, place.owner
+    );
     Work there = work;
     there.connect = database->connect();
     const auto begun = std::chrono::steady_clock::now();
@@ -391,17 +361,21 @@ TrialCopy verify(
 }
 
 pg::ConnectOptions reachable_database(const pg::ConnectOptions& connect) {
-    pg::ConnectOptions other = connect;
-    other.url = pg::with_database(connect.url, "postgres");
-    try {
-        const pg::Session session(connect);
-        return connect;
-    } catch (const Error& error) {
-        if (error.kind() != ErrorKind::unreachable) {
-            throw;
+    const std::string lost = pg::parse_database_url(connect.url, "DATABASE_URL").database;
+    const std::vector<std::string> names{"", "postgres", lost + "_tapline_changes", "template1"};
+    for (const std::string& name : names) {
+        pg::ConnectOptions candidate = connect;
+        candidate.url = name.empty() ? connect.url : pg::with_database(connect.url, name);
+        try {
+            const pg::Session session(candidate);
+            return candidate;
+        } catch (const Error& error) {
+            if (error.kind() != ErrorKind::unreachable || !pg::accepts_connections(connect)) {
+                throw;
+            }
         }
     }
-    return other;
+    return connect;
 }
 
 Manifest newest_verified_by_name(const Store& store, const pg::DatabaseUrl& url) {

@@ -84,7 +84,7 @@ void note_verified(
     const Store& store, Manifest& manifest, const pg::ConnectOptions& home, const std::string& who
 );
 
-/// Falls back to the database `postgres`, because the named one may be what was lost.
+/// Falls back to other databases of the server, because the named one may be what was lost.
 [[nodiscard]] pg::ConnectOptions reachable_database(const pg::ConnectOptions& connect);
 
 /// Ignores the server, which may be a new one. Throws Error{usage, "unknown_backup"}.

@@ -6,13 +6,13 @@
 
 #include <fmt/format.h>
 
-#include "central/db/pg/pool.hpp"
 #include "central/db/pg/programs.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/ops/backup/dump_script.hpp"
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/schema/catalog/scratch.hpp"
+#include "central/schema/catalog/scratch_server.hpp"
 #include "common/one_line.hpp"
 #include "common/strings.hpp"
 
@@ -115,8 +115,9 @@ class NeedFinder {
         }
         if (session_.run("SELECT pg_is_in_recovery()")[0].boolean(0)) {
             add(Kind::server, "", "this server is a standby", "connect to the primary");
-        } else if (session_.is_pooled() && !pg::why_no_other_database(server_).empty()) {
-            add(Kind::server, "", "the pooler offers no other database", "connect directly");
+        } else if (const std::string why = needs_.empty() ? catalog::why_no_scratch(server_) : "";
+                   !why.empty()) {
+            add(Kind::server, "", why, "connect directly, as a role that may enter new databases");
         }
         can_try_ = needs_.empty();
     }

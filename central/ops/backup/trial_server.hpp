@@ -6,7 +6,6 @@
 #include <optional>
 #include <string>
 
-#include "central/db/pg/private_server.hpp"
 #include "central/ops/backup/restore.hpp"
 
 namespace tapline::backup {
@@ -31,7 +30,6 @@ class TrialServer {
     [[nodiscard]] pg::ConnectOptions as_at_home(const catalog::ScratchDatabase& copy) const;
 
   private:
-    std::optional<pg::PrivateServer> private_;
     pg::ConnectOptions home_;
     TrialPlace place_;
 };

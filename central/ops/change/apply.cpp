@@ -90,6 +90,9 @@ class ApplySequence {
     /// The change as it will be after the confirmation. Nobody approves before seeing the summary.
     [[nodiscard]] Change as_confirmed() const {
         Change change = fold(record_);
+        if (!request_.run.host_snapshot.empty()) {
+            change.host_snapshot = request_.run.host_snapshot;
+        }
         if (context_.settings.one_person) {
             for (const std::string& role : change.missing_roles()) {
                 change.people[role] = {who_, ""};
@@ -101,7 +104,13 @@ class ApplySequence {
     void check_gates() {
         const Change change = as_confirmed();
         const std::chrono::minutes hold(request_.run.hold.minutes);
-        failed_ = evaluate_gates({context_, change, set_, hold, request_.run.hold_all});
+        failed_ = evaluate_gates(
+            {context_, change, set_, hold, request_.run.hold_all, request_.run.host_snapshot}
+        );
+        warnings_.clear();
+        for (const Gate& gate : failed_) {
+            warnings_ += gate.open && gate.is_warning ? "warning: " + gate.measured + "\n" : "";
+        }
         std::erase_if(failed_, [](const Gate& gate) { return gate.open; });
     }
 
@@ -176,7 +185,7 @@ class ApplySequence {
             plan.database,
             plan.environment,
             change.state < State::running ? "" : earlier_run_text(change),
-            review_text(record_, change),
+            review_text(record_, change) + warnings_,
             single_roles_text(change),
             window_text(plan),
             contacts_text(context_.settings),
@@ -200,6 +209,7 @@ class ApplySequence {
     Record record_;
     revision::LineageSet set_;
     std::vector<Gate> failed_;
+    std::string warnings_;
 };
 
 }  // namespace

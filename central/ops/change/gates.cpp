@@ -6,14 +6,12 @@
 
 #include "central/db/access/environment.hpp"
 #include "central/db/level/schema_level.hpp"
-#include "central/db/pg/pool.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/backup/store.hpp"
 #include "central/ops/change/restore_gate.hpp"
 #include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/held_taps.hpp"
 #include "central/ops/plan/revision_copy.hpp"
-#include "central/ops/rollback/swap.hpp"
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/preflight/dry_run.hpp"
 #include "central/schema/preflight/hazards.hpp"
@@ -33,10 +31,6 @@ namespace tapline::change {
 
 namespace {
 
-constexpr std::string_view superuser_extensions_sql = R"sql(
-SELECT string_agg(name, ', ' ORDER BY name) FROM pg_available_extension_versions
-WHERE installed AND superuser AND NOT trusted AND current_setting('is_superuser') = 'off'
-)sql";
 // $1 tables as lint names them. Such a vacuum doesn't give way to a statement that waits for its
 // lock (PostgreSQL 15, 25.1.6). "Soon" is the last 5 % of the limit, a million at most.
 constexpr std::string_view wraparound_sql = R"sql(
@@ -63,8 +57,6 @@ ORDER BY 1
 using std::chrono::hours;
 
 constexpr std::size_t shown_tables = 3;
-constexpr std::string_view may_create_sql =
-    "SELECT rolcreatedb OR rolsuper FROM pg_roles WHERE rolname = current_user";
 
 std::string few(const std::vector<std::string>& lines) {
     return first_few(lines, shown_tables, "; ");
@@ -562,20 +554,13 @@ class GateEvaluator {
             "make room on those controllers, or choose a shorter --hold"};
     }
 
-    /// A restore takes the database's place only when nobody is in it.
     Gate sessions() {
-        if (const auto obstacles = restore_obstacles(session_, input_.context.connect);
-            !obstacles.empty()) {
-            return obstacles.front();
-        }
-        const std::string user(session_.run("SELECT current_user")[0].text(0));
-        std::string measured = fmt::format("{} may end other roles' sessions for a rollback", user);
-        // A warning only: managed servers let their administrator's role create these.
-        if (const auto names = session_.run(superuser_extensions_sql)[0].optional_text(0)) {
-            measured += "; a restore needs a role that may create these extensions: " + *names;
+        Gate gate = sessions_gate(input_, session_, begun("sessions").has_value());
+        if (!gate.open) {
+            return gate;
         }
         // The role of the other writers is frozen only after the typed word, so it is tried here.
-        return unless_refused({"sessions", true, measured, ""}, [this] {
+        return unless_refused(gate, [this] {
             if (!plan_.settings.freeze_role.empty()) {
                 static_cast<void>(hold::plan_freeze(session_, plan_.settings.freeze_role));
             }
@@ -663,59 +648,6 @@ Gate files_gate(const std::string& directory) {
         clean ? fmt::format("{} is committed", directory)
               : fmt::format("not committed in {}: {}", directory, few(found.files)),
         clean ? "" : "commit these files"};
-}
-
-std::vector<Gate> restore_obstacles(pg::Session& session, const pg::ConnectOptions& connect) {
-    std::vector<Gate> obstacles;
-    const pg::Result role = session.run(
-        "SELECT current_user, rolsuper OR pg_has_role('pg_signal_backend', 'USAGE') AND "
-        "pg_has_role('pg_read_all_stats', 'USAGE') FROM pg_roles WHERE rolname = current_user"
-    );
-    const std::string user(role[0].text(0));
-    if (!role[0].boolean(1)) {
-        obstacles.push_back(
-            {"sessions",
-             false,
-             fmt::format("{} can't end other roles' sessions, which a rollback requires", user),
-             fmt::format(
-                 "as a superuser: GRANT pg_signal_backend, pg_read_all_stats TO \"{}\"", user
-             )}
-        );
-    }
-    if (const std::string staying = who_stays(session); !staying.empty()) {
-        obstacles.push_back(
-            {"sessions",
-             false,
-             fmt::format("{} can't end a superuser's sessions for a rollback: {}", user, staying),
-             "close those sessions, or run the change as a superuser"}
-        );
-    }
-    if (!session.run(may_create_sql)[0].boolean(0)) {
-        obstacles.push_back(
-            {"sessions",
-             false,
-             fmt::format("{} may not create the database that a rollback needs", user),
-             fmt::format("as a superuser: ALTER ROLE \"{}\" CREATEDB", user)}
-        );
-    }
-    // A restore renames databases from a session in the database `postgres`.
-    if (session.is_pooled()) {
-        obstacles.push_back(
-            {"sessions",
-             false,
-             "DATABASE_URL leads through a pooler, whose idle sessions would block a restore",
-             "connect directly to PostgreSQL for changes"}
-        );
-    }
-    if (const auto refusal = pg::why_no_other_database(connect); !refusal.empty()) {
-        obstacles.push_back(
-            {"sessions",
-             false,
-             "a restore needs a session in the database postgres: " + strip_error_detail(refusal),
-             "GRANT CONNECT ON DATABASE postgres to this role, and allow it in pg_hba.conf"}
-        );
-    }
-    return obstacles;
 }
 
 std::vector<Gate> evaluate_gates(const GateInput& input) {

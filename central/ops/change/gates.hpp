@@ -13,7 +13,8 @@ struct Gate {
     std::string name;
     bool open = false;
     std::string measured;
-    std::string how;  ///< to open it; empty while it is
+    std::string how;          ///< to open it; empty while it is
+    bool is_warning = false;  ///< it is open, but the operator must read `measured`
 };
 
 struct GateInput {
@@ -22,15 +23,11 @@ struct GateInput {
     const revision::LineageSet& set;
     std::chrono::seconds hold{};  ///< how long central will take no pours
     bool hold_all = false;        ///< as in MigrateOptions
+    std::string host_snapshot{};  ///< as in MigrateOptions
 };
 
 /// Which commit ran must be known afterwards. directory: empty for the built-in revisions.
 [[nodiscard]] Gate files_gate(const std::string& directory);
-
-/// Every reason why this role couldn't roll back by restore, as failures of the gate `sessions`.
-[[nodiscard]] std::vector<Gate> restore_obstacles(
-    pg::Session& session, const pg::ConnectOptions& connect
-);
 
 /// All of them, in order. Asks the database; changes nothing. Throws as pg::Session.
 [[nodiscard]] std::vector<Gate> evaluate_gates(const GateInput& input);

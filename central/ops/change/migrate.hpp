@@ -17,6 +17,7 @@ struct MigrateOptions {
     std::chrono::seconds watch{0};     ///< how long the bar is monitored before it is closed
     std::vector<std::string> despite;  ///< smoke checks that may fail
     bool hold_all = false;             ///< the backup and the long statements run in the hold, too
+    std::string host_snapshot{};       ///< stands in for a restore that this role can't do
 };
 
 /// false: it failed, and the record says how. Settling may then be paused (pause.hpp).

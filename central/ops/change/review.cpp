@@ -14,6 +14,7 @@
 #include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/legacy_record.hpp"
 #include "central/ops/plan/plan_validation.hpp"
+#include "central/ops/rollback/restore_rights.hpp"
 #include "common/counted.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
@@ -275,6 +276,16 @@ std::string rollback_text(const Change& change) {
     if (change.rehearsal->downgrade_proven) {
         return "rollback: a downgrade, proven on restored rows\n  it drops any data that others "
                "write into the tables and columns that this change adds\n";
+    }
+    if (!change.host_snapshot.empty()) {
+        return fmt::format(
+            "rollback: the host's snapshot '{}', which tapline can neither check nor restore\n"
+            "  taps resend their pours; all else that is written after it is lost\n",
+            printable(change.host_snapshot)
+        );
+    }
+    if (only_installs_tapline(change.planned())) {
+        return "rollback: `tapline-central uninstall`, which keeps all of the bar's rows\n";
     }
     return fmt::format(
         "rollback: a restore, {} s in the rehearsal ({})\n"

@@ -133,7 +133,12 @@ RunResult run_confirmed(
 ) {
     const Change change = fold(record);
     auto gates = evaluate_gates(
-        {context, change, set, std::chrono::minutes(options.hold.minutes), options.hold_all}
+        {context,
+         change,
+         set,
+         std::chrono::minutes(options.hold.minutes),
+         options.hold_all,
+         options.host_snapshot}
     );
     if (!std::ranges::all_of(gates, &Gate::open)) {
         report_lines(gates_text(gates));
@@ -146,7 +151,11 @@ RunResult run_confirmed(
     }
     withdraw_interrupted_restore(context.connect, record);
     lock.work_on(record.id());
-    record.add(EventKind::started, {{"gates", gates_json(gates)}});
+    Json started{{"gates", gates_json(gates)}};
+    if (!options.host_snapshot.empty()) {
+        started["host_snapshot"] = options.host_snapshot;
+    }
+    record.add(EventKind::started, std::move(started));
     notify(context.settings, record, "started");
     return {migrate(context, options, record, set), std::move(gates)};
 }

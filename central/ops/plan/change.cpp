@@ -149,6 +149,9 @@ void follow_transfer(Change& change, const Event& event) {
 bool take_run(Change& change, const Event& event) {
     const EventKind kind = event.kind();
     if (kind == EventKind::started) {
+        if (event.data.contains("host_snapshot")) {
+            change.host_snapshot = read<std::string>(event.data.at("host_snapshot")).value_or("");
+        }
         change.state = State::running;
         change.failure = {};
         change.taken_back_by = {};

@@ -59,6 +59,7 @@ struct Change {
     /// Of the last run that began where the change does: what a restore goes back to. Empty: none.
     std::string backup;
     std::string backup_unverified;  ///< why no copy of it could be made; mostly empty
+    std::string host_snapshot;      ///< that the operator named as the rollback; mostly empty
     Json columns;                   ///< of the bar's tables then
     Json began;                     ///< what was in them then
     Json left;            ///< what was in them when the last run ended; null: it was killed

@@ -26,7 +26,9 @@
 #include "central/ops/rollback/carry_settings.hpp"
 #include "central/ops/rollback/former_names.hpp"
 #include "central/ops/rollback/lost_decisions.hpp"
+#include "central/ops/rollback/restore_rights.hpp"
 #include "central/ops/rollback/swap.hpp"
+#include "central/schema/catalog/scratch_server.hpp"
 #include "common/error.hpp"
 #include "common/system/clock.hpp"
 
@@ -94,8 +96,7 @@ class RestoreSequence {
         restore_beside();
         inspect_change();
         carry_anew();
-        pg::ConnectOptions elsewhere = connect_;
-        elsewhere.url = pg::with_database(connect_.url, "postgres");
+        const pg::ConnectOptions elsewhere = third_database();
         const std::string& freeze = change_.planned().settings.freeze_role;
         const bool was_held = has_hold_of_killed_run(connect_, change_);
         if (!was_held) {
@@ -155,6 +156,13 @@ class RestoreSequence {
     }
 
   private:
+    /// A database can be renamed only from another one.
+    [[nodiscard]] pg::ConnectOptions third_database() {
+        pg::Session session(connect_);
+        const auto existing = catalog::maintenance_database(session, connect_);
+        return existing ? *existing : third_.emplace(connect_, catalog::scratch_restored).connect();
+    }
+
     [[nodiscard]] pg::ConnectOptions at_copy() const {
         pg::ConnectOptions options = connect_;
         options.url = pg::with_database(connect_.url, copy_);
@@ -318,6 +326,7 @@ class RestoreSequence {
                 "into a new database"
             );
         }
+        require_restore_rights(connect_, change_);
         pg::Session session(connect_);
         if (!session.query(named_database_sql, copy_).empty()) {
             if (is_copy_of(change_.backup)) {
@@ -374,6 +383,7 @@ class RestoreSequence {
     pg::ConnectOptions connect_;
     std::string live_;
     std::string copy_;
+    std::optional<catalog::ScratchDatabase> third_;
     ChangeEffects effects_;
     FormerNames former_names_;
     const bar::Rules* live_rules_ = nullptr;

@@ -23,15 +23,10 @@ SELECT EXISTS (SELECT FROM pg_locks l JOIN pg_database d ON d.oid = l.objid AND 
     WHERE l.locktype = 'object' AND l.classid = 'pg_database'::regclass AND l.pid = $2::int
         AND l.mode = 'AccessExclusiveLock' AND l.granted)
 )sql";
+// Autovacuum has no user, and gives way by itself.
 constexpr std::string_view end_sessions_sql =
     "SELECT pg_terminate_backend(pid) FROM (SELECT pid FROM pg_stat_activity WHERE datname = $1 "
-    "AND backend_type <> 'autovacuum worker' ORDER BY pid = $2::int) AS theirs";
-constexpr std::string_view staying_sql = R"sql(
-SELECT string_agg(format('process %s (%s, %s)', a.pid, a.usename, coalesce(nullif(a.application_name, ''), 'no name')), ', ')
-FROM pg_stat_activity a JOIN pg_roles r ON r.oid = a.usesysid AND r.rolsuper
-WHERE a.datname = current_database() AND a.backend_type <> 'autovacuum worker'
-AND NOT (SELECT rolsuper FROM pg_roles WHERE rolname = current_user)
-)sql";
+    "AND usesysid IS NOT NULL ORDER BY pid = $2::int) AS theirs";
 constexpr std::string_view rename_sql =
     "SELECT format('ALTER DATABASE %I RENAME TO %I', $1::text, $2::text)";
 
@@ -74,10 +69,6 @@ class Door {
 
 }  // namespace
 
-std::string who_stays(pg::Session& session) {
-    return printable(std::string(session.run(staying_sql)[0].text(0)));
-}
-
 void swap_databases(
     const pg::ConnectOptions& server,
     const std::string& live,
@@ -108,7 +99,8 @@ void swap_databases(
             ErrorKind::unreachable,
             "database_in_use",
             fmt::format("{} can't be renamed: {}", live, error.what()),
-            "nothing was renamed; stop the client that keeps reconnecting, then run this again",
+            "nothing was renamed; stop the clients whose sessions this role can't end, then run "
+            "this again",
             error.sqlstate()
         );
     }

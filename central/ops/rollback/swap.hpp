@@ -8,10 +8,6 @@
 
 namespace tapline::change {
 
-/// Sessions of superusers in this database, which nobody else may end: "process 7 (postgres,
-/// psql)". Empty: there are none, or this role is one.
-[[nodiscard]] std::string who_stays(pg::Session& session);
-
 /// `from` takes the name `live`, which keeps its rows under `kept_as`. Each is shut first and its
 /// sessions are ended then, so that nobody writes unseen: `last`, a backend that keeps writers out
 /// (carry.hpp), after all others; 0: there is none. server: another database of it.

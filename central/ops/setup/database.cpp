@@ -6,6 +6,7 @@
 #include "central/db/pg/programs.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ops/change/apply.hpp"
+#include "central/ops/change/restore_gate.hpp"
 #include "central/schema/revision/own_tables.hpp"
 
 namespace tapline::setup {
@@ -49,7 +50,7 @@ bool check_ownership(pg::Session& session, Problems& problems) {
     return !owners;
 }
 
-void check_server(pg::Session& session, const pg::ConnectOptions& connect, Problems& problems) {
+void check_server(pg::Session& session, Problems& problems) {
     const int major = session.server_version() / 10'000;
     if (major < oldest_server_major) {
         add_problem(
@@ -60,7 +61,7 @@ void check_server(pg::Session& session, const pg::ConnectOptions& connect, Probl
         );
     }
     collect(problems, [major] { return pg::client_programs(major, true); });
-    for (const change::Gate& gate : change::restore_obstacles(session, connect)) {
+    if (const change::Gate gate = change::pooler_gate(session); !gate.open) {
         add_problem(problems, gate.name, gate.measured, gate.how);
     }
 }
@@ -129,7 +130,7 @@ DatabaseState inspect_database(
         collect(problems, [&] { state.change = needed_change(session, changes); });
     }
     if (state.change || !is_owner) {
-        check_server(session, connect, problems);
+        check_server(session, problems);
     }
     return state;
 }

@@ -12,6 +12,7 @@
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/recognise.hpp"
 #include "central/schema/catalog/scratch.hpp"
+#include "central/schema/catalog/scratch_server.hpp"
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "central/schema/revision/scratch_run.hpp"
@@ -54,11 +55,6 @@ std::vector<Expected> read_snapshots(
     return expected;
 }
 
-constexpr std::string_view can_replay_sql = R"sql(
-SELECT (rolsuper OR rolcreatedb) AND current_setting('transaction_read_only') = 'off'
-FROM pg_roles WHERE rolname = current_user
-)sql";
-
 /// A snapshot may have been made under other settings than the database has. If that could explain
 /// a difference, the revisions decide, provided that this role can run them.
 bool snapshot_applies(const Snapshot& snapshot, const Catalog& live, const CheckOptions& options) {
@@ -69,8 +65,7 @@ bool snapshot_applies(const Snapshot& snapshot, const Catalog& live, const Check
         !may_depend_on_settings(compare(snapshot.catalog, live, options.accepted))) {
         return true;
     }
-    pg::Session session(options.connect);
-    return session.is_pooled() || !session.run(can_replay_sql)[0].boolean(0);
+    return !has_scratch_server(options.connect);
 }
 
 Catalog replay_revisions(

@@ -5,15 +5,18 @@
 #include "central/db/pg/idle_connections.hpp"
 #include "central/db/pg/settings.hpp"
 #include "central/db/pg/url.hpp"
+#include "central/schema/catalog/scratch_server.hpp"
 #include "central/schema/revision/legacy_settings.hpp"
 #include "central/schema/revision/scratch_run.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::catalog {
 
 namespace {
 
 constexpr std::string_view no_privilege = "42501";
+constexpr std::string_view unknown_locale = "42809";
 
 // Letters and digits only.
 constexpr std::string_view name_sql = R"sql(
@@ -86,45 +89,77 @@ std::string describe_scratch_origin(const pg::ConnectOptions& server) {
     return text;
 }
 
+ScratchDatabase::ScratchDatabase(const pg::ConnectOptions& home) : server_(home) {
+    const std::string why = why_no_scratch(home);
+    pg::Session live(home);
+    std::string role;
+    if (!why.empty()) {
+        role = live.run("SELECT current_user")[0].text(0);
+        server_.url = private_server_url(live.server_version() / 10'000, why);
+        server_.role.clear();
+        pg::Session server(server_);
+        copy_roles(live, server);
+    }
+    create(scratch_schema, read_locale(live), role);
+    try {
+        connect_ = pg::copy_settings(home, connect_);
+        inherit_variables(live, connect_);
+    } catch (const Error&) {
+        pg::Session server(server_);
+        drop(server, name_);
+        throw;
+    }
+    connect_.role = role.empty() ? connect_.role : role;
+}
+
 ScratchDatabase::ScratchDatabase(
-    const pg::ConnectOptions& server, const ScratchKind& kind, const std::string& locale
+    pg::ConnectOptions server,
+    const ScratchKind& kind,
+    const std::string& locale,
+    const std::string& owner
 )
-    : server_(server), connect_(pg::at_one_host(server)) {
+    : server_(std::move(server)) {
+    create(kind, locale, owner);
+}
+
+void ScratchDatabase::create(
+    const ScratchKind& kind, const std::string& locale, const std::string& owner
+) {
+    connect_ = pg::at_one_host(server_);
     pg::Session session(connect_);
     sweep_left_databases(session, kind);
     const std::string name(session.query(name_sql, kind.prefix)[0].text(0));
-    std::string wanted = locale.empty() ? read_locale(session) : locale;
-    // Without a provider the database would get that of template0, which may be ICU.
-    if (session.server_version() >= 150'000 && wanted.find("LOCALE_PROVIDER") == wanted.npos) {
-        wanted += " LOCALE_PROVIDER libc";
-    }
+    const auto create_with = [&](std::string options) {
+        // Without a provider the database would get that of template0, which may be ICU.
+        if (session.server_version() >= 150'000 &&
+            options.find("LOCALE_PROVIDER") == options.npos) {
+            options += " LOCALE_PROVIDER libc";
+        }
+        options += owner.empty() ? "" : " OWNER " + quote_sql(owner, '"');
+        session.run(fmt::format("CREATE DATABASE {} TEMPLATE template0 {}", name, options));
+    };
     try {
-        session.run(fmt::format("CREATE DATABASE {} TEMPLATE template0 {}", name, wanted));
+        create_with(locale.empty() ? read_locale(session) : locale);
     } catch (const Error& error) {
-        if (error.sqlstate() != no_privilege) {
+        if (error.sqlstate() == no_privilege) {
+            throw Error(
+                ErrorKind::refused,
+                "scratch_database",
+                "this role may not create databases, but a trial needs a scratch database",
+                "connect as a role that may create databases (ALTER ROLE … CREATEDB)",
+                error.sqlstate()
+            );
+        }
+        if (owner.empty() || error.sqlstate() != unknown_locale) {
             throw;
         }
-        throw Error(
-            ErrorKind::refused,
-            "scratch_database",
-            "this role may not create databases, but a trial needs a scratch database beside the "
-            "live one",
-            "connect as a role that may create databases (ALTER ROLE … CREATEDB)",
-            error.sqlstate()
-        );
+        // "ENCODING 'UTF8' LC_COLLATE …". What is a letter stays so: a CHECK may ask.
+        const std::string encoding = locale.substr(0, locale.find(" LC_"));
+        const bool utf8 = encoding.find("UTF8") != std::string::npos;
+        create_with(encoding + (utf8 ? " LC_COLLATE 'C' LC_CTYPE 'C.UTF-8'" : " LOCALE 'C'"));
     }
     name_ = name;
     connect_.url = pg::with_database(connect_.url, name_);
-    if (kind.prefix != scratch_schema.prefix) {
-        return;
-    }
-    try {
-        connect_ = pg::copy_settings(server_, connect_);
-        inherit_variables(session, connect_);
-    } catch (const Error&) {
-        drop(session, name_);
-        throw;
-    }
 }
 
 ScratchDatabase::~ScratchDatabase() {

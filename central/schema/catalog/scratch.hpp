@@ -30,14 +30,18 @@ inline constexpr ScratchKind scratch_restored{"tapline_restored", std::chrono::h
 
 class ScratchDatabase {
   public:
-    /// server: a database on that server to which the role may connect; a new database with its
-    /// encoding and locale is made from template0. Throws Error{refused, "scratch_database"} when
-    /// the role may not create databases, else as pg::Session.
-    /// locale: of read_locale, perhaps on another server; empty: this database's.
-    explicit ScratchDatabase(
-        const pg::ConnectOptions& server,
-        const ScratchKind& kind = scratch_schema,
-        const std::string& locale = {}
+    /// A scratch_schema database with the locale, settings and role of `home`. It is on a private
+    /// server if the live one can't hold it. Throws Error{refused, "scratch_database"} if neither
+    /// can, else as pg::Session.
+    explicit ScratchDatabase(const pg::ConnectOptions& home);
+    /// An empty database beside `server`. `locale` is of read_locale; empty means that of `server`.
+    /// With an `owner` it stands in for another server's, and sorts by bytes if the locale is
+    /// missing.
+    ScratchDatabase(
+        pg::ConnectOptions server,
+        const ScratchKind& kind,
+        const std::string& locale = {},
+        const std::string& owner = {}
     );
     /// Drops it, sessions and all. Says on stderr when it can't; never throws.
     ~ScratchDatabase();
@@ -54,6 +58,8 @@ class ScratchDatabase {
     [[nodiscard]] pg::ConnectOptions connect() const { return connect_; }
 
   private:
+    void create(const ScratchKind& kind, const std::string& locale, const std::string& owner);
+
     pg::ConnectOptions server_;
     pg::ConnectOptions connect_;
     std::string name_;

@@ -96,9 +96,8 @@ class Setup(ExistingBar):
         before = (sorted(self.home.rglob("*")), self.config.read_text())
         weak = self.url.replace(f"//{self.cluster.USER}@", "//weak@")
         problems = self.problems("setup", "--listen", "nowhere", "--controller", "a b", DATABASE_URL=weak)
-        self.assertEqual(set(problems), {"not_owner", "sessions", "no_name", "no_contact", "no_roles",
+        self.assertEqual(set(problems), {"not_owner", "no_name", "no_contact", "no_roles",
                                          "listen_address", "bad_controller_name", "not_writable"})
-        self.assertGreaterEqual(problems.count("sessions"), 2)
         self.assertEqual(self.problems(*self.command(), DATABASE_URL=""), ["no_database", "not_writable"])
         self.assertEqual((sorted(self.home.rglob("*")), self.config.read_text()), before)
 
@@ -144,7 +143,6 @@ class Setup(ExistingBar):
         self.assertEqual(self.central("setup", *CONFIRM)["change"], "c0001")
 
     def test_an_unversioned_baseline_is_stamped_and_a_failed_service_is_reported(self):
-        # The role has the documented privileges and no others.
         self.cluster.rows("CREATE ROLE tapline LOGIN CREATEDB IN ROLE pg_signal_backend, pg_read_all_stats;"
                           f"ALTER DATABASE bar OWNER TO tapline; SET ROLE tapline; {BASELINE}")
         self.url = self.url.replace(f"//{self.cluster.USER}@", "//tapline@")

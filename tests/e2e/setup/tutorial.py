@@ -108,7 +108,7 @@ class Tutorial(ExistingBar):
         self.assertNotRegex("".join(COMMANDS), "[;&|]", "each line is one command")
         self.at_terminal(install_central)
         shown = self.at_terminal(set_up_central, *ANSWERS)
-        self.assertRegex(shown, "(?s)own Alembic.*rollback: a restore.*Type bar-PROD-OK")
+        self.assertRegex(shown, "(?s)own Alembic.*rollback: `tapline-central uninstall`.*Type bar-PROD-OK")
         self.assertIn(f"sudo tapline-agent setup 'https://127.0.0.1:{self.port}'", shown)
         self.assertNotIn("s3cret", shown)
         self.start_service()

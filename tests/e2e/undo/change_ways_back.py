@@ -226,14 +226,10 @@ class WaysBack(ChangeCase):
         sql = self.stage.cluster.rows
         self.owned_by_keeper()
         self.prepared()
-        shut = [gate["gate"] for gate in self.run_it()[1]["gates"] if not gate["open"]]
-        self.assertEqual(shut, ["sessions"])
-        sql("GRANT pg_signal_backend, pg_read_all_stats TO keeper")
+        sql("GRANT pg_signal_backend TO keeper")
         with contextlib.closing(self.stage.cluster.connect("bar")) as watcher:
-            shut, = [gate for gate in self.run_it()[1]["gates"] if not gate["open"]]
-            self.assertEqual(shut["gate"], "sessions")
-            self.assertIn(f"process {watcher.info.backend_pid} (beer_user, ", shut["measured"])
-        code, said, errors = self.run_it()
+            code, said, errors = self.run_it()
+            self.assertIn(f"process {watcher.info.backend_pid} (beer_user, ", errors)
         self.assertEqual((code, said.get("state")), (0, "closed"), f"{said}{errors}")
         self.assertEqual(self.good(*BACK)["way"], "downgrade")
 
@@ -246,8 +242,6 @@ class WaysBack(ChangeCase):
         sql("ALTER DATABASE bar SET temp_tablespaces = ''")
         self.prepared()
         sql("REVOKE CONNECT ON DATABASE postgres FROM PUBLIC")
-        self.assertEqual([gate["gate"] for gate in self.run_it()[1]["gates"] if not gate["open"]], ["sessions"])
-        sql("GRANT CONNECT ON DATABASE postgres TO PUBLIC")
         code, said, errors = self.run_it()
         self.assertEqual((code, said.get("state")), (0, "closed"), f"{said}{errors}")
         said = self.good(*BACK, "--restore")

@@ -269,7 +269,7 @@ TEST_CASE("Draft.ChangesPartitionedTablesThatExist") {
     ));
 }
 
-TEST_CASE("Draft.WithoutTheRightToTryItSaysSo") {
+TEST_CASE("Draft.IsTriedOnAPrivateServerWithoutCreatedb") {
     const Project project;
     const TestDatabase database(TestDatabase::Schema::empty);
     REQUIRE(project.run({"upgrade", "head"}, database.url()).code == 0);
@@ -287,7 +287,7 @@ TEST_CASE("Draft.WithoutTheRightToTryItSaysSo") {
     const Outcome made = project.run(autogenerate, modest);
     INFO(made.out << made.err << modest);
     REQUIRE(made.code == 0);
-    CHECK(parse_json(made.out)["tried"] == false);
+    CHECK(parse_json(made.out)["tried"] == true);
 }
 
 TEST_CASE("Draft.OfProposalsAloneRefusesToRun") {

@@ -275,13 +275,18 @@ TEST_CASE("Scratch.AnotherDatabaseOfAUrlKeepsAllElse") {
     CHECK(url.masked.find("sslmode=require") != std::string::npos);
 }
 
-TEST_CASE("Scratch.ARoleThatMayNotCreateDatabasesIsTold") {
+TEST_CASE("Scratch.ARoleThatMayNotCreateDatabasesGetsAPrivateServer") {
     TestDatabase database(TestDatabase::Schema::empty);
     database.connect().run("CREATE ROLE cat_small LOGIN");
     pg::ConnectOptions options = connect_to(database);
     options.url += " options='-c role=cat_small'";
+    const catalog::ScratchDatabase elsewhere(options);
+    CHECK(
+        pg::Session(elsewhere.connect()).run("CREATE TABLE t (); SELECT current_user")[0].text(0) ==
+        "cat_small"
+    );
     try {
-        const catalog::ScratchDatabase scratch(options);
+        const catalog::ScratchDatabase scratch(options, catalog::scratch_restored);
         FAIL("it made one");
     } catch (const Error& error) {
         CHECK(error.code() == "scratch_database");
