@@ -62,6 +62,7 @@ Json manifest_json(const Manifest& one) {
         {"verified_by", one.verified_by},
         {"restore_ms", one.restore_ms},
         {"restore_needs", one.restore_needs},
+        {"excluded", one.excluded},
         {"copied_at", one.copied_at}};
 }
 
@@ -78,6 +79,9 @@ std::string manifest_line(const Manifest& one) {
         one.copied_at.empty() ? "" : "  copied off-site " + one.copied_at,
         one.change.empty() ? "" : "  change " + one.change
     );
+    if (!one.excluded.empty()) {
+        text += fmt::format("  it lacks: {}\n", joined(one.excluded));
+    }
     for (const std::string& need : one.restore_needs) {
         text += fmt::format("  to restore it: {}\n", need);
     }

@@ -91,6 +91,7 @@ change::ChangeContext ChangeOptions::site(const Context& context) const {
     site.work.find_sources = [context, where = changes(context)](backup::Sources& sources) {
         sources = backup_sources(context, {"", where});
     };
+    site.run.guards_exclusions = true;
     site.run.stop = site.work.stop;
     site.report_error = [](const Error& error) { std::cerr << render_error(program_name, error); };
     site.open_scratch_server = [this, &context] {

@@ -3,6 +3,9 @@
 #include <filesystem>
 #include <iostream>
 #include <memory>
+#include <set>
+
+#include <unistd.h>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -13,6 +16,7 @@
 #include "central/db/pg/private_server.hpp"
 #include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/autogenerate/repair.hpp"
+#include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/catalog/names.hpp"
@@ -55,14 +59,18 @@ void add_lineage_options(Command& verb, RevisionOptions& files) {
 void report_findings(
     Context& context,
     const std::vector<catalog::Finding>& findings,
-    std::optional<std::size_t> accepted = std::nullopt,
-    bool only_tapline = false,
+    const std::set<std::string>& excluded,
+    const migration::Drift* drift = nullptr,
     const std::string& settings_advice = {}
 ) {
+    const bool only_tapline = drift != nullptr && drift->only_tapline;
     if (context.json) {
         nlohmann::ordered_json json{{"findings", catalog::findings_json(findings)}};
-        if (accepted) {
-            json["accepted"] = *accepted;
+        if (drift != nullptr) {
+            json["accepted"] = drift->accepted;
+        }
+        if (!excluded.empty()) {
+            json["excluded"] = excluded;
         }
         if (only_tapline) {
             json["compared"] = {"tapline"};
@@ -79,7 +87,8 @@ void report_findings(
                    "not compared: the bar's tables, which its own Alembic manages; `rules check` "
                    "tests settling into them\n";
         }
-        std::cout << catalog::findings_text(findings)
+        std::cout << (excluded.empty() ? "" : "excluded: " + joined(excluded) + "\n")
+                  << catalog::findings_text(findings)
                   << (findings.empty() ? std::string("no differences\n")
                                        : counted(findings.size(), "difference") + "\n");
     }
@@ -88,17 +97,31 @@ void report_findings(
     }
 }
 
-pg::ConnectOptions options_for(const std::string& flag, const std::string& text) {
+std::set<std::string> excluded_in(const pg::ConnectOptions& database) {
+    pg::Session session(database);
+    const std::vector<std::string> names = catalog::checked_exclusions(session).names;
+    return {names.begin(), names.end()};
+}
+
+pg::ConnectOptions options_for(
+    const Context& context, const std::string& flag, const std::string& text
+) {
     pg::ConnectOptions options;
     options.url = pg::database_url_from_flag(text, flag).url;
     options.application_name = program_name;
-    return options;
+    // `diff` needs no settings, so it also works for those who may not read the server's.
+    const bool has_settings =
+        !context.config_path.empty() || ::access(default_config_path, R_OK) == 0;
+    return has_settings ? pg::excluding(options, context.settings().exclude) : options;
 }
 
 void run_diff(Context& context, const CatalogOptions& options) {
-    const catalog::Catalog expected = catalog::read_catalog(options_for("--from", options.from));
-    const catalog::Catalog found =
-        catalog::read_catalog(options_for("--to", options.to), expected.owners);
+    const pg::ConnectOptions from = options_for(context, "--from", options.from);
+    const pg::ConnectOptions to = options_for(context, "--to", options.to);
+    std::set<std::string> excluded = excluded_in(from);
+    excluded.merge(excluded_in(to));
+    const catalog::Catalog expected = catalog::read_catalog(from);
+    const catalog::Catalog found = catalog::read_catalog(to, expected.owners);
     if (expected.server_major != found.server_major) {
         std::cerr << fmt::format(
             "note: PostgreSQL {} and {} may print the same definition differently\n",
@@ -106,7 +129,7 @@ void run_diff(Context& context, const CatalogOptions& options) {
             found.server_major
         );
     }
-    report_findings(context, catalog::compare(expected, found));
+    report_findings(context, catalog::compare(expected, found), excluded);
 }
 
 void tell_about_comments(const std::vector<catalog::Finding>& findings) {
@@ -178,12 +201,17 @@ void run_check(Context& context, const CatalogOptions& options) {
             draft::script_of(result.repairs)
         );
     } else {
-        report_findings(context, findings, result.accepted, result.only_tapline, advice);
+        const auto excluded = pg::read_exclusions(session).names;
+        report_findings(context, findings, {excluded.begin(), excluded.end()}, &result, advice);
     }
     context.exit_code =
         std::ranges::all_of(findings, catalog::is_comment_only) ? 0 : negative_finding;
     tell_about_comments(findings);
     tell_about_tables(findings);
+    if (const std::string others = findings.empty() ? "" : pg::exclusion_advice(session);
+        !others.empty()) {
+        std::cerr << trimmed(others) << '\n';
+    }
     tell_about_owners(findings, result.owners);
     if (!advice.empty()) {
         std::cerr << "note: " << advice << '\n';
@@ -254,6 +282,7 @@ void add_catalog_verbs(Command& app, Context& context) {
     Command* diff =
         app.add_subcommand("diff", "compare the schemas of two databases; exit 1 if they differ");
     add_json_option(*diff, context);
+    diff->add_option("--config", context.config_path, "configuration file")->type_name("FILE");
     diff->add_option("--from", options->from, "URL of the reference database, without a password")
         ->type_name("URL")
         ->required();

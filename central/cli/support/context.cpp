@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/support/credentials.hpp"
+#include "central/db/pg/exclusions.hpp"
 #include "central/db/pg/idle_connections.hpp"
 #include "central/db/pg/time_zone.hpp"
 #include "common/error.hpp"
@@ -230,6 +231,8 @@ Settings read_settings(const std::string& path, bool required) {
     settings.journals_per_s =
         file.integer("fleet.journals_per_s", 0, 100'000).value_or(settings.journals_per_s);
     settings.gateway = read_gateway(file);
+    settings.exclude = file.texts("schema.exclude");
+    pg::check_exclude_patterns(settings.exclude);
     settings.backup = read_backup(file);
     settings.change = read_change(file);
     settings.page = read_page(file);
@@ -294,7 +297,7 @@ pg::ConnectOptions Context::connect_options() const {
     options.application_name = program_name;
     options.unlimited = true;
     options.idle = idle_connections;
-    return options;
+    return pg::excluding(options, settings().exclude);
 }
 
 void Context::reuse_connections() const {
@@ -313,7 +316,7 @@ pg::ConnectOptions server_or_private(
     } else {
         connect.url = server.emplace().url();
     }
-    return connect;
+    return pg::excluding(connect, context.settings().exclude);
 }
 
 }  // namespace tapline::cli

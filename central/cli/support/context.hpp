@@ -60,6 +60,7 @@ struct Settings {
         60;  ///< fleet.heartbeat_s; forks are told by who is heard in 3 of them
     std::int64_t journals_per_s = 50;  ///< fleet.journals_per_s; 0: no limit
     gateway::ServerLimits gateway;     ///< the table [gateway]
+    std::vector<std::string> exclude;  ///< schema.exclude
     BackupSettings backup;
     change::Settings change;
     page::Settings page;

@@ -1,10 +1,12 @@
 #include "central/db/access/grants.hpp"
 
+#include <boost/algorithm/string/replace.hpp>
 #include <fmt/format.h>
 
 #include "central/db/access/maintainers.hpp"
 #include "central/db/access/role.hpp"
 #include "central/db/pg/decode.hpp"
+#include "central/db/pg/exclusions.hpp"
 #include "central/db/pg/texts.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -42,13 +44,19 @@ SELECT what FROM (
 constexpr std::string_view listed_sql =
     "SELECT EXISTS (SELECT FROM tapline.maintainer WHERE role = $1 AND removed_at IS NULL)";
 constexpr std::string_view schemas_sql =
-    "SELECT nspname, quote_ident(nspname) FROM relation "
+    "SELECT nspname, quote_ident(nspname) FROM relation WHERE oid <> ALL ($1::oid[]) "
     "UNION SELECT 'public', 'public' WHERE to_regnamespace('public') IS NOT NULL ORDER BY 1";
+constexpr std::string_view kept_relations_sql = R"sql(
+SELECT CASE relkind WHEN 'S' THEN 'SEQUENCE' ELSE 'TABLE' END,
+    string_agg(format('%I.%I', nspname, relname), ', ' ORDER BY relname) FILTER (WHERE oid <> ALL ($1::oid[]))
+FROM relation WHERE quote_ident(nspname) = $2 GROUP BY 1 HAVING bool_or(oid = ANY ($1::oid[]))
+)sql";
 // Who makes tables, as far as that can be known: who did, and who sets this up.
 constexpr std::string_view owners_sql =
     "SELECT DISTINCT quote_ident(nspname), quote_ident(pg_get_userbyid(relowner)) FROM relation "
-    "WHERE relkind IN ('r', 'p') UNION SELECT quote_ident(nspname), quote_ident(session_user) "
-    "FROM relation UNION SELECT 'public', quote_ident(session_user) "
+    "WHERE relkind IN ('r', 'p') AND oid <> ALL ($1::oid[]) "
+    "UNION SELECT quote_ident(nspname), quote_ident(session_user) FROM relation "
+    "WHERE oid <> ALL ($1::oid[]) UNION SELECT 'public', quote_ident(session_user) "
     "WHERE to_regnamespace('public') IS NOT NULL ORDER BY 1, 2";
 constexpr std::string_view has_alembic_sql =
     "SELECT to_regclass('public.alembic_version') IS NOT NULL";
@@ -75,6 +83,24 @@ constexpr std::string_view forget_sql = "DELETE FROM tapline.granted_role WHERE 
 std::string with_relations(std::string_view sql) {
     // owned_sql and the others go on from the WITH.
     return fmt::format("{}{}", bar_relations, sql);
+}
+
+/// ALL TABLES would include another program's, so a schema that has such gets a list instead.
+void spare_excluded(
+    pg::Session& session,
+    const std::string& excluded,
+    const std::string& schema,
+    std::vector<std::string>& statements
+) {
+    for (const pg::Row kept : session.query(with_relations(kept_relations_sql), excluded, schema)) {
+        const std::string all = fmt::format("ALL {}S IN SCHEMA {}", kept.text(0), schema);
+        std::erase_if(statements, [&](const std::string& statement) {
+            return kept.is_null(1) && statement.find(all) != std::string::npos;
+        });
+        for (std::string& statement : statements) {
+            boost::replace_first(statement, all, fmt::format("{} {}", kept.text(0), kept.text(1)));
+        }
+    }
 }
 
 std::string some(const std::vector<std::string>& names) {
@@ -227,25 +253,22 @@ GrantPlan plan_app_grants(pg::Session& session, const std::string& role, bool re
             out.push_back(fmt::format("ALTER ROLE {} NOCREATEROLE", names.role));
         }
     }
-    const pg::Result schemas = session.run(with_relations(schemas_sql));
-    for (const pg::Row row : schemas) {
-        const std::string schema(row.text(1));
+    const std::string excluded = pg::read_exclusions(session).relations;
+    for (const pg::Row schema : session.query(with_relations(schemas_sql), excluded)) {
+        std::vector<std::string> texts(std::begin(give_in_schema), std::end(give_in_schema));
         if (revoke) {
-            for (const char* text : take_in_schema) {
-                out.push_back(fill(text, names.role, schema));
-            }
-        } else {
-            for (const char* text : give_in_schema) {
-                out.push_back(fill(text, names.role, schema));
-            }
-            if (session.server_version() >= 170000) {
-                constexpr const char* maintain =
-                    "REVOKE MAINTAIN ON ALL TABLES IN SCHEMA {schema} FROM {role}";
-                out.push_back(fill(maintain, names.role, schema));
-            }
+            texts.assign(std::begin(take_in_schema), std::end(take_in_schema));
+        } else if (session.server_version() >= 170000) {
+            texts.emplace_back("REVOKE MAINTAIN ON ALL TABLES IN SCHEMA {schema} FROM {role}");
         }
+        const std::string name(schema.text(1));
+        for (std::string& text : texts) {
+            text = fill(text.c_str(), names.role, name);
+        }
+        spare_excluded(session, excluded, name, texts);
+        out.insert(out.end(), texts.begin(), texts.end());
     }
-    const pg::Result owners = session.run(with_relations(owners_sql));
+    const pg::Result owners = session.query(with_relations(owners_sql), excluded);
     for (const pg::Row row : owners) {
         for (const char* what : revoke ? take_later : give_later) {
             out.push_back(fmt::format(

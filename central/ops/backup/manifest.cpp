@@ -36,6 +36,8 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 constexpr int format = 1;
+/// Older programs must refuse such a backup, because they would take it for the whole database.
+constexpr int format_with_exclusions = 2;
 
 }  // namespace
 
@@ -46,13 +48,19 @@ std::string manifest_text(const Manifest& manifest) {
     if (!manifest.restore_needs.empty()) {
         json["restore_needs"] = manifest.restore_needs;
     }
+    if (!manifest.excluded.empty()) {
+        json["format"] = format_with_exclusions;
+        json["excluded"] = manifest.excluded;
+        json["skipped_entries"] = manifest.skipped_entries;
+    }
     return exact_json_text(json, 1) + "\n";
 }
 
 Manifest parse_manifest(const std::string& text, const std::string& source) {
     try {
         const Json json = parse_json<Json>(text);
-        if (json.at("format").get<int>() != format) {
+        const int version = json.at("format").get<int>();
+        if (version != format && version != format_with_exclusions) {
             throw Error(
                 ErrorKind::data,
                 "backup_manifest",
@@ -62,6 +70,10 @@ Manifest parse_manifest(const std::string& text, const std::string& source) {
         }
         auto manifest = json.get<Manifest>();
         manifest.restore_needs = json.value("restore_needs", std::vector<std::string>());
+        if (version == format_with_exclusions) {
+            json.at("excluded").get_to(manifest.excluded);
+            json.at("skipped_entries").get_to(manifest.skipped_entries);
+        }
         return manifest;
     } catch (const Json::exception& failure) {
         throw Error(

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -37,6 +38,9 @@ struct Manifest {
     /// Those that a dump doesn't set, but that constraints, materialized views and money depend on.
     /// Older manifests have none.
     std::map<std::string, std::string> settings;
+    std::vector<std::string> excluded;  ///< what it lacks: "schema hosting"
+    /// The ids in the dump's table of contents of excluded objects that pg_dump can't leave out.
+    std::set<int> skipped_entries;
     std::string verified_at;  ///< restored somewhere and found equal; empty: not yet
     std::string verified_by;
     std::int64_t restore_ms = 0;  ///< how long that took: what a way back by this backup costs

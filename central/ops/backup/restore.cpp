@@ -1,12 +1,11 @@
 #include "central/ops/backup/restore.hpp"
 
-#include <sys/mman.h>
-
 #include <fmt/format.h>
 
 #include "central/db/pg/idle_connections.hpp"
 #include "central/db/pg/programs.hpp"
 #include "central/ingest/fleet/backups.hpp"
+#include "central/ops/backup/dump_contents.hpp"
 #include "central/ops/backup/dump_script.hpp"
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/sums.hpp"
@@ -90,13 +89,8 @@ Child restore_command(const pg::ConnectOptions& connect, const Manifest& manifes
     return child;
 }
 
-/// Adds a list of contents to pg_restore's arguments if needed. The result holds that list in
-/// memory, so that a kill leaves no file.
-FileDescriptor skip_refused_extensions(
-    const std::filesystem::path& dump,
-    const catalog::Snapshot& schema,
-    const pg::ConnectOptions& copy,
-    Child& restore
+std::vector<std::string> refused_extensions(
+    const catalog::Snapshot& schema, const pg::ConnectOptions& copy
 ) {
     std::vector<std::string> refused = omitted_extensions(schema, copy);
     std::erase_if(refused, [&copy](const std::string& name) {
@@ -104,17 +98,7 @@ FileDescriptor skip_refused_extensions(
         const pg::Transaction never_committed(session);
         return !try_statement(session, fmt::format("CREATE EXTENSION {} SCHEMA public", name));
     });
-    if (refused.empty()) {
-        return {};
-    }
-    const auto programs = std::filesystem::path(restore.arguments.front()).parent_path();
-    const std::string contents = read_dump(programs, dump, "--list");
-    FileDescriptor list(::memfd_create("contents", MFD_CLOEXEC));
-    if (!list || !write_all(list.get(), list_without(contents, refused))) {
-        throw_file_error("write_file", "list the contents of", dump);
-    }
-    restore.arguments.push_back(fmt::format("--use-list=/proc/{}/fd/{}", ::getpid(), list.get()));
-    return list;
+    return refused;
 }
 
 void load_dump(
@@ -144,8 +128,13 @@ void load_dump(
         child.arguments.emplace_back("--no-tablespaces");
     }
     const catalog::Snapshot schema = schema_of(store, manifest);
-    const FileDescriptor list =
-        skip_refused_extensions(store.dump(manifest.id), schema, work.connect, child);
+    const FileDescriptor list = select_contents(
+        std::filesystem::path(child.arguments.front()).parent_path(),
+        store.dump(manifest.id),
+        manifest,
+        refused_extensions(schema, work.connect),
+        child.arguments
+    );
     test_stop_at("backup.restore");
     run_watched(work, child, rows, "pg_restore");
     // Every new database has one, and a dump doesn't say that it was dropped.
@@ -238,8 +227,11 @@ TrialCopy restore_for_trial(
     } catch (const Error& error) {
         // pg_restore names only the first thing that is missing.
         if (error.code() == "program_failed") {
+            pg::Session live(work.connect);
             refuse_unmet_needs(
-                manifest, trial_needs(store, manifest, there.connect, place.purpose)
+                manifest,
+                trial_needs(store, manifest, there.connect, place.purpose),
+                pg::exclusion_advice(live)
             );
         }
         throw;
@@ -251,7 +243,9 @@ TrialCopy restore_for_trial(
 void require_equal(
     const Store& store, const Manifest& manifest, const pg::ConnectOptions& copy, Purpose purpose
 ) {
-    pg::Session session(copy);
+    // The setting may have changed since, and the copy holds nothing that was excluded then.
+    const pg::ConnectOptions whole = pg::excluding(copy, {});
+    pg::Session session(whole);
     use_restore_settings(session, manifest.settings);  // money is summed by its text
     pg::Transaction transaction(session, begin_sql);
     const bool same_major = session.server_version() / 10'000 == manifest.server_major;
@@ -267,7 +261,7 @@ void require_equal(
         expected.catalog.objects.erase("extension " + name);
     }
     for (const catalog::Finding& finding :
-         catalog::compare(expected.catalog, catalog::read_catalog(copy))) {
+         catalog::compare(expected.catalog, catalog::read_catalog(whole))) {
         const bool left_out =
             purpose != Purpose::use && finding.object.starts_with("subscription ");
         const bool is_from_server = is_extension_update(finding) ||

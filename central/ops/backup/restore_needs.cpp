@@ -8,6 +8,7 @@
 
 #include "central/db/pg/programs.hpp"
 #include "central/db/sql/text.hpp"
+#include "central/ops/backup/dump_contents.hpp"
 #include "central/ops/backup/dump_script.hpp"
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/take.hpp"
@@ -98,7 +99,10 @@ class NeedFinder {
 
     [[nodiscard]] std::string superuser_remedy() const {
         return fmt::format(
-            "restore as a superuser, or run ALTER ROLE {} SUPERUSER before the restore and "
+            "if the bar doesn't need these objects, name them in schema.exclude and take a new "
+            "backup; "
+            "otherwise restore as a superuser, or run ALTER ROLE {} SUPERUSER before the restore "
+            "and "
             "NOSUPERUSER after it",
             user_
         );
@@ -125,9 +129,11 @@ class NeedFinder {
     /// Returns the failure if that version's pg_restore is missing or can't read the dump.
     std::optional<Error> read_script_with(const Store& store, int major, bool to_restore) {
         try {
-            script_ = parse_dump_script(read_dump(
-                pg::client_programs(major, to_restore), store.dump(manifest_.id), "--schema-only"
-            ));
+            const auto programs = pg::client_programs(major, to_restore);
+            const auto dump = store.dump(manifest_.id);
+            std::vector<std::string> options{"--schema-only"};
+            const FileDescriptor list = select_contents(programs, dump, manifest_, {}, options);
+            script_ = parse_dump_script(read_dump(programs, dump, options));
             return std::nullopt;
         } catch (const Error& error) {
             if (error.code() != "no_postgresql" && error.code() != "program_failed") {
@@ -361,7 +367,9 @@ std::vector<std::string> describe_needs(
     return lines;
 }
 
-void refuse_unmet_needs(const Manifest& manifest, const std::vector<RestoreNeed>& needs) {
+void refuse_unmet_needs(
+    const Manifest& manifest, const std::vector<RestoreNeed>& needs, const std::string& advice
+) {
     std::vector<std::string> lines = describe_needs(needs);
     if (lines.empty()) {
         return;
@@ -374,9 +382,10 @@ void refuse_unmet_needs(const Manifest& manifest, const std::vector<RestoreNeed>
         manifest.id,
         joined(lines, "\n  - ")
     );
-    const char* hint =
-        "nothing was restored; follow each line, with the SQL run by a superuser, "
-        "then try again (docs/restore-needs.md)";
+    const std::string hint =
+        "nothing was restored; follow each line, with the SQL run by an administrator, "
+        "then try again (docs/restore-needs.md)" +
+        advice;
     if (std::ranges::count(needs, RestoreNeed::Kind::createdb, &RestoreNeed::kind) > 0) {
         throw Error(ErrorKind::refused, "scratch_database", message, hint);
     }
@@ -397,27 +406,6 @@ void require_intact(const Store& store, const Manifest& manifest) {
             "use another backup, and check the disk that stores this one"
         );
     }
-}
-
-std::string read_dump(
-    const std::filesystem::path& programs, const std::filesystem::path& dump, const char* option
-) {
-    Child child{{(programs / "pg_restore").string(), option, "--file=-", dump.string()}, {}, "/"};
-    if (const char* libraries = std::getenv("LD_LIBRARY_PATH")) {
-        child.environment["LD_LIBRARY_PATH"] = libraries;
-    }
-    ChildEnd end = run_child(child, {});
-    if (end.exit_code != 0) {
-        throw Error(
-            ErrorKind::pg,
-            "program_failed",
-            fmt::format(
-                "{} can't read the dump ({})", child.arguments[0], printable_message(end.err)
-            ),
-            "restore on a server that is as new as the pg_dump that wrote it"
-        );
-    }
-    return std::move(end.out);
 }
 
 }  // namespace tapline::backup

@@ -51,15 +51,11 @@ struct RestoreNeed {
 
 /// If any need blocks, throws an error that lists them all: Error{refused, "no_postgresql" or
 /// "scratch_database"} if the programs or CREATEDB are missing, else Error{data, "restore_needs"}.
-void refuse_unmet_needs(const Manifest& manifest, const std::vector<RestoreNeed>& needs);
+void refuse_unmet_needs(
+    const Manifest& manifest, const std::vector<RestoreNeed>& needs, const std::string& advice = {}
+);
 
 /// Throws Error{data, "backup_damaged"} if the dump's bytes have changed.
 void require_intact(const Store& store, const Manifest& manifest);
-
-/// Returns what pg_restore prints for an option that needs no server, such as "--list". Throws
-/// Error{pg, "program_failed"}, and as run_child().
-[[nodiscard]] std::string read_dump(
-    const std::filesystem::path& programs, const std::filesystem::path& dump, const char* option
-);
 
 }  // namespace tapline::backup

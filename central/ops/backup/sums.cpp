@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/exclusions.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 
@@ -23,7 +24,7 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 LEFT JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated <> 'v'
 LEFT JOIN pg_type t ON t.oid = a.atttypid
 LEFT JOIN pg_type e ON e.oid = t.typelem AND t.typcategory = 'A'
-WHERE c.relkind = 'r' AND c.relpersistence <> 't'
+WHERE c.relkind = 'r' AND c.relpersistence <> 't' AND c.oid <> ALL ($1::oid[])
     AND n.nspname <> 'information_schema' AND n.nspname !~ '^pg_'
     AND NOT EXISTS (SELECT 1 FROM pg_depend d WHERE d.classid = 'pg_class'::regclass
         AND d.objid = c.oid AND d.deptype = 'e')
@@ -68,7 +69,7 @@ TableSums read_sums(
 ) {
     TableSums sums;
     session.run(text_settings_sql);
-    const pg::Result tables = session.run(tables_sql);
+    const pg::Result tables = session.query(tables_sql, pg::read_exclusions(session).relations);
     for (const pg::Row table : tables) {
         const std::string name(table.text(0));
         if (wanted && !wanted(name)) {

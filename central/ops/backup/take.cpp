@@ -1,5 +1,6 @@
 #include "central/ops/backup/take.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <fstream>
@@ -10,18 +11,22 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/programs.hpp"
+#include "central/db/pg/texts.hpp"
 #include "central/ingest/fleet/backups.hpp"
 #include "central/ops/backup/collect.hpp"
+#include "central/ops/backup/dump_contents.hpp"
 #include "central/ops/backup/part_file.hpp"
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/sums.hpp"
 #include "central/schema/catalog/compare.hpp"
+#include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/scratch.hpp"
 #include "central/schema/catalog/snapshot_file.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/error.hpp"
 #include "common/sha256.hpp"
+#include "common/strings.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::backup {
@@ -44,6 +49,14 @@ constexpr std::string_view snapshot_sql =
     "(SELECT sum(greatest(reltuples, 0))::bigint FROM pg_class WHERE relkind = 'r')";
 constexpr std::string_view identity_sql =
     "SELECT current_database(), system_identifier FROM pg_control_system()";
+
+constexpr std::string_view unreadable_tables_sql = R"sql(
+SELECT c.oid::regclass::text FROM pg_class c
+WHERE c.relkind IN ('r', 'S') AND c.oid >= 16384 AND c.relpersistence <> 't' AND c.oid <> ALL ($1::oid[])
+    AND NOT (has_schema_privilege(c.relnamespace, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'))
+    AND NOT EXISTS (SELECT FROM pg_depend d WHERE (d.classid, d.objid) = (c.tableoid, c.oid) AND d.deptype = 'e')
+ORDER BY 1
+)sql";
 
 std::string make_id(pg::Session& session, const TakeOptions& options, const Sources& sources) {
     if (fleet::records_backups(session)) {
@@ -138,6 +151,64 @@ class Summing {
     std::future<TableSums> sums_;
 };
 
+/// pg_dump would name only the first table, and no way around it.
+void require_readable(pg::Session& session, const pg::Exclusions& excluded) {
+    const auto tables = pg::first_column(session.query(unreadable_tables_sql, excluded.relations));
+    const std::string advice = tables.empty() ? "" : pg::exclusion_advice(session);
+    if (!advice.empty()) {
+        throw Error(
+            ErrorKind::pg,
+            "insufficient_privilege",
+            "this role may not read " + first_few(tables, 5),
+            "no backup was started; have their owner grant SELECT" + advice
+        );
+    }
+}
+
+/// `shot` is the row of snapshot_sql, whose transaction the session has open.
+void write_dump(
+    const Store& store,
+    const Work& work,
+    pg::Session& session,
+    const pg::Row& shot,
+    Manifest& manifest
+) {
+    const fs::path programs = pg::client_programs(manifest.server_major);
+    const pg::Exclusions excluded = pg::read_exclusions(session);
+    manifest.excluded = excluded.names;
+    manifest.taken_at = shot.text(1);
+    const PartFile part(store.directory() / (manifest.id + ".part"));
+    // The name that pg_dump has everywhere: a change doesn't begin beside one.
+    Work dumper = work;
+    dumper.connect.application_name = "pg_dump";
+    dumper.connect.idle.reset();  // An idle connection of that name would look like a running dump.
+    Child child = pg::client_child(programs / "pg_dump", dumper.connect);
+    child.arguments.insert(
+        child.arguments.end(),
+        {"--format=custom",
+         // A change waits for its own backup: see docs/backups.md.
+         "--compress=1",
+         fmt::format("--snapshot={}", shot.text(0)),
+         "--lock-wait-timeout=60s",
+         "--file=" + part.path().string()}
+    );
+    std::ranges::copy(exclude_options(session, excluded), std::back_inserter(child.arguments));
+    const std::int64_t rows = shot.optional_integer(2).value_or(0);
+    Summing summing(session);
+    try {
+        run_watched(dumper, child, rows, "pg_dump");
+    } catch (const Error&) {
+        // Its snapshot ends with them, and pg_dump would only say that it is gone.
+        summing.throw_if_failed();
+        throw;
+    }
+    manifest.tables = summing.get();
+    manifest.skipped_entries = find_skipped_entries(session, excluded, programs, part.path());
+    manifest.sha256 = file_digest(part.path());
+    manifest.bytes = static_cast<std::int64_t>(fs::file_size(part.path()));
+    fs::rename(part.path(), store.dump(manifest.id));
+}
+
 }  // namespace
 
 std::string heads_of(pg::Session& session) {
@@ -184,7 +255,8 @@ Manifest take(const Store& store, const Work& work, const TakeOptions& options) 
         }
     }
     manifest.server_major = session.server_version() / 10'000;
-    const fs::path programs = pg::client_programs(manifest.server_major);
+    static_cast<void>(pg::client_programs(manifest.server_major));
+    require_readable(session, catalog::checked_exclusions(session));
     manifest.heads = heads_of(session);
     manifest.locale = catalog::read_locale(session);
     manifest.properties = read_properties(session);
@@ -201,36 +273,7 @@ Manifest take(const Store& store, const Work& work, const TakeOptions& options) 
     catalog::write_snapshot(store.catalog(manifest.id), {"", {}, snapshot.schema()});
     fs::permissions(store.catalog(manifest.id), fs::perms::owner_read | fs::perms::owner_write);
     test_stop_at("backup.dump");
-    const pg::Row shot = snapshot.row();
-    manifest.taken_at = shot.text(1);
-    const PartFile part(store.directory() / (manifest.id + ".part"));
-    // The name that pg_dump has everywhere: a change doesn't begin beside one.
-    Work dumper = work;
-    dumper.connect.application_name = "pg_dump";
-    dumper.connect.idle.reset();  // An idle connection of that name would look like a running dump.
-    Child child = pg::client_child(programs / "pg_dump", dumper.connect);
-    child.arguments.insert(
-        child.arguments.end(),
-        {"--format=custom",
-         // A change waits for its own backup: see docs/backups.md.
-         "--compress=1",
-         fmt::format("--snapshot={}", shot.text(0)),
-         "--lock-wait-timeout=60s",
-         "--file=" + part.path().string()}
-    );
-    const std::int64_t rows = shot.optional_integer(2).value_or(0);
-    Summing summing(session);
-    try {
-        run_watched(dumper, child, rows, "pg_dump");
-    } catch (const Error&) {
-        // Its snapshot ends with them, and pg_dump would only say that it is gone.
-        summing.throw_if_failed();
-        throw;
-    }
-    manifest.tables = summing.get();
-    manifest.sha256 = file_digest(part.path());
-    manifest.bytes = static_cast<std::int64_t>(fs::file_size(part.path()));
-    fs::rename(part.path(), store.dump(manifest.id));
+    write_dump(store, work, session, snapshot.row(), manifest);
     manifest.took_ms =
         std::chrono::duration_cast<std::chrono::milliseconds>(steady_clock::now() - begun).count();
     test_stop_at("backup.manifest");

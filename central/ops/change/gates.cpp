@@ -6,6 +6,7 @@
 
 #include "central/db/access/environment.hpp"
 #include "central/db/level/schema_level.hpp"
+#include "central/db/pg/exclusions.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/backup/store.hpp"
 #include "central/ops/change/restore_gate.hpp"
@@ -349,8 +350,10 @@ class GateEvaluator {
         }
         constexpr std::int64_t small = 10'000;
         std::vector<std::string> grown;
-        const pg::Result rows = session_.run(
-            "SELECT format('%I.%I', schemaname, relname), n_live_tup FROM pg_stat_user_tables"
+        const pg::Result rows = session_.query(
+            "SELECT format('%I.%I', schemaname, relname), n_live_tup FROM pg_stat_user_tables "
+            "WHERE relid <> ALL ($1::oid[])",
+            pg::read_exclusions(session_).relations
         );
         const auto& then = input_.change.rehearsal->rows;
         for (const pg::Row row : rows) {
@@ -489,7 +492,8 @@ class GateEvaluator {
             found.empty(),
             found.empty() ? "the schema matches its revisions" : few(found),
             "fix the schema (`check --sql`), or plan again with --accept "
-            "'OBJECT=WHY' for each difference to keep"};
+            "'OBJECT=WHY' for each difference to keep" +
+                (found.empty() ? "" : pg::exclusion_advice(session_))};
     }
 
     Gate fleet() {

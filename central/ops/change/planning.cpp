@@ -8,6 +8,7 @@
 
 #include "central/db/access/environment.hpp"
 #include "central/db/access/grants.hpp"
+#include "central/db/pg/exclusions.hpp"
 #include "central/db/pg/time_zone.hpp"
 #include "central/db/sql/parse_tree.hpp"
 #include "central/db/sql/text.hpp"
@@ -17,6 +18,7 @@
 #include "central/ops/change/impact/long_steps.hpp"
 #include "central/ops/change/kinds/phases.hpp"
 #include "central/ops/rollback/carrier.hpp"
+#include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/preflight/blockers.hpp"
 #include "central/schema/preflight/dry_run.hpp"
@@ -176,6 +178,7 @@ AppliedHeads stamped(
     const preflight::Parity parity =
         preflight::compare_before_stamp(set, parts, connect, options.files, options.accept);
     if (!parity.blocking.empty()) {
+        pg::Session session(connect);
         throw Error(
             ErrorKind::refused,
             "not_equal",
@@ -186,7 +189,8 @@ AppliedHeads stamped(
                 catalog::findings_text(parity.blocking)
             ),
             "nothing was planned; fix the schema, or accept the differences to keep: --accept "
-            "'OBJECT=REASON'"
+            "'OBJECT=REASON'" +
+                pg::exclusion_advice(session)
         );
     }
     AppliedHeads heads = rows;
@@ -283,6 +287,20 @@ Writes written_tables(pg::Session& session, const Json& statements) {
         }
     }
     return all;
+}
+
+void refuse_excluded_objects(
+    pg::Session& session, const LineageSet& set, const std::vector<revision::PartStep>& steps
+) {
+    const pg::Exclusions excluded = catalog::checked_exclusions(session);
+    for (const auto& step : steps) {
+        const auto& file = set[step.part].lineage.at(step.step.id);
+        for (const revision::Statement& statement : file.upgrade.statements) {
+            catalog::refuse_excluded_names(
+                session, excluded, file.id, sql::bind_keys(statement.text)
+            );
+        }
+    }
 }
 
 /// Once it is applied, the SQL that its author forgot to save would never run.
@@ -424,6 +442,7 @@ Planned make_plan(
     }
     plan.title = printable(request.title.empty() ? default_title(set, steps) : request.title);
     refuse_templates(set, steps);
+    refuse_excluded_objects(session, set, steps);
     preflight::refuse_without_rules(session, set, plan.begins_at, steps);
     preflight::refuse_ambiguous_zones(session, set, steps);
     plan.steps = step_keys(set, steps);

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/exclusions.hpp"
 #include "central/ops/backup/restore_needs.hpp"
 #include "central/ops/rollback/restore_rights.hpp"
 #include "common/error.hpp"
@@ -51,6 +52,11 @@ Gate sessions_gate(const GateInput& input, pg::Session& session, bool has_begun)
     auto obstacle = missing_restore_right(input.context.connect);
     if (!obstacle) {
         obstacle = blocking_sessions(session);
+    }
+    if (const auto excluded = pg::read_exclusions(session).names; !obstacle && !excluded.empty()) {
+        const bool is_needed = rollback_without_restore(input).empty();
+        return {
+            "sessions", true, "a restore would leave behind " + joined(excluded), "", is_needed};
     }
     if (!obstacle) {
         return {"sessions", true, "this role may swap the databases for a restore", ""};

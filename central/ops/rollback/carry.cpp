@@ -11,6 +11,7 @@
 #include "central/db/compat/fleet_terms.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
+#include "central/db/pg/exclusions.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/sql/effects.hpp"
@@ -30,7 +31,7 @@ SELECT format('%I.%I', n.nspname, c.relname), quote_ident(a.attname)
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated <> 'v'
 WHERE c.relkind = 'r' AND n.nspname !~ '^pg_' AND n.nspname NOT IN ('information_schema', 'tapline')
-    AND c.relname <> 'alembic_version'
+    AND c.relname <> 'alembic_version' AND c.oid <> ALL ($1::oid[])
 ORDER BY 1, a.attnum
 )sql";
 // Beside a bar's own tables the receipts hold texts, and a table `pours` isn't the one we know.
@@ -228,7 +229,7 @@ bool is_settled(const std::string& table, const std::string& column) {
 
 Columns read_columns(pg::Session& session) {
     Columns columns;
-    for (const pg::Row row : session.run(columns_sql)) {
+    for (const pg::Row row : session.query(columns_sql, pg::read_exclusions(session).relations)) {
         columns[std::string(row.text(0))].emplace_back(row.text(1));
     }
     return columns;

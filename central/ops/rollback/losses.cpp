@@ -498,4 +498,21 @@ void Losses::refuse(const std::vector<Loss>& lost) {
     );
 }
 
+void Losses::check_excluded(const std::set<std::string>& names) const {
+    std::string flags;
+    for (const std::string& name : names) {
+        flags += has_item(signed_off_, name) ? "" : " --lose " + in_shell_quotes(name);
+    }
+    if (!flags.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "would_be_lost",
+            "a restore swaps databases, and these excluded objects would stay behind in the old "
+            "one: " +
+                joined(names),
+            "nothing was rolled back. To accept that, repeat the command and add" + flags
+        );
+    }
+}
+
 }  // namespace tapline::change

@@ -63,6 +63,9 @@ class Losses {
         pg::Session& failed, pg::Session& copy, const std::map<std::string, std::string>& reasons
     );
 
+    /// A restored copy lacks the excluded objects. Even a preview refuses unless each is named.
+    void check_excluded(const std::set<std::string>& names) const;
+
     /// The names that a preview has found and `signed_off` doesn't cover.
     [[nodiscard]] const std::vector<std::string>& unaccepted() const { return unaccepted_; }
 

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "central/db/access/environment.hpp"
+#include "central/db/pg/exclusions.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/pg/settings.hpp"
 #include "central/db/pg/url.hpp"
@@ -315,6 +316,14 @@ class RestoreSequence {
         }
     }
 
+    void check_excluded(pg::Session& live) const {
+        std::vector<std::string> names = pg::read_exclusions(live).names;
+        if (std::filesystem::exists(store_.dump(change_.backup))) {
+            std::ranges::copy(store_.read(change_.backup).excluded, std::back_inserter(names));
+        }
+        losses_.check_excluded({names.begin(), names.end()});
+    }
+
     /// An earlier try that was refused has left it, whole: it appears under its name only then.
     void restore_beside() {
         if (change_.backup.empty()) {
@@ -328,6 +337,7 @@ class RestoreSequence {
         }
         require_restore_rights(connect_, change_);
         pg::Session session(connect_);
+        check_excluded(session);
         if (!session.query(named_database_sql, copy_).empty()) {
             if (is_copy_of(change_.backup)) {
                 report_lines(fmt::format("using {}, which is restored already\n", copy_));

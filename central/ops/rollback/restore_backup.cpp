@@ -4,6 +4,7 @@
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/plan/held_taps.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -35,6 +36,9 @@ RestoredBackup restore_backup(
                 ? "created the role " + printable(need.name) + ", which can't log in yet"
                 : need.text()
         );
+    }
+    if (!manifest.excluded.empty()) {
+        restored.notes.push_back("the backup lacks " + joined(manifest.excluded));
     }
     return restored;
 }

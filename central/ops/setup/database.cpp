@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/db/level/schema_level.hpp"
+#include "central/db/pg/exclusions.hpp"
 #include "central/db/pg/programs.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ops/change/apply.hpp"
@@ -23,7 +24,7 @@ constexpr std::string_view other_owners_sql = R"sql(
 SELECT quote_ident(current_user), string_agg(owner::regrole::text, ', ' ORDER BY owner)
 FROM (SELECT datdba AS owner FROM pg_database WHERE datname = current_database()
     UNION SELECT c.relowner FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-    WHERE n.nspname IN ('public', 'tapline') AND c.relkind IN ('r', 'p')
+    WHERE n.nspname IN ('public', 'tapline') AND c.relkind IN ('r', 'p') AND c.oid <> ALL ($1::oid[])
         AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e')) owners
 WHERE NOT pg_has_role(owner, 'USAGE')
 )sql";
@@ -35,7 +36,8 @@ SELECT to_regclass('public.cards') IS NOT NULL
 )sql";
 
 bool check_ownership(pg::Session& session, Problems& problems) {
-    const pg::Result result = session.run(other_owners_sql);
+    const pg::Result result =
+        session.query(other_owners_sql, pg::read_exclusions(session).relations);
     const auto owners = result[0].optional_text(1);
     if (owners) {
         add_problem(
@@ -44,7 +46,7 @@ bool check_ownership(pg::Session& session, Problems& problems) {
             fmt::format(
                 "the role {} doesn't own the database and all its tables", result[0].text(0)
             ),
-            fmt::format("connect as their owner ({}) or as a superuser", *owners)
+            fmt::format("connect as their owner ({}){}", *owners, pg::exclusion_advice(session))
         );
     }
     return !owners;

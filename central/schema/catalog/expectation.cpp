@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "central/schema/catalog/cache.hpp"
+#include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/catalog/maintenance.hpp"
 #include "central/schema/catalog/portability.hpp"
 #include "central/schema/catalog/read.hpp"
@@ -61,11 +62,16 @@ bool snapshot_applies(const Snapshot& snapshot, const Catalog& live, const Check
     if (!snapshot.is_for(live.server_major)) {
         return false;
     }
-    if (snapshot.lineage == to_string(LineageName::tapline) ||
-        !may_depend_on_settings(compare(snapshot.catalog, live, options.accepted))) {
+    if (snapshot.lineage == to_string(LineageName::tapline)) {
         return true;
     }
-    return !has_scratch_server(options.connect);
+    const std::vector<Finding> findings = compare(snapshot.catalog, live, options.accepted);
+    const auto may_be_excluded = [&] {
+        pg::Session session(options.connect);
+        return !pg::read_exclusions(session).names.empty();
+    };
+    return findings.empty() || !(may_depend_on_settings(findings) || may_be_excluded()) ||
+           !has_scratch_server(options.connect);
 }
 
 Catalog replay_revisions(
@@ -223,6 +229,7 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
         );
     }
     runner.refuse_unknown(compared);
+    checked_exclusions(runner.session());
     // While the server prints, this side reads the files.
     const bool own_tables = revision::has_own_tables(runner.session());
     std::future<std::vector<Expected>> reading = std::async(std::launch::async, [&] {

@@ -28,6 +28,7 @@
 namespace tapline::catalog {
 
 /// Goes in front of each statement of the spans below.
+/// $1 and $2 are the excluded objects, which are left out like the members of extensions.
 extern const std::string_view common_tables_sql;
 
 /// _rel, _word, _schema, _name of everything in pg_class that has a name for people.

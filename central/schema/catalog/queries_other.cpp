@@ -26,6 +26,7 @@ SELECT 'extension' AS _word, e.extname AS _name, e.extversion AS version, n.nspn
     d.description AS comment
 FROM pg_extension e JOIN pg_namespace n ON n.oid = e.extnamespace
 LEFT JOIN pg_description d ON d.objoid = e.oid AND d.classoid = 'pg_extension'::regclass
+WHERE (e.tableoid, e.oid) NOT IN (TABLE member)
 )sql";
 
 constexpr std::string_view statistics = R"sql(
@@ -52,6 +53,7 @@ SELECT 'publication' AS _word, p.pubname AS _name, pg_get_userbyid(p.pubowner) A
     d.description AS comment
 FROM pg_publication p
 LEFT JOIN pg_description d ON d.objoid = p.oid AND d.classoid = 'pg_publication'::regclass
+WHERE (p.tableoid, p.oid) NOT IN (TABLE member)
 )sql";
 
 constexpr std::string_view published_tables = R"sql(
@@ -59,13 +61,13 @@ SELECT 'publication' AS _word, p.pubname AS _name, 'table ' || r.prrelid::regcla
     coalesce((SELECT string_agg(quote_ident(a.attname), ', ' ORDER BY a.attname COLLATE "C")
         FROM pg_attribute a WHERE a.attrelid = r.prrelid AND a.attnum = ANY (r.prattrs)),
         'all columns') AS _value
-FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid
+FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid AND (r.tableoid, r.oid) NOT IN (TABLE member)
 )sql";
 
 constexpr std::string_view published_rows = R"sql(
 SELECT 'publication' AS _word, p.pubname AS _name,
     'where of ' || r.prrelid::regclass::text AS _prefix, pg_get_expr(r.prqual, r.prrelid) AS _value
-FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid
+FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid AND (r.tableoid, r.oid) NOT IN (TABLE member)
 WHERE r.prqual IS NOT NULL
 )sql";
 
@@ -94,6 +96,7 @@ SELECT 'default privileges of' AS _word, pg_get_userbyid(a.defaclrole) AS _role,
         CASE a.defaclobjtype WHEN 'S' THEN 's' ELSE a.defaclobjtype END, a.defaclrole), E'\n')
         ELSE '' END AS _standard
 FROM pg_default_acl a LEFT JOIN pg_namespace n ON n.oid = a.defaclnamespace
+WHERE (a.tableoid, a.oid) NOT IN (TABLE member)
 )sql";
 
 constexpr std::string_view wrappers = R"sql(

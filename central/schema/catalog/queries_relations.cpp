@@ -9,6 +9,7 @@ WITH space AS MATERIALIZED (
 ), member AS MATERIALIZED (
     SELECT classid, objid FROM pg_depend
     WHERE refclassid = 'pg_extension'::regclass AND deptype = 'e'
+    UNION ALL SELECT * FROM unnest($1::oid[], $2::oid[])
 )
 )sql";
 

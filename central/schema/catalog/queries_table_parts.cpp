@@ -141,7 +141,7 @@ SELECT t.tgrelid::bigint AS _rel, 'trigger' AS _sub, t.tgname AS _name,
     d.description AS comment
 FROM pg_trigger t JOIN pg_proc f ON f.oid = t.tgfoid JOIN pg_namespace fs ON fs.oid = f.pronamespace
 LEFT JOIN pg_description d ON d.objoid = t.oid AND d.classoid = 'pg_trigger'::regclass
-WHERE NOT t.tgisinternal
+WHERE NOT t.tgisinternal AND (t.tableoid, t.oid) NOT IN (TABLE member)
 )sql";
 
 constexpr std::string_view rules = R"sql(

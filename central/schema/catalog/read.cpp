@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/exclusions.hpp"
 #include "central/schema/catalog/cache.hpp"
 #include "central/schema/catalog/queries.hpp"
 #include "central/schema/catalog/reader.hpp"
@@ -48,10 +49,10 @@ constexpr std::string_view granted_sql =
     "SELECT role FROM tapline.granted_role UNION SELECT role FROM tapline.maintainer "
     "WHERE removed_at IS NULL";
 
-pg::Result ask(pg::Session& session, std::string_view sql) {
+pg::Result ask(pg::Session& session, const pg::Exclusions& excluded, std::string_view sql) {
     std::string whole(common_tables_sql);
     whole += sql;
-    return session.run(whole);
+    return session.query(whole, excluded.catalogs, excluded.objects);
 }
 
 /// Of one lineage: the wanted role when it owns anything, else the one that owns most, else the
@@ -74,10 +75,12 @@ std::string owner_among(
     return most.empty() || wanted == database_owner ? database_owner : most;
 }
 
-Owners read_owners(pg::Session& session, const std::optional<Owners>& wanted) {
+Owners read_owners(
+    pg::Session& session, const pg::Exclusions& excluded, const std::optional<Owners>& wanted
+) {
     const pg::Result database = session.run(database_owner_sql);
     const std::string database_owner(database[0].text(0));
-    const pg::Result rows = ask(session, owners_sql);
+    const pg::Result rows = ask(session, excluded, owners_sql);
     return {
         owner_among(rows, false, wanted ? wanted->app : "", database_owner),
         owner_among(rows, true, wanted ? wanted->tapline : "", database_owner)};
@@ -106,10 +109,12 @@ void prepare(pg::Session& session, const std::string& snapshot) {
 
 using Results = std::vector<pg::Result>;
 
-Results ask_all(pg::Session& session, std::span<const std::string_view> queries) {
+Results ask_all(
+    pg::Session& session, const pg::Exclusions& excluded, std::span<const std::string_view> queries
+) {
     Results results;
     for (const std::string_view sql : queries) {
-        results.push_back(ask(session, sql));
+        results.push_back(ask(session, excluded, sql));
     }
     return results;
 }
@@ -124,7 +129,7 @@ std::optional<Results> read_beside(const pg::ConnectOptions& connect, const std:
     }
     const pg::Transaction transaction(*session);
     prepare(*session, snapshot);
-    return ask_all(*session, printed_queries());
+    return ask_all(*session, pg::read_exclusions(*session), printed_queries());
 }
 
 Catalog read_objects(
@@ -133,7 +138,8 @@ Catalog read_objects(
     const pg::ConnectOptions* second,
     const GrantedRoles& granted
 ) {
-    const pg::Result relations = ask(session, relations_sql);
+    const pg::Exclusions excluded = pg::read_exclusions(session);
+    const pg::Result relations = ask(session, excluded, relations_sql);
     std::future<std::optional<Results>> beside;
     if (second != nullptr && relations.rows() > most_relations_for_one_connection) {
         const std::string snapshot(session.run(export_sql)[0].text(0));
@@ -143,7 +149,7 @@ Catalog read_objects(
     }
     Catalog catalog;
     catalog.server_major = session.server_version() / 10'000;
-    catalog.owners = read_owners(session, wanted);
+    catalog.owners = read_owners(session, excluded, wanted);
     Reader reader(catalog, granted);
     reader.learn_relations(relations);
     for (const auto queries :
@@ -153,7 +159,7 @@ Catalog read_objects(
           routine_queries(),
           other_queries()}) {
         for (const std::string_view sql : queries) {
-            reader.add(ask(session, sql));
+            reader.add(ask(session, excluded, sql));
         }
     }
     std::optional<Results> printed;
@@ -161,7 +167,7 @@ Catalog read_objects(
         printed = beside.get();
     }
     if (!printed) {
-        printed = ask_all(session, printed_queries());
+        printed = ask_all(session, excluded, printed_queries());
     }
     for (const pg::Result& rows : *printed) {
         reader.add(rows);

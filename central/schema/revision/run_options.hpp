@@ -61,6 +61,7 @@ struct RunOptions {
     std::function<void(const std::string& line)> announce_step{};
     /// Gets each notice that `say` gets, while its statement runs. It must not use the session.
     std::function<void(const Notice&)> on_notice{};
+    bool guards_exclusions = false;  ///< see exclusion_guard.hpp
 };
 
 }  // namespace tapline::revision

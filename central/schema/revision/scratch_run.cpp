@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/exclusions.hpp"
+#include "central/db/sql/parse_tree.hpp"
+#include "central/db/sql/text.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 
@@ -64,6 +67,59 @@ FROM writes
     );
 }
 
+/// The name in CREATE EXTENSION IF NOT EXISTS; empty for any other statement.
+std::string optional_extension(const std::string& statement) {
+    if (lower_case(statement).find("extension") == std::string::npos) {
+        return {};
+    }
+    const sql::Tree tree = sql::Tree::parse(statement);
+    const sql::Node node = tree.problem() ? sql::Node() : tree.statement();
+    return node.is("CreateExtensionStmt") && node["if_not_exists"].flag() ? node["extname"].text()
+                                                                          : "";
+}
+
+/// The statement passes in the live database if an administrator has installed the extension there.
+Omission create_extension(
+    pg::Session& session, const std::string& sql, const std::string& name, bool is_rehearsal
+) {
+    const std::string object = "extension " + sql::quote(name);
+    if (pg::is_excluded_name(session, object)) {
+        return {object + " is in schema.exclude"};
+    }
+    try {
+        pg::Savepoint savepoint(session);
+        session.run(sql);
+        savepoint.release();
+    } catch (const Error& error) {
+        if (error.sqlstate() != "42501" && error.sqlstate() != "0A000") {
+            throw;
+        }
+        const pg::Result role = session.run(
+            "SELECT current_user FROM pg_roles WHERE rolname = session_user AND rolname <> "
+            "current_user AND rolsuper"
+        );
+        if (role.empty() || error.sqlstate() != "42501" || is_rehearsal) {
+            throw Error(
+                error.kind(),
+                error.code(),
+                error.what(),
+                fmt::format(
+                    "a scratch database lacks the live one's extensions. If the schema doesn't use "
+                    "this one, add '{}' to `exclude` under [schema] in central.toml "
+                    "(docs/hosted.md)",
+                    object
+                ),
+                error.sqlstate()
+            );
+        }
+        // On a private server, we are the administrator.
+        session.run("SET LOCAL ROLE NONE");
+        session.run(sql);
+        session.query("SELECT set_config('role', $1, true)", role[0].text(0));
+    }
+    return {};
+}
+
 }  // namespace
 
 void inherit_database_owner(pg::Session& source, pg::ConnectOptions& scratch) {
@@ -107,6 +163,9 @@ Omission ScratchRun::run(const std::string& sql) {
     if (database_ == Database::live) {
         session_.run(sql);
         return {};
+    }
+    if (const std::string extension = optional_extension(sql); !extension.empty()) {
+        return create_extension(session_, sql, extension, database_ == Database::rehearsal);
     }
     const bool rehearsal = database_ == Database::rehearsal;
     const Reach reach = reach_of(sql);

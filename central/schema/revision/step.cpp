@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/settings.hpp"
+#include "central/schema/revision/exclusion_guard.hpp"
 #include "central/schema/revision/new_objects.hpp"
 #include "central/schema/revision/row_guard.hpp"
 #include "central/schema/revision/rules_table.hpp"
@@ -202,6 +203,10 @@ void StepRunner::as_user(std::size_t first, const std::function<void()>& work) {
 void StepRunner::run_statements(const Piece& piece) {
     const bool is_app = lineage_.name == LineageName::app;
     NewObjects made(session_, lineage_.name, is_app ? state_.scratch->object_owner() : "");
+    std::optional<ExclusionGuard> guard;
+    if (is_app && options_.guards_exclusions) {
+        guard.emplace(session_);
+    }
     as_user(piece.first, [&] {
         for (std::size_t i = piece.first; i < piece.end; ++i) {
             stop_if_asked(options_, step_.id);
@@ -210,6 +215,9 @@ void StepRunner::run_statements(const Piece& piece) {
             tell(i, true);
         }
     });
+    if (guard) {
+        guard->check(step_.id, state_.scratch->is_live());
+    }
     made.transfer_ownership();
     if (sql_settings_ == SqlSettings::database && step_.direction == Direction::upgrade &&
         !rules_table_sql(section_).empty()) {

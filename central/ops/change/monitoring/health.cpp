@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/exclusions.hpp"
 #include "central/db/pg/texts.hpp"
 #include "common/counted.hpp"
 #include "common/strings.hpp"
@@ -29,7 +30,7 @@ constexpr std::string_view statements_sql =
 constexpr std::string_view invalid_sql = R"sql(
 SELECT format('index %I.%I isn''t valid', n.nspname, c.relname)
 FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE NOT i.indisvalid AND n.nspname !~ '^pg_toast'
+WHERE NOT i.indisvalid AND i.indrelid <> ALL ($1::oid[]) AND n.nspname !~ '^pg_toast'
     -- Not while one is being built there. pg_stat_progress_create_index hides others' from most roles.
     AND NOT EXISTS (SELECT FROM pg_locks l WHERE l.relation = i.indrelid AND l.mode = 'ShareUpdateExclusiveLock'
         AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database()))
@@ -55,7 +56,7 @@ SELECT format('SELECT count(*) FROM %s AS c WHERE %s AND NOT EXISTS (SELECT FROM
         JOIN pg_attribute f ON f.attrelid = k.confrelid AND f.attnum = u.m)),
     format('%s of %s', quote_ident(k.conname), k.conrelid::regclass)
 FROM pg_constraint k
-WHERE k.contype = 'f' AND k.conparentid = 0 AND (NOT k.convalidated OR EXISTS (
+WHERE k.contype = 'f' AND k.conrelid <> ALL ($1::oid[]) AND k.conparentid = 0 AND (NOT k.convalidated OR EXISTS (
     SELECT FROM pg_trigger t WHERE t.tgconstraint = k.oid AND t.tgenabled = 'D'))
     AND NOT to_jsonb(k) @> '{"conenforced": false}' AND NOT to_jsonb(k) @> '{"conperiod": true}'
 )sql";
@@ -212,9 +213,10 @@ Health measure_counters(pg::Session& session, const std::string& metrics) {
 
 Health measure_health(pg::Session& session, const std::string& metrics) {
     Health health = measure_counters(session, metrics);
-    health.broken = pg::first_column(session.run(invalid_sql));
+    const std::string excluded = pg::read_exclusions(session).relations;
+    health.broken = pg::first_column(session.query(invalid_sql, excluded));
     health.unproven = pg::first_column(session.run(unproven_sql));
-    const pg::Result keys = session.run(doubtful_keys_sql);
+    const pg::Result keys = session.query(doubtful_keys_sql, excluded);
     for (const pg::Row key : keys) {
         const std::int64_t orphans = session.run(key.text(0))[0].integer(0);
         if (orphans > 0) {
