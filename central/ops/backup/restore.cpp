@@ -64,8 +64,10 @@ std::vector<std::string> omitted_extensions(
             manifest.id,
             first_few(lines, shown, "; ")
         ),
-        "don't rely on this backup; take another one. This can happen if the schema was changed "
-        "while the backup was taken"
+        "don't rely on this backup. Unless a migration ran beside it, the cause lies in these "
+        "objects "
+        "and will recur. Create them anew as `pg_dump --schema-only` prints them, or name them in "
+        "schema.exclude if the bar doesn't need them"
     );
 }
 

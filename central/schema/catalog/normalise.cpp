@@ -130,7 +130,46 @@ void name_call(ParseTree& node) {
     }
 }
 
+/// The name that PostgreSQL gives a column whose value is a typed constant; otherwise empty.
+std::string implied_column_name(sql::Node value) {
+    if (value.is("CollateClause")) {
+        return implied_column_name(value["arg"]);
+    }
+    if (value["subLinkType"].text() == "EXPR_SUBLINK") {
+        sql::Node select = value["subselect"];
+        while (select["larg"]) {
+            select = select["larg"];
+        }
+        const std::vector<sql::Node> columns = select["targetList"].items();
+        const sql::Node first = columns.empty() ? sql::Node() : columns.front();
+        return first["name"] ? first["name"].text() : implied_column_name(first["val"]);
+    }
+    sql::Node inner = value;
+    while (inner.is("TypeCast")) {
+        inner = inner["arg"];
+    }
+    const std::vector<std::string> type = value["typeName"]["names"].strings();
+    const bool is_unnamed = inner.is("A_Const") || inner["kind"].text() == "AEXPR_OP";
+    return is_unnamed && !type.empty() ? type.back() : "";
+}
+
+/// 'x'::text AS text -> 'x'::text
+void drop_implied_names(ParseTree& node) {
+    // Only a SELECT has `op`. The targets of an UPDATE name the table's columns.
+    const char* key = node.contains("op") ? "targetList" : "returningList";
+    if (!node.contains(key)) {
+        return;
+    }
+    for (ParseTree& column : node.at(key)) {
+        const sql::Node target(&column);
+        if (target["name"] && target["name"].text() == implied_column_name(target["val"])) {
+            column.at("ResTarget").erase("name");
+        }
+    }
+}
+
 void apply_rules(ParseTree& node) {
+    drop_implied_names(node);
     name_call(node);
     while (push_into_array(node) || drop_inner_cast(node)) {
     }

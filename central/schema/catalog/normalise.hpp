@@ -12,6 +12,7 @@
 //   - a cast of ARRAY[…] to T[] is a cast of each element to T (parse_expr.c, transformArrayExpr)
 //   - casting twice to the same type is casting once
 //   - a string literal cast to varchar without a length and then to text is that literal as text
+//   - a typed constant's column has its type's name, whether or not that is written
 //   - in a query of one table, t.a is a
 // A cast of a column or of a function's result is never dropped: it may change the meaning.
 #pragma once

@@ -16,7 +16,7 @@ import unittest
 
 from lab.cluster import Cluster, server_programs
 from lab.long_run import LONG
-from lab.programs import clean_environment, program
+from lab.programs import clean_environment, must, program
 from lab.schema_pairs import ROLES, ROWS, describe_changes, schema_pair
 
 # The three seeds of the short run include a partitioned table that is recreated with its rows.
@@ -77,6 +77,10 @@ class DraftPairs(unittest.TestCase):
         if difference:
             self.fail(difference)
 
+    def assert_restores_equal(self, directory):
+        must("tapline-central", ["backup", "take", "--dir", str(directory / "backups")],
+             env={"DATABASE_URL": self.cluster.url()}, timeout_s=300)
+
     def check_pair(self, before, after, directory):
         self.revisions = directory / "app"
         self.revisions.mkdir()
@@ -85,9 +89,11 @@ class DraftPairs(unittest.TestCase):
         self.recreate_database()
         self.cluster.rows(after.sql)
         after_dump = dump(self.cluster.url())
+        self.assert_restores_equal(directory)
         self.recreate_database()
         self.central("upgrade")
         self.cluster.rows(before.rows_sql)
+        self.assert_restores_equal(directory)
         before_dump, data = dump(self.cluster.url()), self.shared_data(before, after)
 
         report = json.loads(self.central("revision", "-m", "pair", "--rev-id", "draft", "--json",

@@ -39,7 +39,7 @@ TEST_CASE("Catalog.ADatabaseRestoredFromItsDumpHasNotDrifted") {
 TEST_CASE("Catalog.ExpressionsOfEveryFormSurviveDumpAndRestore") {
     (void)rich_database();  // makes the roles
     const CopyOf source("template0");
-    run_file(source.name(), "odd_expressions.sql");
+    run_file(source.name(), GENERATE("odd_expressions.sql", "odd_views.sql"));
     const CopyOf target("template0");
     dump_and_restore(source.name(), target.name());
     const catalog::Catalog before = read(source.name());
@@ -128,7 +128,11 @@ namespace {
 void fill_to(const CopyOf& copy, int relations) {
     pg::Session session = copy.connect();
     const int there =
-        session.run(fmt::format("{}{}", catalog::common_tables_sql, catalog::relations_sql)).rows();
+        session
+            .query(
+                fmt::format("{}{}", catalog::common_tables_sql, catalog::relations_sql), "{}", "{}"
+            )
+            .rows();
     REQUIRE(there <= relations);
     for (int number = there; number < relations; ++number) {
         session.run(fmt::format("CREATE SEQUENCE filler_{}", number));
