@@ -1,7 +1,10 @@
 #include "central/schema/catalog/accepted.hpp"
 
+#include <algorithm>
+
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
+#include "central/db/pg/texts.hpp"
 
 namespace tapline::catalog {
 
@@ -13,7 +16,7 @@ constexpr std::string_view read_sql =
 constexpr std::string_view list_sql =
     "SELECT object, reason, who, "
     "to_char(accepted_at AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"') "
-    "FROM tapline.accepted_difference WHERE digest NOT LIKE 'withdrawn %' "
+    "FROM tapline.accepted_difference WHERE digest !~ '^(withdrawn|parsed) ' "
     "ORDER BY object, accepted_at";
 // A digest is hex: with that word before it no difference has it any more, and the row is a record.
 constexpr std::string_view withdraw_sql =
@@ -21,7 +24,7 @@ constexpr std::string_view withdraw_sql =
     "digest = format('withdrawn %s %s', to_char(clock_timestamp() AT TIME ZONE 'UTC', "
     "'YYYY-MM-DD\"T\"HH24:MI:SS.US\"Z\"'), digest), "
     "reason = format('%s; withdrawn by %s (%s): %s', reason, session_user, $2::text, $3::text) "
-    "WHERE object = $1 AND digest NOT LIKE 'withdrawn %' RETURNING object";
+    "WHERE object = $1 AND digest NOT LIKE 'withdrawn %' RETURNING digest !~ ' parsed '";
 constexpr std::string_view write_sql =
     "INSERT INTO tapline.accepted_difference (object, digest, reason, who) "
     "VALUES ($1, $2, $3, $4) ON CONFLICT (object, digest) DO UPDATE SET reason = excluded.reason, "
@@ -45,7 +48,10 @@ void write_accepted(
     pg::Session& session, const std::vector<Acceptance>& accepted, const std::string& who
 ) {
     for (const Acceptance& one : accepted) {
-        session.query(write_sql, one.finding.object, digest(one.finding), one.reason, who);
+        // Older programs know only the first, and only the second fits a restored copy.
+        for (const std::string& key : {digest(one.finding), parsed_digest(one.finding)}) {
+            session.query(write_sql, one.finding.object, key, one.reason, who);
+        }
     }
 }
 
@@ -62,7 +68,8 @@ std::size_t withdraw_accepted(
     if (!level::has(session, level::Feature::accepted_drift)) {
         return 0;
     }
-    return static_cast<std::size_t>(session.query(withdraw_sql, object, who, why).rows());
+    const auto is_listed = pg::first_column(session.query(withdraw_sql, object, who, why));
+    return static_cast<std::size_t>(std::ranges::count(is_listed, "t"));
 }
 
 }  // namespace tapline::catalog

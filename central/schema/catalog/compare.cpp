@@ -115,17 +115,35 @@ bool is_within(const Objects& objects, const Object& object, const std::string& 
     return false;
 }
 
-std::string parts_digest(const Objects& objects, const std::string& container) {
-    std::string text;
+std::map<std::string, Attributes> parts_within(
+    const Objects& objects, const std::string& container
+) {
+    std::map<std::string, Attributes> parts;
     for (const auto& [name, object] : objects) {
         if (is_within(objects, object, container)) {
-            append(text, name, std::to_string(object.attributes.size()));
-            for (const auto& [attribute, value] : object.attributes) {
-                append(text, attribute, value);
-            }
+            parts.emplace(name, object.attributes);
         }
     }
-    return text.empty() ? text : to_hex(sha256(text));
+    return parts;
+}
+
+std::string parts_digest(const Finding& finding) {
+    std::string text;
+    for (const auto& [name, attributes] : finding.parts) {
+        append(text, name, std::to_string(attributes.size()));
+        for (const auto& [attribute, value] : attributes) {
+            append(text, attribute, value);
+        }
+    }
+    return to_hex(sha256(text));
+}
+
+void normalise_values(Attributes& attributes) {
+    for (auto& [name, value] : attributes) {
+        if (std::string tree = is_sql_attribute(name) ? normalised(value) : ""; !tree.empty()) {
+            value = std::move(tree);
+        }
+    }
 }
 
 bool follows_from_parent(const Findings& all, const Finding& finding, const Object& object) {
@@ -161,8 +179,25 @@ std::string digest(const Finding& finding) {
             append(text, name, value);
         }
     }
-    text += finding.parts.empty() ? "" : '\n' + finding.parts;
+    text += finding.parts.empty() ? "" : '\n' + parts_digest(finding);
     return to_hex(sha256(text));
+}
+
+std::string parsed_digest(const Finding& finding) {
+    Finding parsed = finding;
+    normalise_values(parsed.expected);
+    normalise_values(parsed.found);
+    for (auto& [name, attributes] : parsed.parts) {
+        normalise_values(attributes);
+    }
+    return (parsed == finding ? "" : "parsed ") + digest(parsed);
+}
+
+bool is_accepted(const AcceptedDifferences& accepted, const Finding& finding) {
+    const auto first = accepted.lower_bound({finding.object, ""});
+    return first != accepted.end() && first->first == finding.object &&
+           (accepted.contains({finding.object, digest(finding)}) ||
+            accepted.contains({finding.object, parsed_digest(finding)}));
 }
 
 bool is_comment_only(const Finding& finding) {
@@ -181,13 +216,12 @@ std::vector<Finding> compare(
     std::vector<Finding> findings;
     for (auto& [name, finding] : all) {
         if (finding.change == Change::added) {
-            finding.parts = parts_digest(found.objects, name);
+            finding.parts = parts_within(found.objects, name);
         }
         const Objects& side = finding.change == Change::added ? found.objects : expected.objects;
         const Object& object = side.at(name);
         if (!follows_from_container(all, finding, object) &&
-            !follows_from_parent(all, finding, object) &&
-            !accepted.contains({name, digest(finding)})) {
+            !follows_from_parent(all, finding, object) && !is_accepted(accepted, finding)) {
             findings.push_back(finding);
         }
     }

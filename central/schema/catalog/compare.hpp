@@ -25,15 +25,20 @@ struct Finding {
     /// one side doesn't have is at its default there.
     Attributes expected;
     Attributes found;
-    /// Of an added object: SHA-256, hex, over all its parts (a table's columns, indexes, triggers),
-    /// which aren't named beside it. Empty: it has none.
-    std::string parts{};
+    /// Of an added object: its parts (a table's columns, indexes, triggers), which aren't named
+    /// beside it.
+    std::map<std::string, Attributes> parts{};
+
     bool operator==(const Finding&) const = default;
 };
 
 /// SHA-256, hex, over kind, attribute values and parts: an accepted difference that goes on
 /// changing is a new one.
 [[nodiscard]] std::string digest(const Finding& finding);
+
+/// "parsed " and the digest over parse trees, which a dump and restore leave the same. It is the
+/// plain digest if the finding has no SQL.
+[[nodiscard]] std::string parsed_digest(const Finding& finding);
 
 /// Whether the attribute's value is SQL that the server has printed. All others are compared as
 /// they are.
@@ -44,6 +49,8 @@ struct Finding {
 
 /// (object, digest of the finding) of differences that somebody has accepted.
 using AcceptedDifferences = std::set<std::pair<std::string, std::string>>;
+
+[[nodiscard]] bool is_accepted(const AcceptedDifferences& accepted, const Finding& finding);
 
 /// By object name. A part of an object that was added or removed isn't reported beside it, nor is
 /// what a child table merely inherits from a parent that says the same. Expressions are compared as

@@ -254,7 +254,7 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
             if (is_version_table(finding)) {
                 continue;
             }
-            if (!options.accepted.contains({finding.object, digest(finding)})) {
+            if (!is_accepted(options.accepted, finding)) {
                 findings.push_back(std::move(finding));
             } else if (options.stands) {
                 options.stands(finding);

@@ -141,7 +141,8 @@ class Onboarding(PilotCase):
                 there = self.sql("SELECT to_regclass('tapline.accepted_difference') IS NOT NULL")[0][0]
                 self.assertEqual(there, done, "the accepted differences go with the stamp")
                 self.good("stamp", "--purge", "bbbb", *([] if done else accepted))
-                self.assertEqual(self.sql("SELECT object FROM tapline.accepted_difference"), [("table pours column id",)])
+                self.assertEqual(self.sql("SELECT object FROM tapline.accepted_difference WHERE digest !~ '^parsed '"),
+                                 [("table pours column id",)])
 
     def test_of_two_mends_at_once_one_waits_for_the_other(self):
         self.sql(rows("57c6ac405ef5") + POURS)
