@@ -196,6 +196,12 @@ bool is_extension_update(const catalog::Finding& finding) {
            !finding.expected.contains("schema");
 }
 
+/// pg_dump leaves out what a failed CREATE INDEX CONCURRENTLY has left behind.
+bool is_invalid_index(const catalog::Finding& finding) {
+    return finding.object.starts_with("index ") && finding.change == catalog::Change::removed &&
+           catalog::value_of(finding.expected, "valid") == "no";
+}
+
 /// A dump has no statistics, and without them settling gets slow plans.
 void analyze_copy(const Manifest& manifest, const Work& work) {
     pg::Session session(work.connect);
@@ -268,7 +274,7 @@ void require_equal(
             purpose != Purpose::use && finding.object.starts_with("subscription ");
         const bool is_from_server = is_extension_update(finding) ||
                                     (!same_major && catalog::may_depend_on_version(finding));
-        if (!left_out && !is_from_server) {
+        if (!left_out && !is_from_server && !is_invalid_index(finding)) {
             lines.push_back(fmt::format("{} {}", finding.object, catalog::to_string(finding.change))
             );
         }

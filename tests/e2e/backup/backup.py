@@ -61,6 +61,11 @@ class Backup(unittest.TestCase):
         self.assertEqual(code, 0, f"{made}\n{errors}")
         self.assertRegex(self.stage.cluster.one("SELECT to_jsonb(b)::text FROM tapline.backup b"), r"\(b\\\\xe4r\)")
 
+    def test_an_invalid_index_fails_no_verification(self):
+        with self.assertRaisesRegex(Exception, "could not create unique index"):
+            self.stage.cluster.rows("CREATE UNIQUE INDEX CONCURRENTLY failed ON guests (first_name)")
+        self.assertTrue(self.taken()["verified_at"])
+
     def test_a_slow_dump_tells_how_far_it_is_and_how_long_it_will_take(self):
         cluster = self.stage.cluster
         cluster.rows("CREATE TABLE notes (note text); ALTER TABLE notes ALTER note SET STORAGE EXTERNAL; "
