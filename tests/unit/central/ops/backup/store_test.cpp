@@ -100,3 +100,15 @@ TEST_CASE("Backups: tables that differ are named; checksums count on the same ma
     CHECK(backup::differences(left, right, true).size() == 4);
     CHECK(backup::differences(left, right, false).size() == 3);
 }
+
+TEST_CASE("Backups: only a manifest that lacks objects has format 2") {
+    Manifest manifest = at("20261217T030000-aaaaaaaa");
+    CHECK_THAT(backup::manifest_text(manifest), Catch::Contains("\"format\": 1"));
+    CHECK(backup::parse_manifest(backup::manifest_text(manifest), "x").excluded.empty());
+    manifest.excluded = {"schema hosting"};
+    manifest.skipped_entries = {7};
+    CHECK_THAT(backup::manifest_text(manifest), Catch::Contains("\"format\": 2"));
+    const Manifest read = backup::parse_manifest(backup::manifest_text(manifest), "x");
+    CHECK(read.excluded == manifest.excluded);
+    CHECK(read.skipped_entries == manifest.skipped_entries);
+}
