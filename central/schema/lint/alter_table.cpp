@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/lint/dependents.hpp"
 #include "central/schema/lint/statement.hpp"
 #include "common/strings.hpp"
 
@@ -69,8 +70,7 @@ void set_access_method(Statement& s, const std::string& table, Node command) {
 
 void change_inheritance(Statement& s, const std::string& table, Node command) {
     const std::string parent = relation_name(command["def"]);
-    Relation& child =
-        s.catalog.relations.try_emplace(table, Relation{.complete = false}).first->second;
+    Relation& child = s.catalog.assume_relation(table);
     if (command["subtype"].text() == "AT_AddInherit") {
         s.lock(parent, Lock::share_update_exclusive, true);
         child.inherits.insert(parent);
@@ -302,6 +302,7 @@ void judge_alter_table(Statement& s, Node node) {
     std::ranges::stable_sort(commands, {}, pass_of);
     for (const Node command : commands) {
         if (type == "OBJECT_TYPE") {
+            s.catalog.derived_types[name].uses.merge(uses_in(command["def"]));
             alter_type(s, name, command);
             continue;
         }
@@ -322,6 +323,9 @@ void judge_alter_table(Statement& s, Node node) {
             continue;
         }
         const bool recurses = reaches_children(s.catalog.relation(name), command);
+        if (command["behavior"].text() == "DROP_CASCADE") {
+            judge_table_cascade(s, name, command);
+        }
         subcommand(kind).rule(s, name, command);
         for (const std::string& child : children) {
             if (recurses) {

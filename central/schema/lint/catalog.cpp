@@ -1,6 +1,7 @@
 #include "central/schema/lint/catalog.hpp"
 
 #include <algorithm>
+#include <cctype>
 
 #include "central/db/sql/name.hpp"
 #include "common/strings.hpp"
@@ -28,7 +29,61 @@ void replace_link(Relation& relation, const std::string& from, const std::string
     }
 }
 
+/// The table, and those that may have a foreign key to it or be its parent or child.
+std::set<std::string> with_neighbours(const Catalog& catalog, const std::string& table) {
+    std::set<std::string> names = catalog.relations.maybe_linked("key " + table);
+    names.merge(catalog.relations.maybe_linked("parent " + table));
+    if (catalog.relations.contains(table)) {
+        names.insert(table);
+    }
+    return names;
+}
+
 }  // namespace
+
+Uses links_of(const std::string& name, const Relation& relation) {
+    Uses links = relation.uses;
+    links.insert(
+        {"name " + name.substr(name.rfind('.') + 1),
+         "parent " + relation.parent,
+         "parent " + relation.default_partition}
+    );
+    for (const std::string& parent : relation.inherits) {
+        links.insert("parent " + parent);
+    }
+    for (const Column& column : relation.columns) {
+        links.insert({"type " + column.type.name, "collation " + column.collation});
+        links.insert(column.uses.begin(), column.uses.end());
+    }
+    for (const Constraint& constraint : relation.constraints) {
+        links.insert("key " + constraint.references);
+        links.insert(constraint.uses.begin(), constraint.uses.end());
+    }
+    for (const auto& [label, part] : relation.parts) {
+        links.insert(part.uses.begin(), part.uses.end());
+    }
+    return links;
+}
+
+Uses links_of(const std::string&, const Index& index) {
+    Uses links = index.uses;
+    links.insert(index.table);
+    return links;
+}
+
+Uses links_of(const std::string&, const Function& function) {
+    Uses links = function.uses;
+    for (auto [parameters, body] : function.bodies) {
+        const auto ends_word = [](unsigned char c) {
+            return c < 0x80 && c != '_' && std::isalnum(c) == 0;
+        };
+        std::ranges::replace_if(body, ends_word, ' ');
+        for (const std::string& word : split_at(lower_case(body), ' ')) {
+            links.insert("word " + word);
+        }
+    }
+    return links;
+}
 
 const Column* Relation::column(std::string_view name) const noexcept {
     return find_named(columns, name);
@@ -62,9 +117,13 @@ const Relation* Catalog::relation(std::string_view name) const noexcept {
     return found == relations.end() ? nullptr : &found->second;
 }
 
-Relation* Catalog::relation(std::string_view name) noexcept {
-    const auto found = relations.find(name);
-    return found == relations.end() ? nullptr : &found->second;
+Relation* Catalog::relation(std::string_view name) {
+    return relations.edit(name);
+}
+
+Relation& Catalog::assume_relation(const std::string& name) {
+    return relations.contains(name) ? relations[name]
+                                    : relations[name] = Relation{.complete = false};
 }
 
 bool Catalog::existing(std::string_view relation_name) const noexcept {
@@ -98,9 +157,9 @@ bool Catalog::all_blank(std::string_view relation_name, const std::vector<std::s
 
 std::vector<const Index*> Catalog::indexes_of(std::string_view table) const {
     std::vector<const Index*> result;
-    for (const auto& each : indexes) {
-        if (each.second.table == table) {
-            result.push_back(&each.second);
+    for (const std::string& name : indexes.maybe_linked(std::string(table))) {
+        if (indexes.at(name).table == table) {
+            result.push_back(&indexes.at(name));
         }
     }
     return result;
@@ -108,15 +167,15 @@ std::vector<const Index*> Catalog::indexes_of(std::string_view table) const {
 
 std::set<std::string> Catalog::linked_tables(std::string_view table) const {
     std::set<std::string> result;
-    for (const auto& each : relations) {
-        for (const Constraint& constraint : each.second.constraints) {
+    for (const std::string& name : with_neighbours(*this, std::string(table))) {
+        for (const Constraint& constraint : relations.at(name).constraints) {
             if (constraint.kind != ConstraintKind::foreign_key) {
                 continue;
             }
-            if (each.first == table) {
+            if (name == table) {
                 result.insert(constraint.references);
             } else if (constraint.references == table) {
-                result.insert(each.first);
+                result.insert(name);
             }
         }
     }
@@ -126,31 +185,29 @@ std::set<std::string> Catalog::linked_tables(std::string_view table) const {
 
 void Catalog::drop_relation(const std::string& name) {
     relations.erase(name);
-    std::erase_if(indexes, [&](const auto& each) { return each.second.table == name; });
-    for (auto& each : relations) {
-        replace_link(each.second, name, "");
-        std::erase_if(each.second.constraints, [&](const Constraint& constraint) {
+    for (const std::string& index : indexes.maybe_linked(name)) {
+        if (indexes.at(index).table == name) {
+            indexes.erase(index);
+        }
+    }
+    for (const std::string& other : with_neighbours(*this, name)) {
+        replace_link(relations[other], name, "");
+        std::erase_if(relations[other].constraints, [&](const Constraint& constraint) {
             return constraint.references == name;
         });
     }
 }
 
 void Catalog::rename_relation(const std::string& from, const std::string& to) {
-    const auto found = relations.find(from);
-    if (found == relations.end()) {
-        return;
-    }
-    Relation moved = std::move(found->second);
-    relations.erase(found);
-    relations.insert_or_assign(to, std::move(moved));
-    for (auto& each : indexes) {
-        if (each.second.table == from) {
-            each.second.table = to;
+    relations.rename(from, to);
+    for (const std::string& index : indexes.maybe_linked(from)) {
+        if (indexes.at(index).table == from) {
+            indexes[index].table = to;
         }
     }
-    for (auto& each : relations) {
-        replace_link(each.second, from, to);
-        for (Constraint& constraint : each.second.constraints) {
+    for (const std::string& other : with_neighbours(*this, from)) {
+        replace_link(relations[other], from, to);
+        for (Constraint& constraint : relations[other].constraints) {
             if (constraint.references == from) {
                 constraint.references = to;
             }
@@ -160,14 +217,14 @@ void Catalog::rename_relation(const std::string& from, const std::string& to) {
 
 std::set<std::string> Catalog::descendants(const std::string& table) const {
     std::set<std::string> result;
-    for (std::size_t count = 1; count != 0;) {
-        count = 0;
-        const auto is_member = [&](const std::string& name) {
-            return !name.empty() && (name == table || result.contains(name));
-        };
-        for (const auto& [name, child] : relations) {
-            if (is_member(child.parent) || std::ranges::any_of(child.inherits, is_member)) {
-                count += result.insert(name).second ? 1U : 0U;
+    for (std::vector<std::string> open{table}; !open.empty();) {
+        const std::string parent = std::move(open.back());
+        open.pop_back();
+        for (const std::string& name : relations.maybe_linked("parent " + parent)) {
+            const Relation& child = relations.at(name);
+            if ((child.parent == parent || child.inherits.contains(parent)) &&
+                result.insert(name).second) {
+                open.push_back(name);
             }
         }
     }
@@ -182,8 +239,8 @@ std::set<std::string> Catalog::tables_linked_by(const std::string& table, const 
             return key.kind == ConstraintKind::primary_key && has_item(key.columns, column);
         });
     std::set<std::string> result;
-    for (const auto& [name, other] : relations) {
-        for (const Constraint& key : other.constraints) {
+    for (const std::string& name : with_neighbours(*this, table)) {
+        for (const Constraint& key : relations.at(name).constraints) {
             if (name == table && !key.references.empty() && has_item(key.columns, column)) {
                 result.insert(key.references);
             }
@@ -209,22 +266,15 @@ std::string Catalog::unused_name(const std::string& table, const std::string& na
 }
 
 void Catalog::rename_type(const std::string& from, const std::string& to) {
-    const auto rename_key = [&](auto& map) {
-        if (auto entry = map.extract(from)) {
-            map.insert_or_assign(to, std::move(entry.mapped()));
-        }
-    };
-    rename_key(domains);
-    rename_key(enums);
-    if (composite_types.erase(from) > 0) {
-        composite_types.insert(to);
-    }
+    domains.rename(from, to);
+    enums.rename(from, to);
+    derived_types.rename(from, to);
     const auto rename_use = [&](Type& type) { type.name = type.name == from ? to : type.name; };
-    for (auto& entry : domains) {
-        rename_use(entry.second.base);
+    for (const auto& entry : domains) {
+        rename_use(domains[entry.first].base);
     }
-    for (auto& entry : relations) {
-        for (Column& column : entry.second.columns) {
+    for (const std::string& name : relations.maybe_linked("type " + from)) {
+        for (Column& column : relations[name].columns) {
             rename_use(column.type);
         }
     }
@@ -262,22 +312,45 @@ Domain Catalog::resolve_domain(const Type& type) const {
     return result;
 }
 
+void Catalog::update_links() {
+    relations.update_links();
+    indexes.update_links();
+    functions.update_links();
+}
+
+void Catalog::try_out(const std::function<void()>& changes) {
+    const auto for_each_map = [this](auto action) {
+        action(relations);
+        action(indexes);
+        action(functions);
+        action(domains);
+        action(enums);
+        action(derived_types);
+    };
+    auto fresh_before = fresh_objects;
+    for_each_map([](auto& map) { map.checkpoint(); });
+    changes();
+    for_each_map([](auto& map) { map.rollback(); });
+    fresh_objects = std::move(fresh_before);
+    update_links();
+}
+
 void Catalog::mark_in_use() {
-    for (auto& each : relations) {
-        each.second.fresh = false;
-        for (Column& column : each.second.columns) {
+    for (auto* each : relations.take_changed()) {
+        each->fresh = false;
+        for (Column& column : each->columns) {
             column.fresh = false;
             column.blank = false;
         }
-        for (Constraint& constraint : each.second.constraints) {
+        for (Constraint& constraint : each->constraints) {
             constraint.fresh = false;
         }
     }
-    for (auto& each : indexes) {
-        each.second.fresh = false;
+    for (auto* each : indexes.take_changed()) {
+        each->fresh = false;
     }
-    for (auto& each : domains) {
-        each.second.fresh = false;
+    for (auto* each : domains.take_changed()) {
+        each->fresh = false;
     }
     fresh_objects.clear();
 }

@@ -2,6 +2,7 @@
 // a pure, copyable value and covers only what hazards depend on.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -10,9 +11,13 @@
 
 #include "central/db/sql/parse_tree.hpp"
 #include "central/schema/lint/condition.hpp"
+#include "central/schema/lint/tracked_map.hpp"
 #include "central/schema/lint/type.hpp"
 
 namespace tapline::lint {
+
+/// What a definition names: "relation t", "function f", "type t", "collation c" and "column c".
+using Uses = std::set<std::string>;
 
 struct Column {
     std::string name;
@@ -23,6 +28,8 @@ struct Column {
     bool blank = false;        ///< fresh, and NULL in every row so far
     std::string collation{};   ///< its COLLATE clause, which a change of type without one resets
     bool is_virtual = false;   ///< generated when it is read
+    bool is_generated = false;
+    Uses uses{};  ///< of its default or its generation
 };
 
 enum class ConstraintKind { check, primary_key, unique, foreign_key, exclusion };
@@ -45,6 +52,13 @@ struct Constraint {
     bool enforced = true;
     std::vector<std::string> included{};  ///< the INCLUDE columns of its index
     std::string method = "btree";         ///< of its index
+    Uses uses{};
+};
+
+/// A trigger, policy or rule.
+struct Part {
+    Uses uses;
+    std::vector<std::string> arguments{};  ///< of a trigger
 };
 
 enum class RelationKind { table, view, materialized_view, foreign_table, sequence };
@@ -67,6 +81,8 @@ struct Relation {
     std::string access_method{};         ///< empty: unknown
     bool has_existing_children = false;  ///< a new parent of a table that is in use
     bool from_query = false;  ///< created AS SELECT, so its columns start without NOT NULL
+    Uses uses{};              ///< of a view, or a typed table
+    std::map<std::string, Part> parts{};  ///< by kind and name: "trigger t"
 
     [[nodiscard]] bool has_storage() const noexcept {
         return kind != RelationKind::view && kind != RelationKind::foreign_table;
@@ -91,6 +107,7 @@ struct Index {
     std::string method = "btree";
     std::string details{};  ///< fingerprint of its expressions, operator classes and collations
     bool of_constraint = false;
+    Uses uses{};
 };
 
 struct Domain {
@@ -101,24 +118,45 @@ struct Domain {
     bool has_default = false;
     bool volatile_default = false;
     std::string collation{};
+    Uses uses{};
 
     [[nodiscard]] bool constrained() const noexcept { return not_null || !checks.empty(); }
 };
 
+/// All overloads of a name are one.
+struct Function {
+    bool is_volatile = true;
+    Uses uses{};  ///< of its signature, and of a body that PostgreSQL parses
+    std::map<std::size_t, std::string> bodies{};  ///< those in strings, by the number of parameters
+};
+
+/// A composite or a range.
+struct DerivedType {
+    bool is_composite = false;
+    Uses uses{};
+};
+
+// For TrackedMap.
+[[nodiscard]] Uses links_of(const std::string& name, const Relation& relation);
+[[nodiscard]] Uses links_of(const std::string& name, const Index& index);
+[[nodiscard]] Uses links_of(const std::string& name, const Function& function);
+
 /// Objects are named as people write them: "pours", "tapline.receipt"; `public.` is left out.
 struct Catalog {
-    std::map<std::string, Relation, std::less<>> relations;
-    std::map<std::string, Index, std::less<>> indexes;
-    std::map<std::string, Domain, std::less<>> domains;
-    std::map<std::string, std::set<std::string>, std::less<>> enums;  ///< values, as far as known
-    std::map<std::string, bool, std::less<>> immutable_functions;     ///< false: VOLATILE
-    std::set<std::string, std::less<>> composite_types;
+    TrackedMap<Relation> relations;
+    TrackedMap<Index> indexes;
+    TrackedMap<Function> functions;
+    TrackedMap<Domain> domains;
+    TrackedMap<std::set<std::string>> enums;  ///< values, as far as known
+    TrackedMap<DerivedType> derived_types;
     /// Everything else that the file at hand has made: "function f", "trigger t on pours" …; also
     /// "no index i" for one that it has dropped.
     std::set<std::string, std::less<>> fresh_objects;
 
     [[nodiscard]] const Relation* relation(std::string_view name) const noexcept;
-    [[nodiscard]] Relation* relation(std::string_view name) noexcept;
+    [[nodiscard]] Relation* relation(std::string_view name);
+    /// Adds an unknown table as one that exists.
+    Relation& assume_relation(const std::string& name);
     /// Not made by the file at hand; what isn't known counts as existing.
     [[nodiscard]] bool existing(std::string_view relation_name) const noexcept;
     /// Existing, or filled by the file at hand from a whole table.
@@ -151,6 +189,10 @@ struct Catalog {
     /// Merges the chain into one domain. Any other type gives a domain without rules.
     [[nodiscard]] Domain resolve_domain(const Type& type) const;
 
+    /// Call it after each statement.
+    void update_links();
+    /// Runs `changes`, and then puts everything back.
+    void try_out(const std::function<void()>& changes);
     /// What was made is in use from now on: the next file finds rows and clients there.
     void mark_in_use();
 };

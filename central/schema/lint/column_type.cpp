@@ -81,7 +81,8 @@ bool rebuilds_an_index(
     // These types share their operator classes, so the index must store exactly the new type.
     const bool is_polymorphic = before.base.array || before.base.name.ends_with("range") ||
                                 catalog.enums.contains(before.base.name) ||
-                                catalog.composite_types.contains(before.base.name);
+                                (catalog.derived_types.contains(before.base.name) &&
+                                 catalog.derived_types.at(before.base.name).is_composite);
     const bool is_partitioned = !catalog.relation(table)->partition_key.empty();
     return std::ranges::any_of(catalog.indexes_of(table), [&](const Index* index) {
         const bool is_key = has_item(index->columns, column.name);

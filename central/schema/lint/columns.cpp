@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/lint/dependents.hpp"
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
 #include "common/strings.hpp"
@@ -192,13 +193,16 @@ void drop_column(Statement& s, const std::string& table, const std::string& name
     for (const std::string& other : s.catalog.tables_linked_by(table, name)) {
         s.lock(other, Lock::access_exclusive, true);
     }
-    std::erase_if(s.catalog.indexes, [&](const auto& entry) {
-        const Index& index = entry.second;
-        return index.table == table &&
-               (has_item(index.columns, name) || index.also_reads.contains(name));
-    });
+    for (const std::string& candidate : s.catalog.indexes.maybe_linked(table)) {
+        const Index& index = s.catalog.indexes.at(candidate);
+        if (index.table == table &&
+            (has_item(index.columns, name) || index.also_reads.contains(name))) {
+            s.catalog.indexes.erase(candidate);
+        }
+    }
     if (Relation* const relation = s.catalog.relation(table)) {
         relation->drop_column(name);
+        s.gone_columns.emplace_back(table, name);
     }
     const std::string object = column_object(table, name);
     if (seen) {
@@ -264,8 +268,7 @@ void judge_add_column(Statement& s, const std::string& table, Node command) {
     if (s.catalog.existing(table)) {
         judge_new_on_rows(s, table, added);
     }
-    Relation& relation =
-        s.catalog.relations.try_emplace(table, Relation{.complete = false}).first->second;
+    Relation& relation = s.catalog.assume_relation(table);
     added.column.fresh = true;
     added.column.blank = !added.filled();
     std::erase_if(relation.columns, [&](const Column& old) {
@@ -283,6 +286,10 @@ void judge_column_change(Statement& s, const std::string& table, Node command) {
     Column* const column = s.known_column(table, name);
     const std::string object = column_object(table, name);
     const bool seen = s.catalog.existing_column(table, name);
+    if (column != nullptr && (kind == "AT_ColumnDefault" || kind == "AT_DropExpression")) {
+        column->uses = uses_in(command["def"]);
+        column->is_generated = false;
+    }
     if (kind == "AT_SetNotNull") {
         judge_set_not_null(s, table, name);
     } else if (kind == "AT_DropColumn") {

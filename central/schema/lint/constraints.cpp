@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/lint/dependents.hpp"
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
 #include "common/strings.hpp"
@@ -153,6 +154,7 @@ Constraint read_constraint(
     } else if (result.kind == ConstraintKind::check) {
         const auto mentioned = columns_in(node["raw_expr"]);
         result.columns.assign(mentioned.begin(), mentioned.end());
+        result.uses = uses_in(node["raw_expr"]);
         result.constants = constants_in(node["raw_expr"]);
         result.never_null = never_null_in(node["raw_expr"]);
         result.condition = read_condition(node["raw_expr"]);
@@ -201,8 +203,7 @@ void mark_not_null(Statement& s, const std::string& table, const Constraint& con
 }
 
 void store_constraint(Statement& s, const std::string& table, Constraint constraint) {
-    Relation& relation =
-        s.catalog.relations.try_emplace(table, Relation{.complete = false}).first->second;
+    Relation& relation = s.catalog.assume_relation(table);
     mark_not_null(s, table, constraint);
     add_index_of(s.catalog, table, constraint);
     relation.drop_constraint(constraint.name);
@@ -223,6 +224,11 @@ void add_inline_constraint(
     constraint.valid = constraint.enforced;  // CREATE TABLE ignores NOT VALID
     if (!constraint.references.empty()) {
         s.lock(constraint.references, Lock::share_row_exclusive, true);
+        // Our own released revisions run in a hold.
+        if (s.catalog.existing(constraint.references) && !table.starts_with("tapline.") &&
+            constraint.references != table) {
+            s.transaction.referenced = constraint.references;
+        }
     }
     store_constraint(s, table, std::move(constraint));
 }
@@ -233,7 +239,8 @@ bool is_checked_not_null(
     const Relation* const relation = catalog.relation(table);
     if (const Column* const known = catalog.column(table, column)) {
         const Type type = catalog.resolve_domain(known->type).base;
-        if (!type.array && catalog.composite_types.contains(type.name)) {
+        if (!type.array && catalog.derived_types.contains(type.name) &&
+            catalog.derived_types.at(type.name).is_composite) {
             return false;  // IS NOT NULL tests the fields of a row, not the row itself
         }
     }

@@ -149,6 +149,8 @@ void Block::judge_tree(const Tree& tree, const std::string& sql, bool looped) {
         inner.made_later = whole_.made_later;
         judge(inner, node);
         whole_.drafts.insert(whole_.drafts.end(), inner.drafts.begin(), inner.drafts.end());
+        whole_.cascaded.merge(inner.cascaded);
+        std::ranges::move(inner.gone_columns, std::back_inserter(whole_.gone_columns));
         whole_.locks.insert(whole_.locks.end(), inner.locks.begin(), inner.locks.end());
     }
 }

@@ -136,6 +136,9 @@ void drop_index(Statement& s, const std::string& name, bool concurrent) {
 void drop_on_table(Statement& s, const Target& target, const std::string& word) {
     const std::string object = fmt::format("{} {} on {}", word, target.name, target.table);
     s.lock(target.table, Lock::access_exclusive);
+    if (Relation* const table = s.catalog.relation(target.table)) {
+        table->parts.erase(word + " " + target.name);
+    }
     if (!s.goes_away(object) || !s.catalog.existing(target.table)) {
         return;
     }
@@ -169,6 +172,37 @@ void drop_other(Statement& s, const std::string& name, const std::string& word, 
     if (cascade && has_item(holders, word)) {
         s.find(Hazard::data_loss, object, "CASCADE drops the tables and columns that use it");
     }
+}
+
+void forget_dropped(
+    Catalog& catalog, const std::string& word, const std::string& name, Node object
+) {
+    if (word == "type" || word == "domain") {
+        catalog.domains.erase(name);
+        catalog.derived_types.erase(name);
+    } else if (Function* const function = word == "function" ? catalog.functions.edit(name) : nullptr) {
+        if (function->bodies.size() <= 1) {
+            *function = {function->is_volatile};
+        }
+        function->bodies.erase(object["objargs"].items().size());
+    }
+}
+
+/// TRUNCATE … CASCADE empties each table that refers to an emptied one.
+std::vector<std::string> emptied_by_cascade(const Catalog& catalog, Node relations) {
+    std::vector<std::string> tables;
+    for (const Node each : relations.items()) {
+        tables.push_back(relation_name(each));
+    }
+    const auto named = std::ssize(tables);
+    for (std::size_t i = 0; i < tables.size(); ++i) {
+        for (const std::string& linked : catalog.linked_tables(tables[i])) {
+            if (refers_to(catalog, linked, tables[i]) && !has_item(tables, linked)) {
+                tables.push_back(linked);
+            }
+        }
+    }
+    return {tables.begin() + named, tables.end()};
 }
 
 std::string list_of(Statement& s, Node relations, Lock lock) {
@@ -205,6 +239,13 @@ void judge_drop(Statement& s, Node node) {
     const std::string word = object_word(type);
     const bool cascade = node["behavior"].text() == "DROP_CASCADE";
     const bool on_table = word == "trigger" || word == "policy" || word == "rule";
+    if (cascade && !on_table) {
+        std::vector<std::string> names;
+        for (const Node object : node["objects"].items()) {
+            names.push_back(target_of(object, false).name);
+        }
+        judge_cascade(s, word, names);
+    }
     for (const Node object : node["objects"].items()) {
         const Target target = target_of(object, on_table);
         if (type == "OBJECT_TABLE") {
@@ -217,7 +258,7 @@ void judge_drop(Statement& s, Node node) {
             drop_on_table(s, target, word);
         } else {
             drop_other(s, target.name, word, cascade);
-            s.catalog.domains.erase(target.name);
+            forget_dropped(s.catalog, word, target.name, object);
         }
     }
 }
@@ -225,11 +266,13 @@ void judge_drop(Statement& s, Node node) {
 void judge_truncate(Statement& s, Node node) {
     const std::string tables = list_of(s, node["relations"], Lock::access_exclusive);
     if (node["behavior"].text() == "DROP_CASCADE") {
-        for (const Node each : node["relations"].items()) {
-            for (const std::string& linked : s.catalog.linked_tables(relation_name(each))) {
-                if (refers_to(s.catalog, linked, relation_name(each))) {
-                    s.lock(linked, Lock::access_exclusive, true);
-                }
+        const auto others = emptied_by_cascade(s.catalog, node["relations"]);
+        for (const std::string& table : others) {
+            s.lock(table, Lock::access_exclusive, true);
+            if (s.catalog.existing(table)) {
+                s.add_row_loss(
+                    table, "every row is gone, by CASCADE also in " + first_few(others, 10)
+                );
             }
         }
     }

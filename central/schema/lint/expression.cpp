@@ -188,10 +188,10 @@ bool is_volatile(Node expression, const Catalog& catalog) {
         if (key == "FuncCall") {
             const auto names = node["funcname"].strings();
             const std::string name = names.empty() ? "" : names.back();
-            const auto known = catalog.immutable_functions.find(dotted(names));
+            const auto known = catalog.functions.find(dotted(names));
             const bool steady =
-                known != catalog.immutable_functions.end()
-                    ? known->second
+                known != catalog.functions.end()
+                    ? !known->second.is_volatile
                     : has_item(steady_functions, name) || has_item(more_steady_functions, name);
             found = found || !steady;
         }

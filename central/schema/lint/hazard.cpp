@@ -151,6 +151,12 @@ constexpr std::array policies = {
         "correct the settling rules; `tapline-central rules show bar_0001` has an example of each "
         "section"},
     HazardPolicy{
+        Hazard::breaks_function,
+        "breaks_function",
+        block,
+        "each call fails, and with a trigger each write to its table",
+        "replace the function or its trigger in the same revision"},
+    HazardPolicy{
         Hazard::cannot_be_checked,
         "cannot_be_checked",
         warn,

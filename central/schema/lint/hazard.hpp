@@ -32,6 +32,7 @@ enum class Hazard : std::uint8_t {
     may_keep_invalid_index,
     name_truncated,
     settling_rules_broken,
+    breaks_function,
     cannot_be_checked,
 };
 

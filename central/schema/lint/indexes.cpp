@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/lint/dependents.hpp"
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
 #include "common/strings.hpp"
@@ -80,6 +81,8 @@ Index read_index(Node node, const std::string& table) {
     for (const Node each : node["indexIncludingParams"].items()) {
         index.also_reads.insert(each["name"].text());
     }
+    index.uses = uses_in(node["indexParams"]);
+    index.uses.merge(uses_in(node["whereClause"]));
     index.method = node["accessMethod"].text();
     index.details += fingerprint(node["whereClause"]);
     index.details += index.computed && node["unique"].flag() ? "unique" : "";
@@ -108,14 +111,16 @@ void judge_build(Statement& s, Node node, const std::string& table, const std::s
         (relation == nullptr || (relation->access_method.empty() && !relation->from_query) ||
          is_partitioned(s.catalog, table));
     const bool is_table = relation == nullptr || relation->kind == RelationKind::table;
-    if (only_parent || !is_table) {
-        return;  // ON ONLY builds nothing; a materialised view has no writers
+    if (only_parent) {
+        return;  // ON ONLY builds nothing
     }
     if (!node["concurrent"].flag()) {
         s.find(
             Hazard::blocks_writes,
             object,
-            fmt::format("nobody can write to {} while every row is read", table),
+            fmt::format(
+                "nobody can {} {} while every row is read", is_table ? "write to" : "refresh", table
+            ),
             "CREATE INDEX CONCURRENTLY in a revision with transaction=off"
         );
     }

@@ -8,6 +8,7 @@
 
 #include "central/db/sql/text.hpp"
 #include "central/schema/lint/decisions.hpp"
+#include "central/schema/lint/rekey_seal.hpp"
 #include "central/schema/lint/remake.hpp"
 #include "central/schema/lint/statement.hpp"
 #include "central/schema/lint/transaction.hpp"
@@ -37,12 +38,6 @@ class SectionLint {
     Report run(bool check);
 
   private:
-    struct Silence {
-        std::size_t statement = 0;
-        Hazard hazard = Hazard::cannot_be_checked;
-        std::size_t allowance = 0;
-    };
-
     void read_allowances();
     void collect_remakes();
     void judge_one(std::size_t index);
@@ -59,7 +54,8 @@ class SectionLint {
     TransactionState state_;
     std::vector<std::vector<std::string>> remakes_;  ///< per statement, see remake.hpp
     std::multiset<std::string> made_later_;
-    std::vector<Silence> silences_;
+    std::multimap<std::pair<std::size_t, Hazard>, std::size_t> silences_;  ///< to allowances
+    std::vector<std::pair<std::size_t, std::pair<std::string, std::string>>> gone_columns_;
     std::set<std::size_t> used_;
     Report report_;
 };
@@ -90,15 +86,15 @@ void SectionLint::read_allowances() {
             );
         }
         const auto& statements = section_.statements;
-        const auto found = std::find_if(
+        const auto found = std::partition_point(
             statements.begin(),
             statements.end(),
             [&](const revision::Statement& each) {
-                return each.line + line_of(each.text, each.text.size()) >= allowance.line;
+                return each.line + line_of(each.text, each.text.size()) < allowance.line;
             }
         );
         if (found != statements.end()) {
-            silences_.push_back({static_cast<std::size_t>(found - statements.begin()), *hazard, i});
+            silences_.insert({{static_cast<std::size_t>(found - statements.begin()), *hazard}, i});
         }
     }
 }
@@ -119,14 +115,9 @@ void SectionLint::collect_remakes() {
 }
 
 bool SectionLint::silenced(std::size_t index, Hazard hazard) {
-    bool found = false;
-    for (const Silence& each : silences_) {
-        if (each.statement == index && each.hazard == hazard) {
-            used_.insert(each.allowance);
-            found = true;
-        }
-    }
-    return found;
+    const auto [first, end] = silences_.equal_range({index, hazard});
+    std::for_each(first, end, [this](const auto& silence) { used_.insert(silence.second); });
+    return first != end;
 }
 
 Severity SectionLint::severity_of(const Draft& draft) const {
@@ -188,11 +179,12 @@ void SectionLint::report_unreadable(std::size_t index, const sql::SyntaxProblem&
     const revision::Statement& source = section_.statements[index];
     Statement statement(catalog_, state_);
     const bool alters = sql::mentions(source.text, {"", "alter"});
-    for (auto& [table, relation] : catalog_.relations) {
+    for (const auto& [table, known] : catalog_.relations) {
         if (!sql::mentions(source.text, {"", table.substr(table.rfind('.') + 1)})) {
             continue;
         }
         statement.lock(table, Lock::access_exclusive);
+        Relation& relation = catalog_.relations[table];
         relation.complete = relation.complete && !alters;
         for (Column& column : relation.columns) {
             column.blank = false;
@@ -239,9 +231,16 @@ void SectionLint::judge_one(std::size_t index) {
             });
         judge_names(statement, section_.statements[index].text);
         judge(statement, node);
+        for (auto& column : statement.gone_columns) {
+            gone_columns_.emplace_back(index, std::move(column));
+        }
+        if (!statement.undo) {
+            report_.cascaded.merge(statement.cascaded);
+        }
         report(index, statement);
         note_locks(index, statement);
     }
+    catalog_.update_links();
     for (const std::string& name : remakes_[index]) {
         made_later_.erase(made_later_.find(name));
     }
@@ -278,6 +277,15 @@ Report SectionLint::run(bool check) {
     }
     if (check) {
         judge_rules();
+        // A key conversion's own guard searches the live functions, and honours --ignore.
+        if (section_.raw.find(rekey_seal_prefix) != std::string::npos) {
+            gone_columns_.clear();
+        }
+        for (const auto& [index, column] : gone_columns_) {
+            Statement statement(catalog_, state_);
+            judge_function_bodies(statement, column.first, column.second);
+            report(index, statement);
+        }
         report_.append({open_decisions(section_, context_), {}, {}});
         std::ranges::stable_sort(report_.findings, {}, &Finding::line);
     }
@@ -301,6 +309,7 @@ bool Report::blocks() const noexcept {
 void Report::append(Report other) {
     std::move(other.findings.begin(), other.findings.end(), std::back_inserter(findings));
     std::move(other.unused.begin(), other.unused.end(), std::back_inserter(unused));
+    cascaded.merge(other.cascaded);
 }
 
 Report lint_section(Catalog& catalog, const Section& section, const SectionContext& context) {
@@ -309,10 +318,11 @@ Report lint_section(Catalog& catalog, const Section& section, const SectionConte
 
 Report lint_revision(Catalog& catalog, const revision::Revision& revision) {
     Report report = lint_section(catalog, revision.upgrade, {revision.file, Direction::upgrade});
-    Catalog downgraded = catalog;
-    report.append(
-        lint_section(downgraded, revision.downgrade, {revision.file, Direction::downgrade})
-    );
+    catalog.try_out([&] {
+        report.append(
+            lint_section(catalog, revision.downgrade, {revision.file, Direction::downgrade})
+        );
+    });
     catalog.mark_in_use();
     return report;
 }

@@ -65,6 +65,7 @@ struct [[nodiscard]] Report {
     std::vector<Finding> findings;  ///< by line, then in the order of the vocabulary
     std::vector<UnusedAllowance> unused;
     std::vector<StatementLocks> locks;  ///< of lint_section only, in order; not of a revision
+    std::set<std::string> cascaded{};   ///< what the CASCADEs of upgrades drop, allowed or not
 
     [[nodiscard]] bool blocks() const noexcept;
     void append(Report other);

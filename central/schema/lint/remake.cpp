@@ -12,6 +12,11 @@ std::vector<std::string> constraints_of(Node node) {
     std::vector<std::string> result;
     for (const Node command : node["cmds"].items()) {
         const std::string name = command["def"]["conname"].text();
+        if (command["subtype"].text() == "AT_ColumnDefault") {
+            result.push_back(fmt::format(
+                "default {} on {}", command["name"].text(), relation_name(node["relation"])
+            ));
+        }
         if (command["subtype"].text() == "AT_AddConstraint" && !name.empty()) {
             result.push_back(
                 fmt::format("constraint {} on {}", name, relation_name(node["relation"]))

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/lint/dependents.hpp"
 #include "central/schema/lint/statement.hpp"
 #include "common/strings.hpp"
 
@@ -31,6 +32,23 @@ bool is_relation(std::string_view type) {
     return has_item(types, type);
 }
 
+void follow_rename(
+    Catalog& catalog, const std::string& word, const std::string& from, const std::string& to
+) {
+    if (word == "relation") {
+        catalog.rename_relation(from, to);
+        rename_uses(catalog, word, from, to);
+    } else if (word == "function") {
+        catalog.functions.rename(from, to);
+        rename_uses(catalog, word, from, to);
+    }
+    // A table is also a type.
+    if (word == "relation" || word == "type" || word == "domain") {
+        catalog.rename_type(from, to);
+        rename_uses(catalog, "type", from, to);
+    }
+}
+
 void rename_relation(Statement& s, Node node, const std::string& word) {
     const std::string from = relation_name(node["relation"]);
     const std::string to = in_schema_of(from, node["newname"].text());
@@ -45,8 +63,8 @@ void rename_relation(Statement& s, Node node, const std::string& word) {
             "SQL that uses the old name fails from now on"
         );
     }
-    s.catalog.relations.try_emplace(from, Relation{.complete = false});
-    s.catalog.rename_relation(from, to);
+    s.catalog.assume_relation(from);
+    follow_rename(s.catalog, "relation", from, to);
     if (s.transaction.locked.erase(from) > 0) {
         s.transaction.locked.insert(to);
     }
@@ -74,16 +92,16 @@ void rename_in_catalog(
         rename_in(each.computed_from);
         each.condition.rename_column(from, to);
     }
-    for (auto& each : catalog.indexes) {
-        if (each.second.table == table) {
-            std::replace(each.second.columns.begin(), each.second.columns.end(), from, to);
-            rename_in(each.second.also_reads);
+    for (const std::string& name : catalog.indexes.maybe_linked(table)) {
+        if (Index& index = catalog.indexes[name]; index.table == table) {
+            std::ranges::replace(index.columns, from, to);
+            rename_in(index.also_reads);
         }
     }
     std::ranges::replace(relation->partition_key, from, to);
     relation->bound.rename_column(from, to);
-    for (auto& entry : catalog.relations) {
-        for (Constraint& key : entry.second.constraints) {
+    for (const std::string& name : catalog.relations.maybe_linked("key " + table)) {
+        for (Constraint& key : catalog.relations[name].constraints) {
             if (key.references == table) {
                 std::ranges::replace(key.referenced_columns, from, to);
             }
@@ -105,6 +123,10 @@ void rename_column(Statement& s, Node node) {
             "the old one"
         );
     }
+    for (const Dependent& user : dependents_of_column(s.catalog, table, from)) {
+        user.uses->insert("column " + to);
+    }
+    s.gone_columns.emplace_back(table, from);
     rename_in_catalog(s.catalog, table, from, to);
     for (const std::string& child : s.catalog.descendants(table)) {
         rename_in_catalog(s.catalog, child, from, to);
@@ -115,12 +137,7 @@ void rename_internal(Statement& s, Node node, std::string_view type) {
     const std::string relation = relation_name(node["relation"]);
     const std::string to = node["newname"].text();
     if (type == "OBJECT_INDEX") {
-        const auto found = s.catalog.indexes.find(relation);
-        if (found != s.catalog.indexes.end()) {
-            Index moved = std::move(found->second);
-            s.catalog.indexes.erase(found);
-            s.catalog.indexes.insert_or_assign(in_schema_of(relation, to), std::move(moved));
-        }
+        s.catalog.indexes.rename(relation, in_schema_of(relation, to));
         return;
     }
     if (type == "OBJECT_TABCONSTRAINT") {
@@ -132,6 +149,10 @@ void rename_internal(Statement& s, Node node, std::string_view type) {
         }
     } else if (!relation.empty()) {
         s.lock(relation, Lock::access_exclusive);
+        auto& parts = s.catalog.assume_relation(relation).parts;
+        if (auto part = parts.extract(object_word(type) + " " + node["subname"].text())) {
+            parts[object_word(type) + " " + to] = std::move(part.mapped());
+        }
     }
 }
 
@@ -167,11 +188,9 @@ void judge_rename(Statement& s, Node node) {
         if (!fresh && !s.catalog.fresh_objects.contains(object)) {
             s.find(Hazard::breaks_clients, object, "SQL that uses the old name fails from now on");
         }
-        if (word == "type" || word == "domain") {
-            s.catalog.rename_type(
-                name_of(node), in_schema_of(name_of(node), node["newname"].text())
-            );
-        }
+        follow_rename(
+            s.catalog, word, name_of(node), in_schema_of(name_of(node), node["newname"].text())
+        );
     }
 }
 
@@ -180,9 +199,7 @@ void judge_set_schema(Statement& s, Node node) {
     const std::string word = object_word(type);
     const std::string name = name_of(node);
     const std::string moved = dotted({node["newschema"].text(), name.substr(name.rfind('.') + 1)});
-    if (word == "type" || word == "domain") {
-        s.catalog.rename_type(name, moved);
-    }
+    follow_rename(s.catalog, word, name, moved);
     if (is_relation(type)) {
         s.lock(name, Lock::access_exclusive);
     }
@@ -196,7 +213,7 @@ void judge_set_schema(Statement& s, Node node) {
         "existing SQL still looks for it in the old schema"
     );
     if (is_relation(type)) {
-        s.catalog.rename_relation(name, moved);
+        follow_rename(s.catalog, "relation", name, moved);
     }
 }
 

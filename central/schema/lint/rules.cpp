@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/lint/dependents.hpp"
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
 #include "central/schema/lint/transaction.hpp"
@@ -41,6 +42,9 @@ void change_policy(Statement& s, Node node) {
     const std::string object = fmt::format("policy {} on {}", node["policy_name"].text(), table);
     s.lock(table, Lock::access_exclusive);
     s.find(Hazard::access_change, object, "a policy decides who sees or writes which row");
+    s.catalog.assume_relation(table).parts["policy " + node["policy_name"].text()].uses.merge(
+        uses_in(node)
+    );
     s.catalog.fresh_objects.insert(object);
 }
 
@@ -111,6 +115,7 @@ void subscription(Statement& s, Node node) {
 }
 
 void create_range(Statement& s, Node node) {
+    s.catalog.derived_types[dotted(node["typeName"].strings())] = {false, uses_in(node["params"])};
     s.catalog.fresh_objects.insert("type " + dotted(node["typeName"].strings()));
 }
 
@@ -122,7 +127,7 @@ void create_enum(Statement& s, Node node) {
 }
 
 void create_composite(Statement& s, Node node) {
-    s.catalog.composite_types.insert(relation_name(node["typevar"]));
+    s.catalog.derived_types[relation_name(node["typevar"])] = {true, uses_in(node["coldeflist"])};
     s.catalog.fresh_objects.insert("type " + relation_name(node["typevar"]));
 }
 

@@ -36,6 +36,7 @@ struct TableLock {
 struct TransactionState {
     bool open = true;                   ///< a transaction block is open
     std::string stopped;                ///< table that nobody can read since then; empty: none
+    std::string referenced;             ///< existing table that an inline REFERENCES has locked
     std::set<std::string> locked;       ///< existing tables that nobody can write to
     bool locked_directly = false;       ///< at least one of them not only by a link
     std::set<std::string> unvalidated;  ///< "table constraint" added NOT VALID in it
@@ -96,7 +97,10 @@ class Statement {
 
     std::vector<Draft> drafts;
     std::vector<TableLock> locks;
-    std::string slow;  ///< empty: short
+    std::string slow;                ///< empty: short
+    std::set<std::string> cascaded;  ///< what its CASCADE drops, as findings name it
+    std::vector<std::pair<std::string, std::string>>
+        gone_columns;  ///< renamed or dropped, by table
 };
 
 /// Judges a statement by its kind and brings the catalog up to date.
@@ -144,6 +148,12 @@ void judge_create_function(Statement&, Node);
 void judge_create_trigger(Statement&, Node);
 void judge_create_rule(Statement&, Node);
 void judge_do(Statement&, Node);
+
+// For a DROP or a subcommand with CASCADE, before the object itself leaves the catalog.
+void judge_cascade(Statement&, const std::string& word, const std::vector<std::string>& names);
+void judge_table_cascade(Statement&, const std::string& table, Node command);
+/// For each of `gone_columns`, when the catalog is as after the whole section.
+void judge_function_bodies(Statement&, const std::string& table, const std::string& column);
 
 // Rows of tapline.settling_rules.
 [[nodiscard]] bool is_settling_rules(const std::string& table) noexcept;

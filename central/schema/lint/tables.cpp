@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "central/schema/lint/bounds.hpp"
+#include "central/schema/lint/dependents.hpp"
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
 #include "common/strings.hpp"
@@ -75,10 +76,12 @@ void add_elements(Statement& s, const std::string& table, Relation& relation, No
 /// Whether the name may mean a known table, under some search path.
 bool may_exist(const Catalog& catalog, Node table) {
     const std::string name = relation_name(table);
-    return std::ranges::any_of(catalog.relations, [&](const auto& entry) {
-        return entry.first == name || (!table["schemaname"] && entry.first.ends_with("." + name) &&
-                                       !entry.first.starts_with("tapline."));
-    });
+    const auto namesakes = catalog.relations.maybe_linked("name " + table["relname"].text());
+    return catalog.relations.contains(name) ||
+           std::ranges::any_of(namesakes, [&](const std::string& other) {
+               return !table["schemaname"] && other.ends_with("." + name) &&
+                      !other.starts_with("tapline.");
+           });
 }
 
 }  // namespace
@@ -109,6 +112,8 @@ Column read_column(Node definition) {
         }
         if (kind == "CONSTR_DEFAULT" || kind == "CONSTR_IDENTITY" || kind == "CONSTR_GENERATED") {
             column.has_default = column.has_default || !is_null_constant(each["raw_expr"]);
+            column.is_generated = kind == "CONSTR_GENERATED";
+            column.uses = uses_in(each["raw_expr"]);
         }
     }
     return column;
@@ -133,6 +138,8 @@ void judge_create_table(Statement& s, Node node) {
     Relation& relation = s.catalog.relations[name];
     relation.access_method = node["accessMethod"] ? node["accessMethod"].text() : "heap";
     relation.fresh = true;
+    relation.uses = uses_in(node["ofTypename"]);
+    relation.uses.merge(uses_in(node["partspec"]));
     relation.unlogged = node["relation"]["relpersistence"].text() == "u";
     for (const Node part : node["partspec"]["partParams"].items()) {
         relation.partition_key.push_back(part["name"].text());
@@ -164,6 +171,7 @@ void judge_create_table_as(Statement& s, Node node) {
     relation.large = !is_bounded_query(s.catalog, node["query"], scanned);
     if (node["objtype"].text() == "OBJECT_MATVIEW") {
         relation.kind = RelationKind::materialized_view;
+        relation.uses = uses_in(node["query"]);
     }
     s.catalog.relations[name] = std::move(relation);
 }
@@ -172,10 +180,11 @@ void judge_create_view(Statement& s, Node node) {
     const std::string name = relation_name(node["view"]);
     if (s.catalog.relation(name) != nullptr) {
         s.lock_view(name, Lock::access_exclusive);
-        return;
+    } else {
+        s.catalog.relations[name] =
+            Relation{.kind = RelationKind::view, .fresh = true, .complete = false};
     }
-    s.catalog.relations[name] =
-        Relation{.kind = RelationKind::view, .fresh = true, .complete = false};
+    s.catalog.relations[name].uses = uses_in(node["query"]);
 }
 
 }  // namespace tapline::lint

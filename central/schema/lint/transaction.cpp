@@ -23,6 +23,21 @@ bool is_table(const Catalog& catalog, const std::string& name) {
 
 void judge_slow(Statement& s) {
     const std::string& stopped = s.transaction.stopped;
+    if (const std::string& parent = s.transaction.referenced; !parent.empty() && !s.slow.empty()) {
+        // If the statement is blocked anyway, the parent's lock needs no allowance of its own.
+        const bool is_reported = !stopped.empty() || stops_writes(s.strongest());
+        s.find(
+            Hazard::blocks_writes,
+            "table " + parent,
+            fmt::format(
+                "REFERENCES has locked {}, so nobody can write to it during this slow statement",
+                parent
+            ),
+            "add the foreign key NOT VALID after the slow work, and validate it in a later "
+            "revision",
+            is_reported ? Severity::warn : Severity::block
+        );
+    }
     if (stopped.empty() || s.slow.empty() || s.has(Hazard::validate_in_same_transaction)) {
         return;
     }
@@ -40,23 +55,26 @@ void judge_many_tables(
     Statement& s, const std::set<std::string>& direct, const std::set<std::string>& all
 ) {
     TransactionState& state = s.transaction;
-    std::set<std::string> added;
-    std::set_difference(
-        all.begin(),
-        all.end(),
-        state.locked.begin(),
-        state.locked.end(),
-        std::inserter(added, added.begin())
-    );
+    std::set<std::string> added = all;
+    std::erase_if(added, [&state](const std::string& table) {
+        return state.locked.contains(table);
+    });
     // The tables that a new table refers to are one step too.
     const bool second_step = !state.locked.empty() && (state.locked_directly || !direct.empty());
     if (!added.empty() && (second_step || direct.size() > 1)) {
-        std::set<std::string> together = state.locked;
+        constexpr std::ptrdiff_t max_named = 20;
+        const auto named_end =
+            std::ranges::next(state.locked.begin(), max_named, state.locked.end());
+        std::set<std::string> together(state.locked.begin(), named_end);
         together.insert(all.begin(), all.end());
         s.find(
             Hazard::many_tables_locked,
             fmt::format("table {}", joined(added, ", table ")),
-            fmt::format("nobody can write to {} until the transaction ends", joined(together))
+            fmt::format(
+                "nobody can write to {}{} until the transaction ends",
+                joined(together),
+                named_end == state.locked.end() ? "" : " and others"
+            )
         );
     }
 }

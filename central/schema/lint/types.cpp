@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/lint/dependents.hpp"
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
 #include "common/strings.hpp"
@@ -118,6 +119,7 @@ void judge_create_domain(Statement& s, Node node) {
     for (const Node constraint : node["constraints"].items()) {
         add_domain_constraint(s.catalog, name, domain, constraint);
     }
+    domain.uses = uses_in(node["typeName"]);
     s.catalog.domains[name] = domain;
 }
 
@@ -128,7 +130,7 @@ void judge_domain(Statement& s, Node node) {
     const bool fresh = found != s.catalog.domains.end() && found->second.fresh;
     const bool adds = kind == "C" || kind == "O";
     if (found != s.catalog.domains.end()) {
-        Domain& domain = found->second;
+        Domain& domain = s.catalog.domains[name];
         if (domain.not_null && (kind == "O" || node["def"]["contype"].text() == "CONSTR_NOTNULL")) {
             return;
         }
@@ -156,19 +158,28 @@ void judge_domain(Statement& s, Node node) {
 }
 
 void set_volatility(Catalog& catalog, const std::string& function, bool steady) {
-    if (std::exchange(catalog.immutable_functions[function], steady) && !steady) {
+    if (!std::exchange(catalog.functions[function].is_volatile, !steady) && !steady) {
         // Any domain's default may call the function.
-        for (auto& entry : catalog.domains) {
-            entry.second.volatile_default = entry.second.has_default;
+        for (const auto& [name, domain] : catalog.domains) {
+            catalog.domains[name].volatile_default = domain.has_default;
         }
     }
 }
 
 void judge_create_function(Statement& s, Node node) {
     const std::string name = dotted(node["funcname"].strings());
-    const bool known = s.catalog.immutable_functions.contains(name);
+    const bool known = s.catalog.functions.contains(name);
+    Function& function = s.catalog.functions[name];
+    for (const char* part : {"parameters", "returnType", "sql_body"}) {
+        function.uses.merge(uses_in(node[part]));
+    }
+    std::string& body = function.bodies[node["parameters"].items().size()];
+    body.clear();
     bool steady = false;
     for (const Node each : node["options"].items()) {
+        if (each["defname"].text() == "as") {
+            body = joined(each["arg"]["items"].strings());
+        }
         if (each["defname"].text() == "volatility") {
             steady = each["arg"]["sval"].text() != "volatile";
         }
@@ -182,6 +193,8 @@ void judge_create_function(Statement& s, Node node) {
 void judge_create_trigger(Statement& s, Node node) {
     const std::string table = relation_name(node["relation"]);
     s.lock(table, Lock::share_row_exclusive);
+    s.catalog.assume_relation(table).parts["trigger " + node["trigname"].text()] = {
+        uses_in(node), node["args"].strings()};
     s.catalog.fresh_objects.insert(fmt::format("trigger {} on {}", node["trigname"].text(), table));
 }
 
@@ -194,6 +207,7 @@ void judge_create_rule(Statement& s, Node node) {
     if (node["instead"].flag() && !is_view && s.catalog.existing(table)) {
         s.find(Hazard::breaks_clients, object, "clients' writes behave differently from now on");
     }
+    s.catalog.assume_relation(table).parts["rule " + node["rulename"].text()] = {uses_in(node)};
     s.catalog.fresh_objects.insert(object);
 }
 

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/schema/lint/lint.hpp"
+#include "central/schema/lint/rekey_seal.hpp"
 #include "central/schema/rekey/conversion.hpp"
 #include "common/revision/digest.hpp"
 
@@ -14,9 +15,7 @@ namespace {
 
 /// A comment, so it isn't part of the digest that it names.
 std::string seal_of(const revision::Revision& revision) {
-    return fmt::format(
-        "-- Written by `rekey write` with the digest {}\n", revision::digest(revision)
-    );
+    return fmt::format("{}{}\n", lint::rekey_seal_prefix, revision::digest(revision));
 }
 
 std::string_view reason_to_allow(lint::Hazard hazard, Stage stage) {
