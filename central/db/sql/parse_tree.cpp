@@ -68,8 +68,9 @@ std::optional<SyntaxProblem> too_deep(const std::string& sql) {
             groups.resize(std::max<std::size_t>(groups.size() - 1, 1));
         } else if (deepens(token)) {
             ++nested;
+            chain = groups.back().chain_before;
         }
-        if (groups.size() - 1 > max_nesting || nested > max_nesting || chain > max_chain) {
+        if (groups.size() - 1 > max_nesting || nested > max_set_operations || chain > max_chain) {
             return SyntaxProblem{"it is nested too deep to be checked", token.offset};
         }
     }

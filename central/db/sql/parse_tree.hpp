@@ -98,7 +98,9 @@ class Tree {
     std::optional<SyntaxProblem> problem_;
 };
 
-/// Brackets inside each other, set operations and joins of one statement.
+/// Set operations and joins of one statement.
+inline constexpr std::size_t max_set_operations = 4'000;
+/// Brackets inside each other.
 inline constexpr std::size_t max_nesting = 1'000;
 /// Operators in a row without a comma between them.
 inline constexpr std::size_t max_chain = 20'000;

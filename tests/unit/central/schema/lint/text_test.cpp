@@ -57,7 +57,8 @@ TEST_CASE("Lint.WhatIsNestedTooDeepIsAFindingAndNoCrash") {
     CHECK(error(brackets(100'000)).starts_with("line 1 can't be parsed"));
     CHECK(error("SELECT 1" + repeated("+1", 9'000) + ";") == "no error");
     CHECK(error("SELECT 1" + repeated("+1", 300'000) + ";").starts_with("line 1 can't be parsed"));
-    CHECK(error("SELECT 1" + repeated(" UNION ALL SELECT 1, 2", 2'000) + ";")
+    CHECK(error("SELECT 1" + repeated(" UNION ALL SELECT 1, 2", 4'000) + ";") == "no error");
+    CHECK(error("SELECT 1" + repeated(" UNION ALL SELECT 1, 2", 4'001) + ";")
               .starts_with("line 1 can't be parsed"));
     CHECK(error("SELECT 1" + repeated("||f(1,1)", 3'000) + ";") == "no error");
     CHECK(error("SELECT 1" + repeated("||f(1,1)", 5'000) + ";").starts_with("line 1 can't be"));
