@@ -4,5 +4,5 @@ tapline_library(tapline_change SMALL
         impact/lock_limit.cpp impact/long_steps.cpp impact/money_unit.cpp impact/settling_impact.cpp
         kinds/phase_watch.cpp kinds/phases.cpp monitoring/health.cpp monitoring/matrix.cpp monitoring/watch.cpp
         notices/notice.cpp notices/sql_notices.cpp
-        kinds/key_conversion.cpp kinds/plain_change.cpp
+        impact/unplanned_drops.cpp kinds/key_conversion.cpp kinds/plain_change.cpp
     LINK tapline_rollback tapline_webhook PkgConfig::MD4C)

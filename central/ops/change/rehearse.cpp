@@ -8,6 +8,7 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/offline/replay.hpp"
 #include "central/ops/backup/sums.hpp"
+#include "central/ops/change/impact/unplanned_drops.hpp"
 #include "central/ops/change/kinds/change_kind.hpp"
 #include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/steps.hpp"
@@ -142,7 +143,9 @@ Rehearsal rehearse(const RehearsedCopy& copy) {
     write_stamp(copy.plan, copy.set, copy.run);
     const Before before{
         kind_of(copy.plan).rehearsal_sums(copy.run.connect), settling_rules(copy.run.connect)};
+    const std::string objects = list_droppable(copy.run.connect);
     const revision::RunReport report = measure_upgrade(copy);
+    refuse_unplanned_drops(copy.run.connect, objects, copy.plan, copy.set);
     for (const auto& step : report.steps) {
         result.steps.push_back({step.id, step.duration.count()});
     }

@@ -47,6 +47,15 @@ class Apply(ChangeCase):
         self.stage.cluster.rows("DELETE FROM system_states")
         self.assertEqual(self.expect(0, "closed")["change"], "c0001")
 
+    @begins_with(ChangeCase.is_backed_up)
+    def test_a_rehearsal_stops_at_a_drop_that_lint_cannot_see(self):
+        hidden = "DO $$ BEGIN EXECUTE 'ALTER TABLE beverages DROP ' || reverse('elyts'); END $$;"
+        others = ("ALTER TABLE beverages ALTER style DROP DEFAULT;\n"
+                  "ALTER TABLE kegs ADD style int;\nALTER TABLE kegs DROP style;\n")
+        self.commit(aaaa=revision("aaaa", BASE, others + hidden, "ALTER TABLE beverages ADD style varchar(50);"))
+        self.assertIn("name: table beverages column style", str(self.apply("--dir", self.files)))
+        self.assertEqual(self.heads(), [BASE])
+
     @only_long("change_gates.lint_stops_what_would_stop_the_bar")
     @begins_with(ChangeCase.is_backed_up)
     def test_neither_a_slow_rehearsal_nor_a_loss_of_data_passes_lint(self):
