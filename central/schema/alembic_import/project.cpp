@@ -238,7 +238,8 @@ void Project::fail(ErrorKind kind, const std::string& what, const std::string& r
         fmt::format("{} failed: {}", what, reason),
         fmt::format(
             "name the project's own Alembic with --alembic, and set the variables that it needs in "
-            "{}, such as FLASK_APP",
+            "{}, such as FLASK_APP. Variables that begin with PG or POSTGRES_ are withheld, so if "
+            "one holds its URL, name it with --url-variable",
             options_.directory.string()
         )
     );

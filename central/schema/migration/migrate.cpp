@@ -26,11 +26,12 @@ using revision::LineageSet;
 constexpr std::string_view has_app_version_sql = R"sql(
 SELECT to_regclass('public.alembic_version') IS NOT NULL
 )sql";
-// A version row that Alembic wrote has no entry in our log.
+// A version row that Alembic wrote has no entry in our log, except a stamp that found it there.
 constexpr std::string_view migrated_by_alembic_sql = R"sql(
 SELECT EXISTS (SELECT FROM public.alembic_version v WHERE NOT EXISTS (
     SELECT FROM tapline.revision_log l
-    WHERE l.lineage = 'app' AND l.action = 'upgrade' AND v.version_num = ANY (l.heads_after)))
+    WHERE l.lineage = 'app' AND v.version_num = ANY (l.heads_after)
+        AND (l.action = 'upgrade' OR v.version_num <> ALL (l.heads_before))))
 )sql";
 
 /// The bar's application may check the version at startup against files that lack the new id.
