@@ -295,7 +295,9 @@ void refuse_excluded_objects(
     const pg::Exclusions excluded = catalog::checked_exclusions(session);
     for (const auto& step : steps) {
         const auto& file = set[step.part].lineage.at(step.step.id);
-        for (const revision::Statement& statement : file.upgrade.statements) {
+        auto statements = file.upgrade.statements;
+        std::ranges::copy(file.downgrade.statements, std::back_inserter(statements));
+        for (const revision::Statement& statement : statements) {
             catalog::refuse_excluded_names(
                 session, excluded, file.id, sql::bind_keys(statement.text)
             );

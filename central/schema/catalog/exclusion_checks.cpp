@@ -33,26 +33,41 @@ WHERE 'tapline' IN (i.schema, f.pronamespace::regnamespace::text) OR i.identity 
 ORDER BY 1
 )sql";
 
-// $1 the excluded relations, $2 schemas or '', $3 names. A partition counts as its table.
-constexpr std::string_view excluded_among_sql = R"sql(
+// $1 the excluded objects, $2 schemas or '', $3 names. A partition counts as its table.
+constexpr std::string_view excluded_tables_sql = R"sql(
 SELECT DISTINCT pg_describe_object(c.tableoid, x.oid, 0)
 FROM unnest($1::oid[]) AS x (oid) JOIN pg_class c ON c.oid IN (x.oid, pg_partition_root(x.oid))
 JOIN pg_namespace n ON n.oid = c.relnamespace JOIN unnest($2::text[], $3::text[]) AS given (schema, name) ON given.name = c.relname
 WHERE given.schema = n.nspname OR given.schema = '' AND pg_table_is_visible(c.oid) ORDER BY 1
 )sql";
 
+// The same parameters. An extension may merely overload one of PostgreSQL's own names.
+constexpr std::string_view excluded_functions_sql = R"sql(
+SELECT min(pg_describe_object(p.tableoid, p.oid, 0))
+FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace JOIN unnest($2::text[], $3::text[]) AS given (schema, name) ON given.name = p.proname
+WHERE given.schema IN ('', n.nspname) GROUP BY given.schema, given.name HAVING bool_and(p.oid = ANY ($1::oid[])) ORDER BY 1
+)sql";
+
 std::vector<std::string> excluded_among(
-    pg::Session& session, const pg::Exclusions& excluded, const std::set<sql::Name>& tables
+    pg::Session& session, const pg::Exclusions& excluded, const sql::StatementInfo& used
 ) {
-    pg::ArrayBuilder schemas, names;
-    for (const sql::Name& table : tables) {
-        schemas.text(table.schema);
-        names.text(table.name);
-    }
-    return pg::first_column(session.query(excluded_among_sql, excluded.relations, schemas, names));
+    std::vector<std::string> found;
+    const auto add = [&](std::string_view query, const std::string& oids, const auto& candidates) {
+        pg::ArrayBuilder schemas, names;
+        for (const sql::Name& candidate : candidates) {
+            schemas.text(candidate.schema);
+            names.text(candidate.name);
+        }
+        for (const pg::Row row : session.query(query, oids, schemas, names)) {
+            found.emplace_back(row.text(0));
+        }
+    };
+    add(excluded_tables_sql, excluded.relations, used.tables());
+    add(excluded_functions_sql, excluded.objects, used.calls);
+    return found;
 }
 
-std::set<sql::Name> settling_tables(pg::Session& session) {
+sql::StatementInfo used_by_settling(pg::Session& session) {
     const bar::Situation situation = bar::inspect_schema(session);
     sql::StatementInfo sections;
     const auto fit = bar::usable(situation.rules, situation.schema);
@@ -61,14 +76,15 @@ std::set<sql::Name> settling_tables(pg::Session& session) {
             sections.add(bar::analysis_of(*section));
         }
     }
-    return sql::EffectResolver(session).resolve(sections).tables();
+    return sql::EffectResolver(session).resolve(sections);
 }
 
-std::set<sql::Name> named_relations(const std::string& statement) {
-    std::set<sql::Name> tables = sql::analyze(statement).tables();
+sql::StatementInfo named_objects(const std::string& statement) {
+    sql::StatementInfo named = sql::analyze(statement);
+    std::set<sql::Name>& tables = named.reads;
     const sql::Tree tree = sql::Tree::parse(statement);
     if (tree.problem()) {
-        return tables;
+        return named;
     }
     sql::walk(tree.statement(), [&tables](std::string_view, sql::Node node) {
         if (node["relname"]) {
@@ -81,7 +97,7 @@ std::set<sql::Name> named_relations(const std::string& statement) {
             tables.insert({name.size() > 1 ? name[name.size() - 2] : "", name.back()});
         }
     }
-    return tables;
+    return named;
 }
 
 }  // namespace
@@ -92,7 +108,7 @@ pg::Exclusions checked_exclusions(pg::Session& session) {
         return excluded;
     }
     std::vector<std::string> uses;
-    for (const std::string& table : excluded_among(session, excluded, settling_tables(session))) {
+    for (const std::string& table : excluded_among(session, excluded, used_by_settling(session))) {
         uses.push_back("settling uses " + table);
     }
     for (const pg::Row use :
@@ -119,7 +135,7 @@ void refuse_excluded_names(
 ) {
     if (!excluded.names.empty()) {
         revision::refuse_if_touched(
-            step, excluded_among(session, excluded, named_relations(statement))
+            step, excluded_among(session, excluded, named_objects(statement))
         );
     }
 }

@@ -121,8 +121,9 @@ class Hosted(ExistingBar):
         self.sql("CREATE ROLE till")
         self.config.write_text(self.config.read_text().replace("[change]\n", '[change]\napp_role = "till"\n'))
 
-        refused = self.apply(('DROP TABLE IF EXISTS "Shop.orders";', ""), code=3)
-        self.assertEqual(refused["error"]["kind"], "excluded_object")
+        drop = 'DROP TABLE IF EXISTS "Shop.orders";'
+        for sql in ((drop, ""), (NOTE[0], drop), ("SELECT pg_freespace('kegs', 0);", "")):
+            self.assertEqual(self.apply(sql, code=3)["error"]["kind"], "excluded_object")
         self.apply(NOTE)
         self.assertEqual(self.sql("SELECT has_table_privilege('till', 'kegs', 'UPDATE')"), [(True,)])
         self.pour()

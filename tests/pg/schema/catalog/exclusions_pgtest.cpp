@@ -42,7 +42,12 @@ CREATE TRIGGER x AFTER DELETE ON public.kegs EXECUTE FUNCTION other.f())sql");
 TEST_CASE("What tapline, settling or a kept object uses can't be excluded", "[exclude]") {
     const TestDatabase database;
     database.connect().run("CREATE TABLE public.a (); CREATE VIEW public.b AS TABLE public.a");
+    database.connect().run(R"sql(
+CREATE FUNCTION public.points() RETURNS int RETURN 1;
+CREATE FUNCTION public.award() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM points(); RETURN NULL; END';
+CREATE TRIGGER award AFTER INSERT ON public.pours EXECUTE FUNCTION public.award())sql");
     const std::pair<const char*, const char*> refusals[] = {
+        {"function points*", "settling uses function"},
         {"table public.pours", "settling uses"},
         {"trigger *", "tapline uses"},
         {"table alembic_version", "tapline uses"},
