@@ -1,6 +1,7 @@
 #include "central/ops/webhook/receiver.hpp"
 
 #include <cctype>
+#include <charconv>
 
 #include <boost/algorithm/string/replace.hpp>
 #include <fmt/format.h>
@@ -10,6 +11,7 @@
 #include "common/log.hpp"
 #include "common/row_hash.hpp"
 #include "common/strings.hpp"
+#include "common/wire/wire_value.hpp"
 
 namespace tapline::webhook {
 
@@ -54,14 +56,31 @@ bool has_cut_password(const Receiver& receiver) {
            (receiver.format == Format::ntfy || (!has_port && url.host == url.authority));
 }
 
+std::string percent_decoded(std::string text) {
+    for (std::size_t i = 0; i + 2 < text.size(); ++i) {
+        unsigned char byte = 0;
+        const char* const end = text.data() + i + 3;
+        if (text[i] == '%' && std::from_chars(&text[i + 1], end, byte, 16).ptr == end) {
+            text.replace(i, 3, 1, static_cast<char>(byte));
+        }
+    }
+    return text;
+}
+
 }  // namespace
 
 std::string without_url_secrets(std::string text, const std::string& url) {
     constexpr std::size_t shortest_secret = 4;
     const UrlParts parts = split_url(url);
     const std::size_t shown = may_have_cut_password(parts) ? 0 : parts.host.size();
-    const std::string secrets =
+    if (const std::size_t end = parts.authority.rfind('@'); end != std::string::npos) {
+        const std::string login = percent_decoded(parts.authority.substr(0, end));
+        boost::replace_all(text, wire::base64_encode(login), "***");
+        boost::replace_all(text, login.substr(login.find(':') + 1), "***");
+    }
+    std::string secrets =
         parts.authority.substr(0, parts.authority.size() - shown) + parts.rest + '/';
+    secrets += percent_decoded(secrets);
     std::string word;
     char before = '/';
     for (const char c : secrets) {

@@ -14,6 +14,12 @@ TEST_CASE("A password that cuts its URL short is refused and never shown", "[web
     CHECK_THAT(without_url_secrets("no host " + password, receiver.url), !Catch::Contains("81"));
 }
 
+TEST_CASE("A password is hidden in the forms that a receiver sees", "[webhook]") {
+    CHECK(without_url_secrets("bob:a/b@c", "http://bob:a%2Fb%40c@t.example/") == "bob:***");
+    CHECK(without_url_secrets("Ym9iOkh1bnRlcjIy", "http://bob:Hunter22@t.example/") == "***");
+    CHECK(without_url_secrets("x/token", "http://t.example/?key=x%2Ftoken%") == "x/***");
+}
+
 TEST_CASE("An @ elsewhere in a URL is accepted", "[webhook]") {
     const Receiver channel{Format::telegram, "https://t.example/bot1:x/send?chat_id=@staff"};
     const Receiver with_port{Format::json, "https://me:pw@t.example:8443/a@b"};
