@@ -34,8 +34,8 @@ std::string other_rollback_text(const Change& change) {
     if (only_installs_tapline(change.planned())) {
         return "run `tapline-central uninstall`";
     }
-    return "finish a half-done step with `change apply`, or correct the rows that stop the "
-           "downgrade, and run `change undo`; or fix forward (docs/runbooks/hotfix.md)";
+    return "correct the rows on which a step or its downgrade fails, finish a half-done step with "
+           "`change apply`, and run `change undo` (docs/hosted.md)";
 }
 
 }  // namespace
