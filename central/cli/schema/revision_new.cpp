@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/schema/draft_report.hpp"
+#include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/autogenerate/autogenerate.hpp"
 #include "central/schema/revision/lineages/revision_file.hpp"
@@ -28,6 +29,7 @@ struct NewOptions : RevisionOptions {
     std::string message;
     std::vector<std::string> labels;
     std::vector<std::string> depends_on;
+    std::vector<std::string> renames;
     std::string id;
     std::string phase = "expand";
     std::string irreversible;
@@ -77,8 +79,8 @@ void check_lineage_options(const NewOptions& options, bool is_journal) {
     const char* problem = nullptr;
     if (is_journal && drafts) {
         problem = "--autogenerate and --from work only for PostgreSQL; use --sql";
-    } else if (!drafts && (options.accept_proposals || options.no_renames)) {
-        problem = "--accept-proposals and --no-renames need --autogenerate or --from";
+    } else if (!drafts && (options.accept_proposals || options.no_renames || !options.renames.empty())) {
+        problem = "--accept-proposals, --rename and --no-renames need --autogenerate or --from";
     } else if (!is_journal && !options.requires_central.empty()) {
         problem = "--requires-central needs --lineage journal";
     } else if (!options.requires_journal.empty() && (is_journal || drafts || options.phase != "contract")) {
@@ -161,6 +163,18 @@ void write(const Context& context, const Destination& destination, const NewRevi
     print(context, described(destination, fresh, path), path + "\n");
 }
 
+draft::RenameAnswer ask_about_rename(const draft::RenamePair& pair) {
+    const std::optional<bool> answer = ask_yes_or_no(fmt::format(
+        "Was {} renamed to {}? [y/n, or Enter to decide later]",
+        pair.removed.description(),
+        pair.added.description()
+    ));
+    if (!answer) {
+        return draft::RenameAnswer::undecided;
+    }
+    return *answer ? draft::RenameAnswer::yes : draft::RenameAnswer::no;
+}
+
 void draft_and_write(
     const Context& context, const NewOptions& options, const Destination& destination
 ) {
@@ -179,7 +193,14 @@ void draft_and_write(
         draft(options, destination),
         !options.id.empty(),
         options.accept_proposals,
-        !options.no_renames};
+        {options.renames, !options.no_renames}};
+    if (!context.json && options.from != "-" && runs_at_terminal()) {
+        input.renames.ask = [&options](const draft::RenamePair& pair, draft::Consent needs) {
+            return options.accept_proposals && needs == draft::Consent::flag
+                       ? draft::RenameAnswer::undecided
+                       : ask_about_rename(pair);
+        };
+    }
     std::optional<pg::PrivateServer> server;
     const pg::ConnectOptions connect =
         options.from.empty() ? context.connect_options() : server_or_private(context, server);
@@ -190,11 +211,7 @@ void draft_and_write(
         const std::string path = (destination.directory / each.file.file.name).string();
         list.push_back(described(destination, each.file.revision, path));
     }
-    print(
-        context,
-        draft_json(result, std::move(list)),
-        draft_text(result, destination.directory, options.accept_proposals)
-    );
+    print(context, draft_json(result, std::move(list)), draft_text(result, destination.directory));
 }
 
 void merge(const Context& context, NewOptions& options) {
@@ -248,10 +265,20 @@ void add_draft_options(Command& command, NewOptions& options) {
     command.add_flag(
         "--accept-proposals",
         options.accept_proposals,
-        "draft: write out renames and drops, and allow what lint blocks"
+        "draft: write out the proposed drops, conversions and evident renames"
     );
+    command
+        .add_option(
+            "--rename",
+            options.renames,
+            "draft: a renamed table, type, TABLE.COLUMN or TYPE.VALUE; may be repeated"
+        )
+        ->type_name("OLD=NEW")
+        ->one_value_per_use();
     command.add_flag(
-        "--no-renames", options.no_renames, "draft: drop and create what looks renamed"
+        "--no-renames",
+        options.no_renames,
+        "draft: drop and create what looks renamed, except for --rename"
     );
 }
 

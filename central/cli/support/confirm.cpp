@@ -16,12 +16,19 @@ bool runs_at_terminal() {
     return ::isatty(STDIN_FILENO) != 0 && ::isatty(STDOUT_FILENO) != 0;
 }
 
-void require_yes(std::string_view question, std::string_view action) {
-    std::cout << question << " [y/N] " << std::flush;
+std::optional<bool> ask_yes_or_no(std::string_view prompt) {
+    std::cout << prompt << ' ' << std::flush;
     std::string answer;
     std::getline(std::cin, answer);
     answer = lower_case(trimmed(answer));
-    if (answer != "y" && answer != "yes") {
+    if (answer == "y" || answer == "yes" || answer == "n" || answer == "no") {
+        return answer.front() == 'y';
+    }
+    return std::nullopt;
+}
+
+void require_yes(std::string_view question, std::string_view action) {
+    if (ask_yes_or_no(fmt::format("{} [y/N]", question)) != true) {
         throw Error(
             ErrorKind::refused,
             "not_confirmed",

@@ -96,7 +96,8 @@ class Autogeneration {
             trial_ ? prove(chain_, *trial_, [this] { return trial_files(); }) : Proof();
         find_hazards();
         // A remaining difference must not comment out the steps that worked.
-        const OpenSteps open(chain_, input_.accept_proposals);
+        const OpenSteps open(chain_, input_.accept_proposals ? Consent::flag : Consent::given);
+        allow_hazards(chain_);
         for (const Problem& each : proof.differences) {
             StagePlan& last = each.direction == Direction::upgrade ? chain_.back() : chain_.front();
             last.section(each.direction)
@@ -113,7 +114,8 @@ class Autogeneration {
         try {
             trial_.emplace(destination, input_.first.revises, connect_, wanted_.owners);
         } catch (const Error& error) {
-            if (error.code() != "scratch_database" || input_.first.revises.empty()) {
+            if (error.code() != "scratch_database" || input_.first.revises.empty() ||
+                !input_.renames.stated.empty()) {
                 throw;
             }
             auto snapshot =
@@ -128,11 +130,10 @@ class Autogeneration {
     }
 
     Renamed renamed(const Schema& head) {
-        if (!input_.detect_renames) {
-            return {head};
+        if (trial_) {
+            return trial_->apply_renames(head, wanted_.schema, input_.renames);
         }
-        return trial_ ? trial_->apply_renames(head, wanted_.schema)
-                      : assume_renames(head, wanted_.schema);
+        return input_.renames.guesses ? assume_renames(head, wanted_.schema) : Renamed{head};
     }
 
     void choose_ids() {
@@ -147,7 +148,9 @@ class Autogeneration {
     }
 
     [[nodiscard]] std::vector<DraftFile> trial_files() const {
-        return compose_files(chain_, OpenSteps(chain_, true), FileForm::trial, input_.first, ids_);
+        return compose_files(
+            chain_, OpenSteps(chain_, Consent::answer), FileForm::trial, input_.first, ids_
+        );
     }
 
     void find_hazards() {
@@ -166,10 +169,9 @@ class Autogeneration {
     }
 
     std::vector<DraftedRevision> write(const OpenSteps& open) {
-        const FileForm form = input_.accept_proposals ? FileForm::accepted : FileForm::proposed;
         std::vector<DraftedRevision> revisions;
         std::vector<revision::SourceFile> sources;
-        for (DraftFile& file : compose_files(chain_, open, form, input_.first, ids_)) {
+        for (DraftFile& file : compose_files(chain_, open, FileForm::final, input_.first, ids_)) {
             sources.push_back(file.file);
             DraftedRevision drafted{std::move(file)};
             for (const Step& step : chain_[revisions.size()].upgrade.steps) {

@@ -16,7 +16,7 @@ struct AutogenerateInput {
     revision::NewRevision first;
     bool numbered_ids = false;  ///< Later files get the ids <first>_2, … instead of random ones.
     bool accept_proposals = false;
-    bool detect_renames = true;
+    RenameOptions renames{};
     bool is_private_server = false;  ///< The server exists only for this command.
 };
 

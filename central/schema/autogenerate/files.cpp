@@ -34,6 +34,9 @@ int line_count(std::string_view text) {
 std::string with_allow_lines(const Step& step, Direction direction) {
     std::vector<std::string> lines = split_at(step.sql, '\n');
     for (const lint::Finding& hazard : step.hazards) {
+        if (direction == Direction::upgrade && !step.allowed.contains(hazard.hazard)) {
+            continue;
+        }
         lines.at(static_cast<std::size_t>(hazard.line))
             .insert(
                 0,
@@ -90,8 +93,7 @@ class FileWriter {
 
   private:
     [[nodiscard]] std::string written_out(const Step& step, Direction direction) const {
-        if (form_ == FileForm::trial ||
-            (form_ == FileForm::proposed && direction == Direction::upgrade)) {
+        if (form_ == FileForm::trial) {
             return step.sql;
         }
         const std::string note =
@@ -123,9 +125,9 @@ std::vector<DraftFile> compose_files(
     const std::vector<std::string>& ids
 ) {
     const bool guarded =
-        form == FileForm::proposed && std::ranges::any_of(chain, [&](const StagePlan& stage) {
+        form == FileForm::final && std::ranges::any_of(chain, [&](const StagePlan& stage) {
             return std::ranges::any_of(stage.upgrade.steps, [&](const Step& step) {
-                return !step.decision.empty();
+                return !step.decision.empty() && open.contains(step.object, Direction::upgrade);
             });
         });
     std::vector<DraftFile> files;

@@ -21,8 +21,7 @@ struct DraftFile {
 
 enum class FileForm {
     trial,  ///< Only the SQL that can run, without `allow` lines.
-    proposed,
-    accepted,
+    final,
 };
 
 /// `first` has the headers of the first file, and `ids` has an id for each stage. Throws as

@@ -10,6 +10,13 @@
 
 namespace tapline::draft {
 
+/// What accepts a step's decision. Each includes those before it.
+enum class Consent {
+    given,   ///< The author has stated it already.
+    flag,    ///< --accept-proposals
+    answer,  ///< Only the author's word about this very step.
+};
+
 struct Step {
     std::string object;
     Kind kind = Kind::other;
@@ -23,6 +30,8 @@ struct Step {
     ObjectNames waits_for{};
     /// What lint blocks. Lines count from 0 within `sql`.
     std::vector<lint::Finding> hazards{};
+    std::set<lint::Hazard> allowed{};  ///< Those that get an `allow` line.
+    Consent consent = Consent::flag;
 };
 
 using Steps = std::vector<Step>;

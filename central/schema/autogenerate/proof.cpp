@@ -105,7 +105,7 @@ class Prover {
             corrections.count == max_corrections) {
             return false;
         }
-        const OpenSteps open(chain_, true);
+        const OpenSteps open(chain_, Consent::answer);
         const auto is_open = [&](const std::string& object) {
             return open.contains(object, direction);
         };
@@ -130,7 +130,7 @@ class Prover {
 
     void report(const Schema& reached, const Schema& target, Direction direction, Proof& proof)
         const {
-        const OpenSteps open(chain_, true);
+        const OpenSteps open(chain_, Consent::answer);
         for (const catalog::Finding& finding : catalog::compare(reached, target)) {
             if (!open.contains(finding.object, direction)) {
                 proof.differences.push_back(

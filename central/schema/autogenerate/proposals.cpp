@@ -1,14 +1,15 @@
 #include "central/schema/autogenerate/proposals.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 namespace tapline::draft {
 
-OpenSteps::OpenSteps(const Chain& chain, bool accept_decisions)
-    : accept_decisions_(accept_decisions) {
+OpenSteps::OpenSteps(const Chain& chain, Consent accepted) : accepted_(accepted) {
     for (const StagePlan& stage : chain) {
         for (const Step& step : stage.upgrade.steps) {
-            if (!step.problem.empty() || (!accept_decisions && !step.decision.empty())) {
+            if (!step.problem.empty() || (step.consent > accepted && !step.decision.empty())) {
                 upgrade_.emplace(step.object, step.object);
             }
         }
@@ -58,7 +59,7 @@ std::string OpenSteps::reason(const Step& step, revision::Direction direction) c
     if (!step.problem.empty()) {
         return step.problem;
     }
-    if (!accept_decisions_ && !step.decision.empty()) {
+    if (step.consent > accepted_ && !step.decision.empty()) {
         return step.decision;
     }
     const Causes& causes = direction == revision::Direction::upgrade ? upgrade_ : downgrade_;
@@ -66,6 +67,21 @@ std::string OpenSteps::reason(const Step& step, revision::Direction direction) c
     return cause == causes.end()
                ? ""
                : fmt::format("this step belongs to the decision about {}", cause->second);
+}
+
+void allow_hazards(Chain& chain) {
+    const OpenSteps proposed(chain, Consent::given);
+    for (StagePlan& stage : chain) {
+        const bool has_stated =
+            std::ranges::count(stage.upgrade.steps, Consent::given, &Step::consent) > 0;
+        for (Step& step : stage.upgrade.steps) {
+            if (proposed.contains(step.object, revision::Direction::upgrade)) {
+                step.allowed = {lint::Hazard::breaks_clients, lint::Hazard::data_loss};
+            } else if (has_stated && !step.renamed_to.empty()) {
+                step.allowed = {lint::Hazard::breaks_clients};
+            }
+        }
+    }
 }
 
 }  // namespace tapline::draft

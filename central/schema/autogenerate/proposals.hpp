@@ -12,7 +12,7 @@ namespace tapline::draft {
 /// object, and the steps that depend on it. A problem in a downgrade leaves the upgrades alone.
 class OpenSteps {
   public:
-    OpenSteps(const Chain& chain, bool accept_decisions);
+    OpenSteps(const Chain& chain, Consent accepted);
 
     [[nodiscard]] bool contains(const std::string& object, revision::Direction direction) const;
     /// The text of the step's DECIDE comment, or "" if the step is written out.
@@ -24,9 +24,13 @@ class OpenSteps {
 
     static void spread(Causes& causes, const Steps& steps, bool by_order);
 
-    bool accept_decisions_;
+    Consent accepted_;
     Causes upgrade_;
     Causes downgrade_;
 };
+
+/// Gives each stated or proposed step the allowances that accepting it implies. A long lock is left
+/// to the lock limit, and nobody means to accept a statement or a trigger that fails.
+void allow_hazards(Chain& chain);
 
 }  // namespace tapline::draft

@@ -1,65 +1,19 @@
 #include "central/schema/autogenerate/renames.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
 #include "central/schema/autogenerate/model/name.hpp"
-#include "central/schema/autogenerate/model/options.hpp"
 #include "central/schema/catalog/names.hpp"
+#include "common/error.hpp"
 #include "common/strings.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::draft {
 
 namespace {
-
-bool is_movable(const Schema& schema, const Node& node) {
-    return schema.at(node.object).of.empty() &&
-           (node.kind == Kind::table || node.kind == Kind::sequence || node.kind == Kind::type);
-}
-
-/// What must be equal for a move to another schema, or "" if the object isn't a candidate.
-std::string move_shape(const Schema& schema, const Node& node) {
-    const Word word = read_word(node.object);
-    return is_movable(schema, node) ? word.kind + " " + word.name : "";
-}
-
-/// What must be equal for a rename, or "" if the object isn't a candidate.
-std::string rename_shape(const Schema& schema, const Node& node) {
-    const Word word = read_word(node.object);
-    const catalog::Object& object = schema.at(node.object);
-    if (!object.follows.empty() && node.kind != Kind::index) {
-        return {};
-    }
-    ObjectNames shape;
-    const std::string definition = schema.value(node.object, "definition");
-    if (node.kind == Kind::table) {
-        for (const std::string& column : schema.columns_of(node.object)) {
-            shape.insert(read_word(column).part + " " + schema.value(column, "type"));
-        }
-    } else if (word.kind == "index") {
-        // The index's name stands between these two keywords.
-        const std::size_t table = std::min(find_keyword(definition, "ON"), definition.size());
-        shape.insert(
-            definition.substr(0, find_keyword(definition, "INDEX")) + definition.substr(table)
-        );
-    } else if (word.part_kind == "constraint") {
-        shape.insert(definition);
-    } else if (word.kind == "sequence") {
-        shape.insert(schema.value(node.object, "increment"));
-    } else if (node.kind == Kind::column) {
-        shape.insert(schema.value(node.object, "type"));
-    } else if (object.attributes.contains("values")) {
-        shape.insert(object.attributes.at("values"));
-    }
-    if (shape.empty()) {
-        return {};
-    }
-    for (const char* attribute : {"generated", "identity", "partition key", "partition bound"}) {
-        shape.insert(schema.value(node.object, attribute));
-    }
-    return joined({word.kind, word.schema, object.of, joined(shape, "\n")}, "\n");
-}
 
 std::string rename_sql(const Word& old, const Word& fresh) {
     const std::string alter = fmt::format("ALTER {} {}", upper_case(old.kind), old.sql());
@@ -72,186 +26,232 @@ std::string rename_sql(const Word& old, const Word& fresh) {
             identifier(fresh.part)
         );
     }
-    return old.schema == fresh.schema
-               ? fmt::format("{} RENAME TO {};", alter, identifier(fresh.name))
-               : fmt::format("{} SET SCHEMA {};", alter, identifier(fresh.schema));
+    if (old.schema == fresh.schema) {
+        return fmt::format("{} RENAME TO {};", alter, identifier(fresh.name));
+    }
+    Word moved = old;
+    moved.schema = fresh.schema;
+    return fmt::format("{} SET SCHEMA {};", alter, identifier(fresh.schema)) +
+           (old.name == fresh.name ? "" : "\n" + rename_sql(moved, fresh));
 }
 
-/// The length of the longest common substring of two objects' own names.
-std::size_t name_similarity(const Word& old, const Word& fresh) {
-    const std::string& left = old.part.empty() ? old.name : old.part;
-    const std::string& right = fresh.part.empty() ? fresh.name : fresh.part;
-    std::size_t length = 0;
-    for (std::size_t start = 0; start + length < left.size();) {
-        if (right.find(left.substr(start, length + 1)) == std::string::npos) {
-            ++start;
-        } else {
-            ++length;
-        }
-    }
-    return length;
+std::string rename_sql(const Renamable& old, const Renamable& fresh) {
+    const Word word = read_word(old.node.object);
+    return old.literal.empty()
+               ? rename_sql(word, read_word(fresh.node.object))
+               : fmt::format(
+                     "ALTER TYPE {} RENAME VALUE {} TO {};", word.sql(), old.literal, fresh.literal
+                 );
 }
 
-struct NamePair {
-    std::string removed;
-    std::string added;
-    std::size_t similarity = 0;
-
-    [[nodiscard]] bool competes_with(const NamePair& other) const {
-        return removed == other.removed || added == other.added;
+bool path_ends_with(std::string path, std::string typed) {
+    for (std::string* text : {&path, &typed}) {
+        std::erase_if(*text, [](char c) { return c == '"' || c == '\''; });
     }
-
-    /// Names share a few letters by chance, and often a suffix such as "_number".
-    [[nodiscard]] bool clearly_beats(const NamePair& other) const {
-        return similarity >= 3 && similarity >= 2 * other.similarity;
-    }
-};
-
-void name_other_candidates(
-    Rename& rename, const NamePair& best, const std::vector<NamePair>& pairs
-) {
-    ObjectNames others;
-    for (const NamePair& pair : pairs) {
-        const std::string& other = pair.removed == best.removed ? pair.added : pair.removed;
-        if (pair.competes_with(best) && other != best.added) {
-            others.insert(other);
-            if (!best.clearly_beats(pair)) {
-                rename.tied.insert(other);
-            }
-        }
-    }
-    if (!others.empty()) {
-        rename.step.decision += ". Other candidates: " + joined(others);
-    }
-    if (!rename.tied.empty()) {
-        rename.step.problem = fmt::format(
-            "it may have been renamed to {}, but there are other candidates ({}): choose by hand, "
-            "or use --no-renames",
-            best.added,
-            joined(rename.tied)
-        );
-    }
+    return ('.' + path).ends_with('.' + typed);
 }
+
+std::string rename_option(const RenamePair& pair) {
+    const bool moves = pair.removed.container != pair.added.container;
+    const std::string text =
+        pair.removed.path() + '=' + (moves ? pair.added.path() : pair.added.name);
+    return "--rename " + in_shell_quotes(text);
+}
+
+[[noreturn]] void refuse_rename(const std::string& stated, const std::string& why) {
+    throw Error(
+        ErrorKind::usage,
+        "bad_rename",
+        fmt::format("--rename {}: {}", stated, why),
+        "write OLD=NEW for a table or type, TABLE.OLD=NEW for a column, or TYPE.OLD=NEW for a "
+        "value. If NEW is still taken, free it in an earlier draft"
+    );
+}
+
+/// Each kind's renames can make the shapes of the next equal.
+constexpr Kind renaming_order[] = {Kind::type, Kind::table, Kind::sequence, Kind::column};
 
 class RenameFinder {
   public:
-    RenameFinder(const Schema& from, const Schema& to) : from_(from), to_(to) {}
+    /// `from` may change between rounds.
+    RenameFinder(const Schema& from, const Schema& to, const RenameOptions& options)
+        : from_(from), to_(to), options_(options), pending_(options.stated) {}
 
-    std::vector<Rename> run() {
-        pair_by(move_shape);
-        pair_by(rename_shape);
-        for (const auto& [name, object] : from_.objects) {
-            rename_labels(name);
+    /// No pair is returned twice, so the rounds come to an end.
+    std::vector<Rename> next_round() {
+        std::erase_if(pending_, [this](const std::string& stated) { return add_stated(stated); });
+        if (options_.guesses && renames_.empty()) {
+            const std::vector<RenamePair> pairs = likely_pairs(from_, to_);
+            for (const Kind kind : renaming_order) {
+                if (renames_.empty()) {
+                    add_guesses(pairs, kind);
+                }
+            }
         }
+        if (renames_.empty() && (options_.guesses || !options_.stated.empty())) {
+            add_dataless();
+        }
+        if (renames_.empty() && !pending_.empty()) {
+            refuse_rename(
+                pending_.front(), "the revisions must have OLD, and only the wanted schema NEW"
+            );
+        }
+        return std::exchange(renames_, {});
+    }
+
+    std::vector<Rename> all_of_same_shape() {
+        names_option_ = false;
+        std::vector<RenamePair> pairs = likely_pairs(from_, to_);
+        std::erase_if(pairs, [](const RenamePair& pair) { return !pair.has_same_shape; });
+        for (const Kind kind : renaming_order) {
+            add_guesses(pairs, kind);
+        }
+        add_dataless();
         return std::move(renames_);
     }
 
   private:
-    using Shape = std::string (*)(const Schema&, const Node&);
-    using Candidates = std::map<std::string, std::vector<std::string>>;
-
-    [[nodiscard]] Candidates only_in(const Schema& schema, const Schema& other, Shape shape) const {
-        Candidates candidates;
-        for (const auto& [name, object] : schema.objects) {
-            if (!other.has(name) && !paired_.contains(name)) {
-                candidates[shape(schema, node_of(schema, name))].push_back(name);
-            }
-        }
-        candidates.erase("");
-        for (auto& each : candidates) {
-            std::ranges::stable_sort(each.second, {}, [&](const std::string& name) {
-                return schema.position_of(name);
-            });
-        }
-        return candidates;
+    /// A column's table may be given by its old or its new name.
+    [[nodiscard]] std::vector<Renamable> named(std::vector<Renamable> all, const std::string& typed)
+        const {
+        std::erase_if(all, [&](const Renamable& each) {
+            const auto former = former_paths_.find(each.container);
+            return !path_ends_with(each.path(), typed) &&
+                   (former == former_paths_.end() ||
+                    !path_ends_with(former->second + '.' + each.name, typed));
+        });
+        return all;
     }
 
-    void pair_by(Shape shape) {
-        Candidates added = only_in(to_, from_, shape);
-        for (const auto& [key, removed] : only_in(from_, to_, shape)) {
-            if (holds_data(node_of(from_, removed.front()))) {
-                pair_by_name(removed, added[key]);
+    bool add_stated(const std::string& stated) {
+        const std::size_t equals = stated.find('=');
+        if (equals == std::string::npos) {
+            refuse_rename(stated, "the = is missing");
+        }
+        std::vector<RenamePair> pairs;
+        std::vector<std::string> choices;
+        const auto added = named(renamables(to_, from_), stated.substr(equals + 1));
+        for (const Renamable& old : named(renamables(from_), stated.substr(0, equals))) {
+            for (const Renamable& fresh : added) {
+                if (old.can_become(fresh)) {
+                    pairs.push_back({old, fresh});
+                    choices.push_back(rename_option(pairs.back()));
+                }
+            }
+        }
+        if (pairs.size() > 1) {
+            refuse_rename(stated, "it could mean " + first_few(choices, 3));
+        }
+        if (!pairs.empty()) {
+            add(pairs.front(), Consent::given);
+        }
+        return !pairs.empty();
+    }
+
+    void add_guesses(std::vector<RenamePair> pairs, Kind kind) {
+        std::erase_if(pairs, [kind](const auto& pair) { return pair.removed.node.kind != kind; });
+        while (!pairs.empty()) {
+            const RenamePair best = pairs.front();
+            pairs.erase(pairs.begin());
+            if (!is_first_offer(best)) {
                 continue;
             }
-            for (std::size_t i = 0; i < std::min(removed.size(), added[key].size()); ++i) {
-                add(node_of(from_, removed[i]), added[key][i]);
+            const bool is_evident = best.has_same_shape && best.names == NameLikeness::equivalent &&
+                                    std::ranges::none_of(pairs, [&best](const RenamePair& pair) {
+                                        return pair.competes_with(best) && pair.names == best.names;
+                                    });
+            const Consent needs = is_evident ? Consent::flag : Consent::answer;
+            const auto answer = options_.ask ? options_.ask(best, needs) : RenameAnswer::undecided;
+            if (answer == RenameAnswer::no) {
+                continue;
             }
-        }
-    }
-
-    [[nodiscard]] bool holds_data(const Node& node) const {
-        return node.kind == Kind::column || is_movable(from_, node);
-    }
-
-    void pair_by_name(
-        const std::vector<std::string>& removed, const std::vector<std::string>& added
-    ) {
-        std::vector<NamePair> pairs;
-        for (const std::string& old : removed) {
-            for (const std::string& fresh : added) {
-                pairs.push_back({old, fresh, name_similarity(read_word(old), read_word(fresh))});
-            }
-        }
-        while (!pairs.empty()) {
-            const NamePair best = *std::ranges::max_element(pairs, {}, &NamePair::similarity);
-            add(node_of(from_, best.removed), best.added);
+            add(best, answer == RenameAnswer::yes ? Consent::given : needs);
             name_other_candidates(renames_.back(), best, pairs);
-            std::erase_if(pairs, [&](const NamePair& pair) { return pair.competes_with(best); });
+            std::erase_if(pairs, [&best](const auto& pair) { return pair.competes_with(best); });
         }
     }
 
-    void add(const Node& node, const std::string& target) {
-        const Word old = read_word(node.object);
-        const Word fresh = read_word(target);
-        const std::string schema = "schema " + catalog::quoted(fresh.schema);
-        if (to_.has(schema) && !from_.has(schema) && paired_.insert(schema).second) {
-            const std::string rest = fmt::format(" SCHEMA {};", identifier(fresh.schema));
+    static void name_other_candidates(
+        Rename& rename, const RenamePair& best, const std::vector<RenamePair>& pairs
+    ) {
+        std::vector<std::string> others;
+        for (const RenamePair& pair : pairs) {
+            if (rename.step.consent == Consent::answer && pair.competes_with(best)) {
+                const Renamable& other = pair.removed == best.removed ? pair.added : pair.removed;
+                others.push_back(other.description());
+                rename.tied.insert(other.node.object);
+            }
+        }
+        rename.step.decision += others.empty() ? "" : ". Other candidates: " + first_few(others, 5);
+    }
+
+    using ByShape = std::map<std::string, std::vector<Node>>;
+
+    static ByShape dataless_only_in(const Schema& schema, const Schema& other) {
+        ByShape nodes;
+        for (const auto& [name, object] : schema.objects) {
+            if (!other.has(name) && !holds_data(schema, node_of(schema, name))) {
+                nodes[rename_shape(schema, node_of(schema, name))].push_back(node_of(schema, name));
+            }
+        }
+        nodes.erase("");
+        return nodes;
+    }
+
+    /// Indexes, constraints and the sequences of columns need no decision.
+    void add_dataless() {
+        ByShape added = dataless_only_in(to_, from_);
+        for (const auto& [shape, removed] : dataless_only_in(from_, to_)) {
+            for (std::size_t i = 0; i < std::min(removed.size(), added[shape].size()); ++i) {
+                const RenamePair pair{{removed[i], "", ""}, {added[shape][i], "", ""}};
+                if (is_first_offer(pair)) {
+                    add(pair, Consent::flag);
+                    renames_.back().step.decision.clear();
+                }
+            }
+        }
+    }
+
+    bool is_first_offer(const RenamePair& pair) {
+        return offered_.insert(rename_sql(pair.removed, pair.added)).second;
+    }
+
+    void add(const RenamePair& pair, Consent consent) {
+        const Node& node = pair.removed.node;
+        const std::string home = read_word(pair.added.node.object).schema;
+        const std::string schema = "schema " + catalog::quoted(home);
+        if (to_.has(schema) && !from_.has(schema) && offered_.insert(schema).second) {
+            const std::string rest = fmt::format(" SCHEMA {};", identifier(home));
             renames_.push_back(
                 {{schema, Kind::schema, Action::create, "CREATE" + rest}, "DROP" + rest}
             );
         }
-        Step step{node.object, node.kind, Action::alter, rename_sql(old, fresh)};
-        step.renamed_to = target;
+        Step step{node.object, node.kind, Action::alter, rename_sql(pair.removed, pair.added)};
+        step.renamed_to = pair.added.node.object;
         const std::string& container = from_.at(node.object).of;
         step.uses = {container, from_.at(container).of};
-        if (holds_data(node)) {
-            step.decision = fmt::format(
-                "the wanted schema has {} instead: decide whether this is a rename, which keeps "
-                "the data but breaks clients that use the old name",
-                target
-            );
+        step.consent = consent;
+        step.decision = fmt::format(
+            "the wanted schema has {} instead{}: a rename keeps the data, but breaks clients that "
+            "use the old name",
+            pair.added.description(),
+            pair.removed.literal.empty() ? "" : " of " + pair.removed.literal
+        );
+        if (consent == Consent::answer && names_option_) {
+            step.decision +=
+                ". If it is one, say " + rename_option(pair) + "; if not, --no-renames";
         }
-        paired_.insert({node.object, target});
-        renames_.push_back({std::move(step), rename_sql(fresh, old)});
-    }
-
-    void rename_labels(const std::string& type) {
-        const std::vector<std::string> old = split_list(from_.value(type, "values"));
-        const std::vector<std::string> fresh = split_list(to_.value(type, "values"));
-        for (std::size_t i = 0; old.size() == fresh.size() && i < old.size(); ++i) {
-            if (has_item(fresh, old[i]) || has_item(old, fresh[i])) {
-                continue;
-            }
-            const auto sql = [&](const std::string& label, const std::string& new_label) {
-                return fmt::format(
-                    "ALTER TYPE {} RENAME VALUE {} TO {};", read_word(type).sql(), label, new_label
-                );
-            };
-            Step step{type, Kind::type, Action::alter, sql(old[i], fresh[i])};
-            step.renamed_to = type;
-            step.decision = fmt::format(
-                "{} has taken the place of {}: decide whether this is a rename, which changes "
-                "every row that has the value",
-                fresh[i],
-                old[i]
-            );
-            renames_.push_back({std::move(step), sql(fresh[i], old[i])});
-        }
+        former_paths_[pair.added.path()] = pair.removed.path();
+        renames_.push_back({std::move(step), rename_sql(pair.added, pair.removed)});
     }
 
     const Schema& from_;
     const Schema& to_;
-    ObjectNames paired_;
+    const RenameOptions& options_;
+    std::vector<std::string> pending_;
+    bool names_option_ = true;
+    std::set<std::string> offered_;
+    std::map<std::string, std::string> former_paths_;
     std::vector<Rename> renames_;
 };
 
@@ -264,12 +264,20 @@ bool is_or_belongs_to(
 
 }  // namespace
 
-std::vector<Rename> find_renames(const Schema& from, const Schema& to) {
-    return RenameFinder(from, to).run();
+Renamed find_renames(
+    const Schema& from, const Schema& to, const RenameOptions& options, const ApplyRenames& apply
+) {
+    Renamed result{from};
+    RenameFinder finder(result.schema, to, options);
+    for (auto round = finder.next_round(); !round.empty(); round = finder.next_round()) {
+        result.schema = apply(round);
+        result.renames.insert(result.renames.end(), round.begin(), round.end());
+    }
+    return result;
 }
 
 Renamed assume_renames(const Schema& from, const Schema& to) {
-    Renamed result{from, find_renames(from, to)};
+    Renamed result{from, RenameFinder(from, to, {}).all_of_same_shape()};
     for (const Rename& rename : result.renames) {
         const Step& step = rename.step;
         std::erase_if(result.schema.objects, [&](const auto& each) {

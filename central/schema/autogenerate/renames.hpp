@@ -1,10 +1,12 @@
-// Pairs removed objects with new ones of the same shape, which may be renames. Pure.
+// Turns stated and likely renames into steps. Pure, except for the questions that it asks.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
 #include "central/schema/autogenerate/plan.hpp"
+#include "central/schema/autogenerate/rename_pairs.hpp"
 
 namespace tapline::draft {
 
@@ -20,10 +22,25 @@ struct Renamed {
     std::vector<Rename> renames{};
 };
 
-/// Applying them can reveal more, such as the primary key of a renamed table.
-[[nodiscard]] std::vector<Rename> find_renames(const Schema& from, const Schema& to);
+enum class RenameAnswer { undecided, yes, no };
 
-/// Estimates the effect of the renames, for when no database can show it.
+struct RenameOptions {
+    std::vector<std::string> stated{};  ///< Each is "OLD=NEW".
+    bool guesses = true;
+    /// May be empty. `needs` is what would accept the pair without an answer.
+    std::function<RenameAnswer(const RenamePair& pair, Consent needs)> ask{};
+};
+
+/// Applies renames to a database, removes those that fail from the list, and returns the schema.
+using ApplyRenames = std::function<Schema(std::vector<Rename>&)>;
+
+/// Works in rounds, because a table's columns can be paired only after the table. Throws
+/// Error{usage, "bad_rename"} unless each stated rename fits exactly one pair and can be applied.
+[[nodiscard]] Renamed find_renames(
+    const Schema& from, const Schema& to, const RenameOptions& options, const ApplyRenames& apply
+);
+
+/// Estimates the effect of the renames without a second change, for when no database can show it.
 [[nodiscard]] Renamed assume_renames(const Schema& from, const Schema& to);
 
 }  // namespace tapline::draft

@@ -91,7 +91,7 @@ std::vector<Item> repair_items(
             }
         }
     }
-    const OpenSteps open(chain, false);
+    const OpenSteps open(chain, Consent::given);
     std::vector<Item> items;
     for (const StagePlan& stage : chain) {
         for (const Step& step : stage.upgrade.steps) {

@@ -217,7 +217,6 @@ Chain plan_chain(
     for (auto rename = renamed.renames.rbegin(); rename != renamed.renames.rend(); ++rename) {
         main.upgrade.steps.insert(main.upgrade.steps.begin(), rename->step);
         main.downgrade.steps.emplace_back(rename->step).sql = rename->undo_sql;
-        main.downgrade.steps.back().problem.clear();
     }
     // No candidate of an ambiguous rename is dropped or created until the author has chosen.
     for (const Rename& rename : renamed.renames) {

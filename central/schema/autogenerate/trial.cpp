@@ -79,12 +79,21 @@ Schema Trial::with_dependencies(Schema schema) {
     return schema;
 }
 
-bool Trial::try_sql(const std::string& sql) {
+bool Trial::try_rename(const Step& step) {
     try {
-        runner_->session().run(sql);
+        runner_->session().run(step.sql);
     } catch (const Error& error) {
         if (error.kind() == ErrorKind::unreachable) {
             throw;
+        }
+        if (step.consent == Consent::given) {
+            throw Error(
+                ErrorKind::usage,
+                "bad_rename",
+                step.object + " can't become " + step.renamed_to + ": " + error.what(),
+                "rename each object once. If the new name is still taken, free it in an earlier "
+                "draft"
+            );
         }
         return false;
     }
@@ -92,24 +101,14 @@ bool Trial::try_sql(const std::string& sql) {
     return true;
 }
 
-Renamed Trial::apply_renames(const Schema& head, const Schema& wanted) {
-    // A type, a table that uses it, the table's column, and that column's index.
-    constexpr int max_rounds = 4;
-    Renamed result{head};
-    for (int round = 0; round < max_rounds; ++round) {
-        const std::size_t count = result.renames.size();
-        for (Rename& rename : find_renames(result.schema, wanted)) {
-            // If the new name is still taken, the object is dropped and created instead.
-            if (try_sql(rename.step.sql)) {
-                result.renames.push_back(std::move(rename));
-            }
-        }
-        if (result.renames.size() == count) {
-            break;
-        }
-        result.schema = with_dependencies(read());
-    }
-    return result;
+Renamed Trial::apply_renames(
+    const Schema& head, const Schema& wanted, const RenameOptions& options
+) {
+    return find_renames(head, wanted, options, [this](std::vector<Rename>& renames) {
+        // If the new name is still taken, the object is dropped and created instead.
+        std::erase_if(renames, [this](const Rename& rename) { return !try_rename(rename.step); });
+        return with_dependencies(read());
+    });
 }
 
 }  // namespace tapline::draft

@@ -39,10 +39,12 @@ class Trial {
     [[nodiscard]] Schema with_dependencies(Schema schema);
 
     /// Applies the likely renames, to see how PostgreSQL prints all other definitions afterwards.
-    [[nodiscard]] Renamed apply_renames(const Schema& head, const Schema& wanted);
+    [[nodiscard]] Renamed apply_renames(
+        const Schema& head, const Schema& wanted, const RenameOptions& options
+    );
 
   private:
-    bool try_sql(const std::string& sql);
+    bool try_rename(const Step& step);
 
     const revision::Destination& destination_;
     std::vector<std::string> parents_;

@@ -96,7 +96,7 @@ draft::DraftFile compose_in_place(const draft::Chain& chain, const revision::New
             }
         }
     }
-    const draft::OpenSteps open(chain, true);
+    const draft::OpenSteps open(chain, draft::Consent::answer);
     return draft::compose_files(chain, open, draft::FileForm::trial, headers, {headers.id}).front();
 }
 

@@ -1,43 +1,15 @@
 """What a draft leaves to its author, and what it says when its trial fails."""
 # ctest: quick pg18
 
-import json
 import pathlib
 import re
-import subprocess
-import tempfile
 import unittest
 
-from lab.cluster import Cluster
+from lab.drafts import START, DraftCase, allow_findings
 from lab.long_run import only_long
-from lab.programs import clean_environment, program
-
-START = "-- start\n-- Revision ID: start\n-- Revises:\n\n-- tapline: upgrade\n{}\n-- tapline: downgrade\n"
 
 
-class DraftDecisions(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster())
-
-    def setUp(self):
-        self.cluster.rows("DROP DATABASE IF EXISTS bar WITH (FORCE)", database="postgres")
-        self.cluster.create_database()
-        self.revisions = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-
-    def central(self, *arguments, code=0, stdin=""):
-        done = subprocess.run(
-            [program("tapline-central"), *arguments, "--dir", self.revisions, "--json"], input=stdin,
-            env=clean_environment({"DATABASE_URL": self.cluster.url()}), capture_output=True, text=True, timeout=300)
-        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
-        return json.loads(done.stdout)
-
-    def draft(self, before, after, *flags):
-        (self.revisions / "start.sql").write_text(START.format(before))
-        report = self.central("revision", "-m", "x", "--rev-id", "draft", "--from", "-", *flags, stdin=after)
-        self.file = pathlib.Path(report["revisions"][0]["file"])
-        return report
-
+class DraftDecisions(DraftCase):
     def test_a_rename_stays_open_until_it_is_uncommented_and_keeps_the_values(self):
         schema = "CREATE TABLE mugs ({0} int PRIMARY KEY); CREATE VIEW sizes AS SELECT {0} FROM mugs;"
         self.assertTrue(self.draft(schema.format("ml"), schema.format("size"))["proven"])
@@ -90,7 +62,7 @@ class DraftDecisions(unittest.TestCase):
         schema = ("CREATE TABLE mugs (ml {0}); CREATE MATERIALIZED VIEW same AS SELECT 1 {1};"
                   "CREATE MATERIALIZED VIEW recreated AS SELECT ml FROM mugs WITH NO DATA;")
         after = schema.format("bigint", "WITH NO DATA") + "CREATE MATERIALIZED VIEW added AS SELECT 1 WITH NO DATA;"
-        self.assertTrue(self.draft(schema.format("int", ""), after, "--accept-proposals")["proven"])
+        self.assertTrue(self.draft_and_allow(schema.format("int", ""), after)["proven"])
         for command in ("upgrade", "downgrade start --discard-rows"):
             self.central(*command.split())
             self.assertEqual(self.cluster.rows("SELECT matviewname FROM pg_matviews WHERE NOT ispopulated"), [])
@@ -101,10 +73,9 @@ class DraftDecisions(unittest.TestCase):
                 f"""CREATE TABLE "{name}_{low}_{high}" PARTITION OF {name} FOR VALUES FROM ('{low}') TO ('{high}');"""
                 for low, high in zip(bounds, bounds[1:]))
 
-        self.draft(table("mugs", "int", 0, 100) + table("days", "date", "2026-01-01", "2026-02-01")
-                   + "INSERT INTO mugs VALUES (1), (70); INSERT INTO days VALUES ('2026-01-05');",
-                   table("mugs", "int", 0, 50, 100) + table("days", "date", "2026-12-01", "2027-01-01"),
-                   "--accept-proposals")
+        self.draft_and_allow(table("mugs", "int", 0, 100) + table("days", "date", "2026-01-01", "2026-02-01")
+                             + "INSERT INTO mugs VALUES (1), (70); INSERT INTO days VALUES ('2026-01-05');",
+                             table("mugs", "int", 0, 50, 100) + table("days", "date", "2026-12-01", "2027-01-01"))
         for command in ("upgrade", "downgrade start --discard-rows"):
             self.central(*command.split())
             self.assertEqual(self.cluster.one("SELECT sum(k) FROM mugs"), 71)
@@ -144,7 +115,8 @@ class DraftDecisions(unittest.TestCase):
         wanted = re.sub(r"(?s)(CREATE TABLE kegs .*?);",
                         r"\1 PARTITION BY LIST (keg_id); CREATE TABLE all_kegs PARTITION OF kegs DEFAULT;",
                         baseline.split("-- tapline: downgrade")[0].split("-- tapline: upgrade")[1])
-        self.central("revision", "-m", "x", "--from", "-", "--accept-proposals", stdin=wanted)
+        report = self.central("revision", "-m", "x", "--from", "-", "--accept-proposals", stdin=wanted)
+        allow_findings(report, self.revisions)
         for command in ("upgrade", "downgrade 0001_m1_baseline --discard-rows"):
             self.central(*command.split())
             self.assertEqual(self.cluster.rows(history), before)

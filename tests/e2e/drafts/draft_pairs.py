@@ -15,6 +15,7 @@ import tempfile
 import unittest
 
 from lab.cluster import Cluster, server_programs
+from lab.drafts import START, allow_findings
 from lab.long_run import LONG
 from lab.programs import clean_environment, must, program
 from lab.schema_pairs import ROLES, ROWS, describe_changes, schema_pair
@@ -22,7 +23,6 @@ from lab.schema_pairs import ROLES, ROWS, describe_changes, schema_pair
 # The three seeds of the short run include a partitioned table that is recreated with its rows.
 FIRST_SEED = int(os.environ.get("TAPLINE_TEST_SEED", 12))
 PAIRS = int(os.environ.get("TAPLINE_TEST_PAIRS", 40 if LONG else 3))
-START = "-- start\n-- Revision ID: start\n-- Revises:\n\n-- tapline: upgrade\n{}-- tapline: downgrade\n"
 
 
 def sorted_lines(text):
@@ -99,6 +99,7 @@ class DraftPairs(unittest.TestCase):
         report = json.loads(self.central("revision", "-m", "pair", "--rev-id", "draft", "--json",
                                          "--from", directory / "wanted.sql", "--accept-proposals"))
         self.assertTrue(report["proven"], report["remaining"])
+        allow_findings(report, self.revisions)
         if report["revisions"]:
             self.central("lint", *(revision["id"] for revision in report["revisions"]))
         # A downgrade that recreates a table needs --discard-rows, although it must keep the rows.

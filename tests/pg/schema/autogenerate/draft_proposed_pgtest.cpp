@@ -108,13 +108,13 @@ const Proposal cases[] = {
      "type mood",
      "CREATE TYPE public.mood AS ENUM ('sad');"},
     {"a renamed column",
-     "ALTER TABLE guests RENAME level TO grade",
+     "ALTER TABLE guests RENAME level TO guest_level",
      "table guests column level",
-     "ALTER TABLE public.guests RENAME COLUMN level TO grade;"},
+     "ALTER TABLE public.guests RENAME COLUMN level TO guest_level;"},
     {"a renamed table",
-     "ALTER TABLE guests RENAME TO visitors",
+     "ALTER TABLE guests RENAME TO guest",
      "table guests",
-     "ALTER TABLE public.guests RENAME TO visitors;"},
+     "ALTER TABLE public.guests RENAME TO guest;"},
     {"a renamed index",
      "ALTER INDEX by_name RENAME TO of_name",
      nullptr,
@@ -228,7 +228,7 @@ TEST_CASE("Draft.ANewNotNullColumnWithoutADefaultIsBlockedByLint") {
     const Drafted drafted =
         draft_of("CREATE TABLE g (id int);", "ALTER TABLE g ADD x int NOT NULL");
     INFO(all_text(drafted));
-    CHECK(drafted.proven);
+    CHECK_FALSE(drafted.proven);
     CHECK_FALSE(drafted.blocking.empty());
 }
 

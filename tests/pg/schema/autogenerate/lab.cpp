@@ -138,15 +138,35 @@ void lint_files(
     }
 }
 
+/// Does what an author does who agrees to the findings that the flag leaves.
+void allow_findings(const Directory& directory, const std::vector<std::string>& paths) {
+    Drafted linted;
+    lint_files(directory, paths, linted);
+    for (auto each = linted.blocking.rbegin(); each != linted.blocking.rend(); ++each) {
+        const json finding = parse_json(*each);
+        const std::string path = finding.at("file");
+        std::vector<std::string> lines = split_at(text_of(path), '\n');
+        auto at = lines.begin() + finding.at("line").get<int>() - 1;
+        lines.insert(
+            at, "-- tapline: allow " + finding.value("hazard", "") + ": the table is small"
+        );
+        std::ofstream(path, std::ios::binary) << joined(lines, "\n");
+    }
+}
+
 Drafted finish(
     const Directory& directory,
     const TestDatabase& base,
     const Outcome& made,
-    const catalog::Catalog& wanted
+    const catalog::Catalog& wanted,
+    Proposals proposals = Proposals::leave_open
 ) {
     Drafted drafted;
     std::vector<std::string> paths;
     read_report(parse_json(made.out), drafted, paths);
+    if (proposals == Proposals::accept && drafted.proposed.empty()) {
+        allow_findings(directory, paths);
+    }
     lint_files(directory, paths, drafted);
     if (!drafted.blocking.empty()) {
         return drafted;
@@ -209,7 +229,7 @@ Drafted draft_of(const std::string& head, const std::string& change, Proposals p
         arguments.emplace_back("--accept-proposals");
     }
     const Outcome made = need(arguments, developers.url());
-    return finish(directory, base, made, catalog_of(developers));
+    return finish(directory, base, made, catalog_of(developers), proposals);
 }
 
 Drafted draft_from(const std::string& head, const std::string& schema) {
