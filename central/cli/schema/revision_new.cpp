@@ -31,7 +31,7 @@ struct NewOptions : RevisionOptions {
     std::vector<std::string> depends_on;
     std::vector<std::string> renames;
     std::string id;
-    std::string phase = "expand";
+    std::string phase;
     std::string irreversible;
     std::string sql_file;
     std::string downgrade_file;
@@ -128,7 +128,7 @@ NewRevision draft(const NewOptions& options, const Destination& destination) {
         destination.lineage, options.depends_on, destination.dependency_ids
     );
     fresh.create_date = format_utc(SystemClock().now_utc()).substr(0, 10);
-    fresh.phase = parse_phase(options.phase);
+    fresh.phase = options.phase.empty() ? revision::Phase::expand : parse_phase(options.phase);
     if (!options.irreversible.empty()) {
         fresh.irreversible = options.irreversible;
     }
@@ -193,7 +193,8 @@ void draft_and_write(
         draft(options, destination),
         !options.id.empty(),
         options.accept_proposals,
-        {options.renames, !options.no_renames}};
+        {options.renames, !options.no_renames},
+        options.phase.empty()};
     if (!context.json && options.from != "-" && runs_at_terminal()) {
         input.renames.ask = [&options](const draft::RenamePair& pair, draft::Consent needs) {
             return options.accept_proposals && needs == draft::Consent::flag

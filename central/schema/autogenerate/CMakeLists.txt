@@ -5,5 +5,5 @@ tapline_library(tapline_draft SMALL
         ddl/ddl_routines.cpp ddl/ddl_sequences.cpp ddl/ddl_storage.cpp ddl/ddl_tables.cpp ddl/ddl_triggers.cpp
         ddl/ddl_types.cpp ddl/ddl_views.cpp ddl/object_sql.cpp model/bounds.cpp model/dependencies.cpp model/graph.cpp
         model/links.cpp model/mentions.cpp model/name.cpp model/options.cpp model/schema.cpp
-        likeness.cpp rename_pairs.cpp
+        likeness.cpp rename_pairs.cpp row_checks.cpp
     LINK tapline_catalog tapline_lint)

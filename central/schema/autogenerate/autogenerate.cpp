@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/schema/autogenerate/model/mentions.hpp"
+#include "central/schema/autogenerate/row_checks.hpp"
 #include "central/schema/autogenerate/wanted.hpp"
 #include "central/schema/catalog/privileges.hpp"
 #include "central/schema/catalog/snapshot_file.hpp"
@@ -95,6 +96,10 @@ class Autogeneration {
         const Proof proof =
             trial_ ? prove(chain_, *trial_, [this] { return trial_files(); }) : Proof();
         find_hazards();
+        mark_irreversible(chain_, after_renames.schema, wanted_.schema);
+        for (StagePlan& stage : chain_) {
+            stage.phase = input_.derives_phase ? phase_of(stage) : input_.first.phase;
+        }
         // A remaining difference must not comment out the steps that worked.
         const OpenSteps open(chain_, input_.accept_proposals ? Consent::flag : Consent::given);
         allow_hazards(chain_);
@@ -201,7 +206,7 @@ class Autogeneration {
     }
 
     std::vector<Problem> problems() {
-        std::vector<Problem> all;
+        std::vector<Problem> all = failures_on_rows(chain_);
         for (const Direction direction : {Direction::upgrade, Direction::downgrade}) {
             for (StagePlan& stage : chain_) {
                 for (const Step& step : stage.section(direction).steps) {

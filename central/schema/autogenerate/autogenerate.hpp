@@ -17,6 +17,7 @@ struct AutogenerateInput {
     bool numbered_ids = false;  ///< Later files get the ids <first>_2, … instead of random ones.
     bool accept_proposals = false;
     RenameOptions renames{};
+    bool derives_phase = true;
     bool is_private_server = false;  ///< The server exists only for this command.
 };
 

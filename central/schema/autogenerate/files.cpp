@@ -78,6 +78,15 @@ class FileWriter {
         }
     }
 
+    void add_downgrade_as_comment(const Section& section) {
+        append("-- On empty tables, this would be the downgrade:\n");
+        for (const Step& step : section.steps) {
+            for (const std::string& line : split_at(step.sql, '\n')) {
+                append("-- > " + line + "\n");
+            }
+        }
+    }
+
     [[nodiscard]] DraftFile file_with(const revision::NewRevision& headers) const {
         DraftFile file;
         file.revision = headers;
@@ -144,7 +153,13 @@ std::vector<DraftFile> compose_files(
         }
         FileWriter writer(open, form);
         writer.add_section(chain[i].upgrade, Direction::upgrade, guarded && i == 0);
-        writer.add_section(chain[i].downgrade, Direction::downgrade, false);
+        headers.phase = chain[i].phase.value_or(first.phase);
+        if (chain[i].irreversible) {
+            headers.irreversible = chain[i].irreversible;
+            writer.add_downgrade_as_comment(chain[i].downgrade);
+        } else {
+            writer.add_section(chain[i].downgrade, Direction::downgrade, false);
+        }
         files.push_back(writer.file_with(headers));
     }
     return files;

@@ -59,13 +59,10 @@ std::string decision_for(const Changes& changes, const Task& task) {
         rows_move_to_parent(changes, object)) {
         return {};
     }
-    const bool is_required =
-        old.contains("not null") && !old.contains("default") && !old.contains("identity");
     return fmt::format(
-        "it isn't in the wanted schema, but dropping it deletes its data, which the downgrade "
-        "can't restore{}",
-        is_required ? ". The column is NOT NULL, so the downgrade needs a value for existing rows"
-                    : ""
+        "it isn't in the wanted schema, but dropping it deletes its data ({}), which the downgrade "
+        "can't restore",
+        kind == Kind::table ? "all rows" : "its value in every row"
     );
 }
 

@@ -2,6 +2,7 @@
 // transaction with the rest. Each revision leads from one intermediate schema to the next. Pure.
 #pragma once
 
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -30,6 +31,8 @@ struct StagePlan {
     Stage stage = Stage::main;
     Section upgrade;
     Section downgrade;
+    std::optional<revision::Phase> phase{};
+    std::optional<std::string> irreversible{};
 
     [[nodiscard]] Section& section(revision::Direction direction) {
         return direction == revision::Direction::upgrade ? upgrade : downgrade;
