@@ -14,16 +14,6 @@ namespace tapline::draft {
 
 namespace {
 
-/// A finding also stands for the parts of its object, and for what inherits from it.
-bool is_reported(
-    const catalog::Objects& objects, const std::string& object, const ObjectNames& reported
-) {
-    const auto found = objects.find(object);
-    return found != objects.end() &&
-           (reported.contains(object) || is_reported(objects, found->second.of, reported) ||
-            is_reported(objects, found->second.follows, reported));
-}
-
 bool only_adds(const Step& step, Stage stage) {
     if (step.action != Action::alter) {
         return step.action == Action::create;
@@ -72,15 +62,7 @@ std::vector<Item> repair_items(
     }
     // Accepted differences aren't among the findings, and stay as they are.
     catalog::Catalog repaired = live;
-    std::erase_if(repaired.objects, [&](const auto& each) {
-        return is_reported(live.objects, each.first, reported);
-    });
-    for (const auto& [name, object] : expected.objects) {
-        if (is_reported(expected.objects, name, reported) ||
-            is_reported(live.objects, name, reported)) {
-            repaired.objects[name] = object;
-        }
-    }
+    take_over(repaired.objects, expected.objects, reported);
     const Schema from = with_estimated_dependencies(std::move(live));
     const Schema to = with_estimated_dependencies(std::move(repaired));
     Chain chain = plan_chain(from, assume_renames(from, to), to, {});

@@ -4,8 +4,11 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/texts.hpp"
 #include "central/schema/autogenerate/model/dependencies.hpp"
 #include "central/schema/autogenerate/trial.hpp"
+#include "central/schema/catalog/accepted.hpp"
+#include "central/schema/catalog/names.hpp"
 #include "central/schema/revision/lineages/revision_file.hpp"
 #include "central/schema/revision/scratch_run.hpp"
 #include "central/schema/revision/user_sql.hpp"
@@ -27,11 +30,49 @@ std::string shown_ids(const std::vector<std::string>& ids) {
     return ids.empty() ? "base" : joined(ids);
 }
 
-/// Since 2025, pg_dump surrounds its output with commands for psql.
-std::string without_psql_lines(const std::string& sql) {
+constexpr std::string_view filled_tables_sql = R"sql(
+SELECT c.oid::regclass::text FROM pg_class c WHERE relkind = 'r' AND c.oid >= 16384 AND pg_relation_size(c.oid) > 0
+    AND NOT EXISTS (SELECT FROM pg_depend d WHERE (d.classid, d.objid) = (c.tableoid, c.oid) AND d.deptype = 'e')
+ORDER BY 1
+)sql";
+
+void add_accepted(pg::Session& session, Wanted& wanted) {
+    try {
+        wanted.accepted = catalog::read_accepted(session);
+    } catch (const Error& error) {
+        if (error.code() != "insufficient_privilege") {
+            throw;
+        }
+        wanted.notes.emplace_back("this role can't read accepted differences, so none is left out");
+    }
+}
+
+void note_rows(pg::Session& session, std::vector<std::string> tables, Wanted& wanted) {
+    std::ranges::copy(pg::first_column(session.run(filled_tables_sql)), std::back_inserter(tables));
+    if (!tables.empty()) {
+        wanted.notes.push_back(fmt::format(
+            "the file's rows in {} are left out: insert them in a revision if they are needed",
+            first_few(tables, 5)
+        ));
+    }
+}
+
+/// Blanks pg_dump's commands for psql, and its COPY blocks, whose tables it adds to `filled`.
+std::string without_psql_lines(const std::string& sql, std::vector<std::string>& filled) {
     std::vector<std::string> lines = split_at(sql, '\n');
-    for (std::string& line : lines) {
-        if (line.starts_with("\\restrict ") || line.starts_with("\\unrestrict ")) {
+    for (auto at = lines.begin(); at != lines.end(); ++at) {
+        std::string& line = *at;
+        const bool is_copy = line.starts_with("COPY ") && trimmed(line).ends_with(" FROM stdin;");
+        const auto end =
+            std::find_if(is_copy ? at : lines.end(), lines.end(), [](const auto& each) {
+                return trimmed(each) == "\\.";
+            });
+        if (end != lines.end()) {
+            if (end != at + 1) {
+                filled.push_back(split_at(line, ' ').at(1));
+            }
+            std::fill(at, end + 1, "");
+        } else if (line.starts_with("\\restrict ") || line.starts_with("\\unrestrict ")) {
             line.clear();
         }
     }
@@ -87,7 +128,10 @@ Wanted read_wanted_database(
             "or compare a file with --from schema.sql"
         );
     }
-    return read_wanted(runner.session(), destination.name, description, rows[0].boolean(2));
+    Wanted wanted =
+        read_wanted(runner.session(), destination.name, description, rows[0].boolean(2));
+    add_accepted(runner.session(), wanted);
+    return wanted;
 }
 
 Wanted read_wanted_file(
@@ -96,9 +140,10 @@ Wanted read_wanted_file(
     const pg::ConnectOptions& server,
     bool is_private_server
 ) {
+    std::vector<std::string> filled;
     const revision::SourceFile file{
         path == "-" ? "stdin" : path,
-        without_psql_lines(revision::read_input(path, revision::max_file_bytes))};
+        without_psql_lines(revision::read_input(path, revision::max_file_bytes), filled)};
     const revision::Section section = revision::parse_plain(
         file, revision::Dialect::postgres, revision::TransactionControl::keep
     );
@@ -139,7 +184,48 @@ Wanted read_wanted_file(
         }
     }
     session.reset_settings();
-    return read_wanted(session, destination.name, file.name, true);
+    Wanted wanted = read_wanted(session, destination.name, file.name, true);
+    note_rows(session, std::move(filled), wanted);
+    pg::Session live(server);
+    add_accepted(live, wanted);
+    return wanted;
+}
+
+void leave_out_accepted(Wanted& wanted, const Schema& head) {
+    if (wanted.accepted.empty()) {
+        return;
+    }
+    ObjectNames foreign;
+    for (const auto& [object, digest] : wanted.accepted) {
+        if (!head.has(object)) {
+            foreign.insert(object);
+        }
+    }
+    Schema& schema = wanted.schema;
+    ObjectNames extra;
+    std::vector<std::string> left_out;
+    for (const catalog::Finding& finding : catalog::compare(head, schema)) {
+        const std::string& name = finding.object;
+        // Another program's object stays out even after that program has changed it.
+        if (!catalog::is_accepted(wanted.accepted, finding) && !foreign.contains(name) &&
+            !foreign.contains("schema " + catalog::quoted(schema.at(name).home))) {
+            continue;
+        }
+        left_out.push_back(name);
+        if (finding.change == catalog::Change::changed) {
+            schema.objects[name] = head.at(name);
+        } else {
+            extra.insert(name);
+        }
+    }
+    take_over(schema.objects, head.objects, extra);
+    if (!left_out.empty()) {
+        wanted.notes.push_back(fmt::format(
+            "accepted differences are left out: {}. To draft one, first withdraw it with "
+            "`accepted`",
+            first_few(left_out, 5)
+        ));
+    }
 }
 
 }  // namespace tapline::draft

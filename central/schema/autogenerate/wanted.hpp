@@ -7,6 +7,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/schema/autogenerate/model/schema.hpp"
+#include "central/schema/catalog/compare.hpp"
 #include "central/schema/revision/lineages/destination.hpp"
 
 namespace tapline::draft {
@@ -17,6 +18,8 @@ struct Wanted {
     /// Set if the connected role also built the wanted schema. `@owner` then means that role on
     /// both sides, even if another role owns more.
     std::optional<catalog::Owners> owners;
+    catalog::AcceptedDifferences accepted;
+    std::vector<std::string> notes;
 };
 
 /// Throws Error{refused, "not_at_head"} unless the database is at `parents`.
@@ -34,5 +37,8 @@ struct Wanted {
     const pg::ConnectOptions& server,
     bool is_private_server
 );
+
+/// Makes the accepted objects as they are in `head`, and adds a note about them.
+void leave_out_accepted(Wanted& wanted, const Schema& head);
 
 }  // namespace tapline::draft

@@ -34,6 +34,15 @@ std::vector<std::string> parts_with_prefix(
     return parts;
 }
 
+bool is_covered(
+    const catalog::Objects& objects, const std::string& object, const ObjectNames& names
+) {
+    const auto found = objects.find(object);
+    return found != objects.end() &&
+           (names.contains(object) || is_covered(objects, found->second.of, names) ||
+            is_covered(objects, found->second.follows, names));
+}
+
 }  // namespace
 
 const catalog::Object& Schema::at(const std::string& object) const {
@@ -97,6 +106,18 @@ void drop_own_objects(catalog::Objects& objects) {
         return has_item(own_objects, each.first) || has_item(own_objects, each.second.of) ||
                (container.part_kind == "column" && has_item(own_objects, container.whole()));
     });
+}
+
+void take_over(
+    catalog::Objects& objects, const catalog::Objects& source, const ObjectNames& names
+) {
+    const catalog::Objects before = objects;
+    std::erase_if(objects, [&](const auto& each) { return is_covered(before, each.first, names); });
+    for (const auto& [name, object] : source) {
+        if (is_covered(source, name, names) || is_covered(before, name, names)) {
+            objects[name] = object;
+        }
+    }
 }
 
 }  // namespace tapline::draft

@@ -41,4 +41,7 @@ struct Schema : catalog::Catalog {
 /// Removes the version tables and the runner's own bookkeeping.
 void drop_own_objects(catalog::Objects& objects);
 
+/// Makes the named objects, their parts and what inherits from them as they are in `source`.
+void take_over(catalog::Objects& objects, const catalog::Objects& source, const ObjectNames& names);
+
 }  // namespace tapline::draft
