@@ -16,6 +16,7 @@
 #include "central/cli/ops/rebuild.hpp"
 #include "central/cli/ops/setup.hpp"
 #include "central/cli/ops/uninstall.hpp"
+#include "central/cli/schema/baseline.hpp"
 #include "central/cli/schema/rekey_commands.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/fleet_text.hpp"
@@ -63,7 +64,7 @@ constexpr VerbGroup verb_groups[] = {
     {"Commands to remove old data", " period archive erase "},
     {"Commands to manage taps", " tls controllers bars fleet alerts rollout hold "},
     {"Commands to connect an existing database",
-     " setup recognise stamp accepted rules environment maintainers grants import-alembic "
+     " setup baseline recognise stamp accepted rules environment maintainers grants import-alembic "
      "export-alembic "
      "ensure-version sql-settings uninstall "},
     {"Commands to write revisions", " init revision merge edit lint snapshot verify-migrations "},
@@ -85,7 +86,7 @@ void add_commands(Command& app, Context& context, std::string_view wanted) {
         add_fleet_verbs,       add_alerts_commands,   add_rollout_commands,
         add_backup_verbs,      add_rebuild_command,   add_change_verbs,
         add_rekey_commands,    add_audit_verbs,       add_takings_command,
-        add_uninstall_command,
+        add_uninstall_command, add_baseline_command,
     };
     for (const auto add : families) {
         add(app, context);

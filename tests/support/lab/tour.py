@@ -77,6 +77,7 @@ class Tour(PageCase):
         pathlib.Path("rules.sql").write_text("-- Rules: mine\n-- Based On: bar_0001\n-- Needs: guests.last_name\n")
         self.run_central("import-alembic project --config project/alembic.ini --to imported --no-verify",
                          "export-alembic project/alembic", "current",
+                         "baseline --dir drafts",
                          "recognise", "ensure-version", "check", "sql-settings show", "sql-settings switch",
                          "rules list", "rules show bar_0001", f"rules check --card {self.cards[0]} --tap 1",
                          f"rules add rules.sql --card {self.cards[0]} --tap 1", "serve --check", "current --nonsense")
