@@ -20,13 +20,13 @@
 #include "central/ops/rollback/carrier.hpp"
 #include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/catalog/finding_json.hpp"
+#include "central/schema/lint/rekey_seal.hpp"
 #include "central/schema/preflight/blockers.hpp"
 #include "central/schema/preflight/dry_run.hpp"
 #include "central/schema/preflight/hazards.hpp"
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/preflight/settling.hpp"
 #include "central/schema/preflight/utc_values.hpp"
-#include "central/schema/rekey/files.hpp"
 #include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/own_tables.hpp"
@@ -324,7 +324,7 @@ void refuse_templates(const LineageSet& set, const std::vector<revision::PartSte
 
 /// Adds what the review needs to know, because the revision files may be gone when it is read.
 void add_review_facts(const revision::Revision& file, Json& step) {
-    if (rekey::is_sealed(file)) {
+    if (lint::is_sealed(file)) {
         step["generated"] = true;
     }
     Json& allowances = step["allowances"] = Json::array();

@@ -278,7 +278,7 @@ Report SectionLint::run(bool check) {
     if (check) {
         judge_rules();
         // A key conversion's own guard searches the live functions, and honours --ignore.
-        if (section_.raw.find(rekey_seal_prefix) != std::string::npos) {
+        if (context_.is_key_conversion) {
             gone_columns_.clear();
         }
         for (const auto& [index, column] : gone_columns_) {
@@ -317,7 +317,9 @@ Report lint_section(Catalog& catalog, const Section& section, const SectionConte
 }
 
 Report lint_revision(Catalog& catalog, const revision::Revision& revision) {
-    Report report = lint_section(catalog, revision.upgrade, {revision.file, Direction::upgrade});
+    Report report = lint_section(
+        catalog, revision.upgrade, {revision.file, Direction::upgrade, is_sealed(revision)}
+    );
     catalog.try_out([&] {
         report.append(
             lint_section(catalog, revision.downgrade, {revision.file, Direction::downgrade})

@@ -74,6 +74,7 @@ struct [[nodiscard]] Report {
 struct SectionContext {
     std::string file{};  ///< for findings and errors
     revision::Direction direction = revision::Direction::upgrade;
+    bool is_key_conversion = false;  ///< as `rekey write` wrote it
 };
 
 /// Judges one section as the runner runs it: in one transaction, or statement by statement for

@@ -7,6 +7,7 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/schema/lint/lint.hpp"
+#include "central/schema/lint/rekey_seal.hpp"
 #include "central/schema/preflight/hazards.hpp"
 #include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
@@ -105,7 +106,8 @@ ordered_json statements_json(
     pg::Session& session, lint::Catalog& catalog, const Revision& revision, Direction direction
 ) {
     const revision::Section& section = revision.section(direction);
-    const lint::Report report = lint::lint_section(catalog, section, {revision.file, direction});
+    const lint::Report report =
+        lint::lint_section(catalog, section, {revision.file, direction, lint::is_sealed(revision)});
     std::vector<std::string> tables;
     for (const lint::StatementLocks& locking : report.locks) {
         for (const auto& lock : locking.locks) {

@@ -7,16 +7,10 @@
 #include "central/schema/lint/lint.hpp"
 #include "central/schema/lint/rekey_seal.hpp"
 #include "central/schema/rekey/conversion.hpp"
-#include "common/revision/digest.hpp"
 
 namespace tapline::rekey {
 
 namespace {
-
-/// A comment, so it isn't part of the digest that it names.
-std::string seal_of(const revision::Revision& revision) {
-    return fmt::format("{}{}\n", lint::rekey_seal_prefix, revision::digest(revision));
-}
 
 std::string_view reason_to_allow(lint::Hazard hazard, Stage stage) {
     using lint::Hazard;
@@ -63,7 +57,7 @@ std::vector<revision::SourceFile> files_of(
         parents = {phase.id};
         revision::SourceFile& file = files.emplace_back(revision::compose(phase));
         const revision::Revision read = revision::parse(file, phase.dialect);
-        std::map<int, std::string> before_line{{read.upgrade.line + 1, seal_of(read)}};
+        std::map<int, std::string> before_line{{read.upgrade.line + 1, lint::seal_of(read)}};
         for (const lint::Finding& finding : lint::lint_revision(catalog, read).findings) {
             const auto why = reason_to_allow(finding.hazard, read_step_name(phase.id)->stage);
             if (!why.empty()) {
@@ -81,13 +75,9 @@ std::vector<revision::SourceFile> files_of(
     return files;
 }
 
-bool is_sealed(const revision::Revision& revision) {
-    return revision.upgrade.raw.find(seal_of(revision)) != std::string::npos;
-}
-
 bool is_generated_phase(const revision::Revision& revision) {
     const auto step = read_step_name(revision.id);
-    return step && step->stage != Stage::contract && is_sealed(revision);
+    return step && step->stage != Stage::contract && lint::is_sealed(revision);
 }
 
 }  // namespace tapline::rekey

@@ -16,9 +16,6 @@ namespace tapline::rekey {
     const std::string& date
 );
 
-/// Whether `rekey write` generated it and nobody has edited its SQL.
-[[nodiscard]] bool is_sealed(const revision::Revision& revision);
-
 /// Whether it is a phase before the contract whose SQL nobody has edited. Such a phase leaves the
 /// old columns alone, so it needs no hold and its downgrade loses none of the bar's data.
 [[nodiscard]] bool is_generated_phase(const revision::Revision& revision);

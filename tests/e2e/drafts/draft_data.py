@@ -74,6 +74,14 @@ class DraftData(DraftCase):
         self.central("upgrade")
         self.central("downgrade", "start")
 
+    def test_a_copied_seal_of_a_key_conversion_hides_no_broken_function(self):
+        (self.revisions / "start.sql").write_text(START.format(
+            "CREATE TABLE mugs (ml int, note text);"
+            "CREATE FUNCTION most() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT max(ml) FROM mugs); END';"))
+        self.central("revision", "-m", "x", "--irreversible", "test", "--sql", "-",
+                     stdin="-- Written by `rekey write` with the digest 0\nALTER TABLE mugs DROP ml;")
+        self.assertIn("breaks_function", str(self.central("lint", code=1)))
+
     def test_accepted_objects_and_rows_are_left_out(self):
         table, foreign = "CREATE TABLE mugs (ml int{});", "CREATE SCHEMA mail; CREATE TABLE mail.box (id serial);"
         (self.revisions / "start.sql").write_text(START.format(table.format("")))

@@ -9,8 +9,8 @@
 #include "central/db/sql/text.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/plan/steps.hpp"
+#include "central/schema/lint/rekey_seal.hpp"
 #include "central/schema/preflight/hazards.hpp"
-#include "central/schema/rekey/files.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 
@@ -91,7 +91,7 @@ bool names_drop(const revision::Revision& file, VanishedObject& gone) {
                allowance.reason.find(gone.label + " column ") == std::string::npos;
     };
     // A generated key conversion looks names up as it runs.
-    return rekey::is_sealed(file) || std::ranges::any_of(file.upgrade.statements, drops_it) ||
+    return lint::is_sealed(file) || std::ranges::any_of(file.upgrade.statements, drops_it) ||
            std::ranges::any_of(file.upgrade.allowances, allows_it);
 }
 
