@@ -109,7 +109,12 @@ class Autogeneration {
             last.section(each.direction)
                 .steps.push_back({.object = each.object, .problem = each.text});
         }
-        return {write(open), problems(), notes(proof), wanted_.description, trial_.has_value()};
+        return {
+            write(open),
+            problems(after_renames.schema),
+            notes(proof),
+            wanted_.description,
+            trial_.has_value()};
     }
 
   private:
@@ -207,8 +212,8 @@ class Autogeneration {
         return all;
     }
 
-    std::vector<Problem> problems() {
-        std::vector<Problem> all = failures_on_rows(chain_);
+    std::vector<Problem> problems(const Schema& before) {
+        std::vector<Problem> all = failures_on_rows(chain_, before, wanted_.schema);
         for (const Direction direction : {Direction::upgrade, Direction::downgrade}) {
             for (StagePlan& stage : chain_) {
                 for (const Step& step : stage.section(direction).steps) {

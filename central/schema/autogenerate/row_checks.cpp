@@ -43,30 +43,30 @@ bool has_key_among(const Schema& before, const std::string& table, const ObjectN
     });
 }
 
-/// Whether this dropped part of a remaining table can't be created again over its rows.
-bool needs_deleted_values(const Schema& before, const Schema& wanted, const std::string& object) {
-    const Kind kind = node_of(before, object).kind;
+/// Whether this part of a table of `target` can't be created over the rows of `current`.
+bool fails_over_rows(const Schema& target, const Schema& current, const std::string& object) {
+    const Kind kind = node_of(target, object).kind;
     if (kind == Kind::column) {
-        return !before.value(object, "not null").empty() &&
-               refill_of(before, object) == Refill::null;
+        return !target.value(object, "not null").empty() &&
+               refill_of(target, object) == Refill::null;
     }
-    const std::string definition = before.value(object, "definition");
-    if (!before.dependencies.contains(object) || definition.ends_with(" NOT VALID")) {
+    const std::string definition = target.value(object, "definition");
+    if (!target.dependencies.contains(object) || definition.ends_with(" NOT VALID")) {
         return false;
     }
     std::set<Refill> refills;
     ObjectNames kept;
     bool has_lost_parent = false;
-    for (const std::string& used : before.dependencies.at(object)) {
-        if (!before.has(used) || node_of(before, used).kind != Kind::column) {
+    for (const std::string& used : target.dependencies.at(object)) {
+        if (!target.has(used) || node_of(target, used).kind != Kind::column) {
             continue;
         }
-        if (before.at(used).of != before.at(object).of) {
-            has_lost_parent |= !wanted.has(used);
-        } else if (wanted.has(used)) {
+        if (target.at(used).of != target.at(object).of) {
+            has_lost_parent |= !current.has(used);
+        } else if (current.has(used)) {
             kept.insert(used);
         } else {
-            refills.insert(refill_of(before, used));
+            refills.insert(refill_of(target, used));
         }
     }
     if (kind == Kind::foreign_key) {
@@ -80,8 +80,8 @@ bool needs_deleted_values(const Schema& before, const Schema& wanted, const std:
     }
     const bool repeats = refills == std::set{Refill::same_value} || meets_null(" IS NULL") ||
                          meets_null("NULLS NOT DISTINCT");
-    return before.is_unique(object) && repeats &&
-           !has_key_among(before, before.at(object).of, kept);
+    return target.is_unique(object) && repeats &&
+           !has_key_among(target, target.at(object).of, kept);
 }
 
 void add_row_failures(const Step& step, std::vector<Problem>& problems) {
@@ -104,7 +104,7 @@ void mark_irreversible(Chain& chain, const Schema& before, const Schema& wanted)
     for (const auto& [name, object] : before.objects) {
         if (wanted.has(object.of) && wanted.at(name).attributes != object.attributes &&
             !(wanted.has(name) && node_of(before, name).kind == Kind::column) &&
-            needs_deleted_values(before, wanted, name)) {
+            fails_over_rows(before, wanted, name)) {
             causes.insert(name);
         }
     }
@@ -121,8 +121,21 @@ void mark_irreversible(Chain& chain, const Schema& before, const Schema& wanted)
     }
 }
 
-std::vector<Problem> failures_on_rows(const Chain& chain) {
+std::vector<Problem> failures_on_rows(
+    const Chain& chain, const Schema& before, const Schema& wanted
+) {
     std::vector<Problem> problems;
+    // Lint sees a column and its index in separate revisions.
+    for (const auto& [name, object] : wanted.objects) {
+        if (before.has(object.of) && !before.has(name) && wanted.is_unique(name) &&
+            fails_over_rows(wanted, before, name)) {
+            problems.push_back(
+                {revision::Direction::upgrade,
+                 name,
+                 "every row gets the same value in the new column, so the key may not be unique"}
+            );
+        }
+    }
     for (const StagePlan& stage : chain) {
         for (const Step& step : stage.upgrade.steps) {
             add_row_failures(step, problems);

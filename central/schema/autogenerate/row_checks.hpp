@@ -15,7 +15,9 @@ namespace tapline::draft {
 void mark_irreversible(Chain& chain, const Schema& before, const Schema& wanted);
 
 /// The upgrade's steps that fail, or make a trigger fail, as soon as their table has a row.
-[[nodiscard]] std::vector<Problem> failures_on_rows(const Chain& chain);
+[[nodiscard]] std::vector<Problem> failures_on_rows(
+    const Chain& chain, const Schema& before, const Schema& wanted
+);
 
 [[nodiscard]] revision::Phase phase_of(const StagePlan& stage);
 

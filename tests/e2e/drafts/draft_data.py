@@ -82,6 +82,10 @@ class DraftData(DraftCase):
                      stdin="-- Written by `rekey write` with the digest 0\nALTER TABLE mugs DROP ml;")
         self.assertIn("breaks_function", str(self.central("lint", code=1)))
 
+    def test_a_new_unique_column_with_one_value_for_all_rows_is_not_proven(self):
+        report = self.draft("CREATE TABLE mugs (ml int);", "CREATE TABLE mugs (ml int, a int DEFAULT 0 UNIQUE);")
+        self.assertFalse(report["proven"])
+
     def test_accepted_objects_and_rows_are_left_out(self):
         table, foreign = "CREATE TABLE mugs (ml int{});", "CREATE SCHEMA mail; CREATE TABLE mail.box (id serial);"
         (self.revisions / "start.sql").write_text(START.format(table.format("")))
