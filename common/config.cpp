@@ -12,6 +12,7 @@
 #include "common/config_filter.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/quantity.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
 
@@ -319,8 +320,13 @@ std::optional<std::int64_t> ConfigFile::integer(
     if (entry == nullptr) {
         return std::nullopt;
     }
-    const auto* value = std::get_if<std::int64_t>(&entry->value);
-    if (value == nullptr || *value < min || *value > max) {
+    std::optional<std::int64_t> value;
+    if (const auto* number = std::get_if<std::int64_t>(&entry->value)) {
+        value = *number;
+    } else if (const auto* duration = std::get_if<std::string>(&entry->value)) {
+        value = parse_duration_setting(key, *duration);
+    }
+    if (!value || *value < min || *value > max) {
         mistyped(key, *entry, fmt::format("a whole number from {} to {}", min, max));
         return std::nullopt;
     }

@@ -14,7 +14,7 @@
 #include "agent/sync/link/https_transport.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
-#include "common/parse_integer.hpp"
+#include "common/quantity.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::service {
@@ -63,7 +63,8 @@ class Source {
         if (!variable) {
             return from_file;
         }
-        const auto value = parse_integer(*variable);
+        const auto number = try_whole_number(*variable);
+        const auto value = number ? number : parse_duration_setting(key, *variable);
         if (!value) {
             throw usage(
                 fmt::format("{}={} isn't a whole number", variable_of(key), printable(*variable)),

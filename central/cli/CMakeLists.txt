@@ -13,7 +13,7 @@ tapline_library(tapline_central_cli SMALL
         schema/rekey_in_place.cpp schema/rekey_output.cpp schema/rekey_commands.cpp schema/revision_entries.cpp
         schema/revision_export.cpp schema/revision_init.cpp schema/revision_list.cpp schema/revision_new.cpp
         schema/revision_text.cpp schema/revision_verbs.cpp schema/verify_verb.cpp serve.cpp support/confirm.cpp
-        support/context.cpp support/credentials.cpp support/duration.cpp support/fleet_text.cpp support/interrupt.cpp
+        support/context.cpp support/credentials.cpp support/fleet_text.cpp support/interrupt.cpp
         support/journal_check.cpp support/operator_name.cpp support/production_hints.cpp support/revision_options.cpp
         support/typed_word.cpp web/page_options.cpp web/page_verbs.cpp ops/sql_settings.cpp support/settings_advice.cpp
         ops/uninstall.cpp

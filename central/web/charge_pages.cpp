@@ -8,6 +8,7 @@
 #include "central/web/forms/read_labels.hpp"
 #include "central/web/text/search_input.hpp"
 #include "central/web/views/charge_views.hpp"
+#include "common/quantity.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::page {
@@ -46,10 +47,10 @@ pours::Filter search_filter(pg::Session& session, const Fields& query) {
     set_bar_and_time(session, query, filter);
     if (const std::string amount = query.trimmed("amount"); !amount.empty()) {
         const std::size_t dash = amount.find('-');
-        filter.min_cents = pours::parse_cents(trimmed(amount.substr(0, dash)));
+        filter.min_cents = parse_cents(trimmed(amount.substr(0, dash)));
         filter.max_cents = dash == std::string::npos
                                ? *filter.min_cents
-                               : pours::parse_cents(trimmed(amount.substr(dash + 1)));
+                               : parse_cents(trimmed(amount.substr(dash + 1)));
     }
     if (const std::string flag = query.text("flag"); !flag.empty()) {
         filter.flags = pours::parse_flag(flag);

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cstdint>
 
 #include <fmt/format.h>
 
+#include "common/quantity.hpp"
 #include "common/revision/file.hpp"
 #include "common/strings.hpp"
 
@@ -134,27 +134,10 @@ std::map<std::string, std::string, std::less<>> parse_arguments(
 }
 
 std::optional<std::chrono::milliseconds> parse_duration(std::string_view text) {
-    constexpr std::int64_t limit_ms = std::int64_t{max_duration_hours} * 3'600'000;
-    std::int64_t number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    if (error != std::errc{} || number < 0 || number > limit_ms) {
-        return std::nullopt;
-    }
-    const std::string_view unit(end, static_cast<std::size_t>(text.data() + text.size() - end));
-    std::int64_t unit_ms = 0;
-    if (unit == "ms") {
-        unit_ms = 1;
-    } else if (unit == "s") {
-        unit_ms = 1000;
-    } else if (unit == "min") {
-        unit_ms = 60'000;
-    } else if (unit == "h") {
-        unit_ms = 3'600'000;
-    }
-    if (unit_ms == 0 || number > limit_ms / unit_ms) {
-        return std::nullopt;
-    }
-    return std::chrono::milliseconds(number * unit_ms);
+    const std::chrono::milliseconds duration(parse_duration_setting("ms", text).value_or(-1));
+    const bool is_valid =
+        duration.count() >= 0 && duration <= std::chrono::hours(max_duration_hours);
+    return is_valid ? std::optional(duration) : std::nullopt;
 }
 
 }  // namespace tapline::revision

@@ -7,7 +7,6 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/support/context.hpp"
-#include "central/cli/support/duration.hpp"
 #include "central/cli/support/fleet_text.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ops/change/pause.hpp"
@@ -16,6 +15,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/quantity.hpp"
 
 namespace tapline::cli {
 

@@ -19,6 +19,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/pour.hpp"
+#include "common/quantity.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {
@@ -76,7 +77,7 @@ void add_pours_zone_option(Command& command, std::string& zone) {
 }
 
 std::optional<std::int64_t> parse_amount_option(const std::string& text) {
-    return text.empty() ? std::nullopt : std::optional(pours::parse_cents(text));
+    return text.empty() ? std::nullopt : std::optional(parse_cents(text));
 }
 
 settle::Flags parse_flag_options(const std::vector<std::string>& names) {

@@ -24,6 +24,7 @@
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/pour.hpp"
+#include "common/quantity.hpp"
 #include "common/strings.hpp"
 #include "common/system/output.hpp"
 
@@ -197,7 +198,7 @@ settle::Override override_of(
         instead.given.guest_id = payer_key(session, options.guest);
     }
     if (options.price) {
-        instead.given.price_cents_per_liter = pours::parse_cents(*options.price);
+        instead.given.price_cents_per_liter = parse_cents(*options.price);
     }
     // Resolving explains why a pour no longer waits.
     if (!options.candidate || settle::find_quarantined(session, options.id).state != "waiting") {

@@ -11,6 +11,7 @@
 #include "central/cli/ingest/reconcile_output.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/ingest/pours/input.hpp"
 #include "central/ingest/reconcile/accept.hpp"
 #include "central/ingest/reconcile/correct.hpp"
 #include "central/ops/plan/plan_validation.hpp"
@@ -22,6 +23,7 @@
 #include "common/hex.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
+#include "common/quantity.hpp"
 
 namespace tapline::cli {
 
@@ -107,6 +109,17 @@ reconcile::ReportRequest to_request(const ReconcileOptions& options) {
         request.tap_id = options.tap_id == 0 ? std::nullopt : std::optional(options.tap_id);
     }
     return request;
+}
+
+/// Unlike other money, this option has always taken fractions of a cent.
+std::string read_past_price(const std::string& text) {
+    const auto point = text.find('.');
+    const auto cents_end =
+        point == std::string::npos ? text.size() : std::min(text.size(), point + 3);
+    if (text.find_first_not_of("0123456789", cents_end) != std::string::npos) {
+        return settle::money_text(parse_cents(text));
+    }
+    return settle::money_text(parse_cents(text.substr(0, cents_end))) + text.substr(cents_end);
 }
 
 void correct_prices(Context& context, const ReconcileOptions& options) {
@@ -222,6 +235,11 @@ void reconcile_all(Context& context, const ReconcileOptions& options) {
     auto request = to_request(options);
     if (request.scope == Scope::day) {
         choose_days(context, session, options, request);
+        if (with_iso_date(request.day).find('-') == std::string::npos) {
+            pg::Session local = connect_in_zone(context, request.zone);
+            request.day = pours::with_calendar_date(local, request.day);
+        }
+        request.day = with_iso_date(request.day);
     }
     const auto report = reconcile::build_report(session, request);
     print(context, reconcile_json(report, request), reconcile_text(report, request));
@@ -271,12 +289,13 @@ void add_reconcile_verb(Command& app, Context& context) {
         ->type_name("WHY");
     verb->add_option("--beverage", options->price.beverage, "the beverage that --price applies to")
         ->type_name("NAME");
-    verb->add_option(
+    verb->add_option_function(
             "--price",
-            options->price.per_liter,
+            [options](const std::string& text) {
+                options->price.per_liter = read_past_price(text);
+            },
             "the price per litre for pours that are older than the price history"
     )
-        ->in_range(0.0, 99'999'999.0)
         ->type_name("MONEY");
     verb->add_option("--from", options->price.from, "when that price took effect")
         ->type_name("TIME");

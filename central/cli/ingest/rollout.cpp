@@ -13,7 +13,6 @@
 #include <fmt/format.h>
 
 #include "central/cli/ingest/rollout_output.hpp"
-#include "central/cli/support/duration.hpp"
 #include "central/cli/support/journal_check.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
@@ -26,6 +25,7 @@
 #include "common/error.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
+#include "common/quantity.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::rollout {

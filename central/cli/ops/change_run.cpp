@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include "central/cli/ops/change_common.hpp"
-#include "central/cli/support/duration.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
 #include "central/db/level/schema_level.hpp"
@@ -22,6 +21,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/quantity.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {

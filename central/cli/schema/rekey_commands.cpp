@@ -8,7 +8,6 @@
 
 #include "central/cli/schema/rekey_in_place.hpp"
 #include "central/cli/schema/rekey_output.hpp"
-#include "central/cli/support/duration.hpp"
 #include "central/cli/support/interrupt.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
@@ -23,6 +22,7 @@
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/quantity.hpp"
 #include "common/strings.hpp"
 #include "common/system/shell.hpp"
 

@@ -13,6 +13,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/pour.hpp"
+#include "common/quantity.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::pours {
@@ -50,18 +51,25 @@ bool is_iso_date(std::string_view text) {
 }
 
 [[noreturn]] void throw_bad_day(std::string_view text) {
+    const bool is_ambiguous =
+        std::ranges::count(text, '/') == 2 || std::ranges::count(with_iso_date(text), '.') == 2;
     throw Error(
         ErrorKind::usage,
         "bad_day",
-        fmt::format("'{}' isn't a valid day", printable(std::string(text), 40)),
-        "write it as 2026-11-20, today, yesterday or 'last friday'"
+        fmt::format(
+            "'{}' {}",
+            printable(std::string(text), 40),
+            is_ambiguous ? "is ambiguous: the order of day, month and year isn't clear"
+                         : "isn't a valid day"
+        ),
+        "write it as 2026-11-20, 20.11.2026, today, yesterday or 'last friday'"
     );
 }
 
 }  // namespace
 
 DayName parse_day_name(std::string_view text) {
-    const std::string lower = lower_case(trimmed(text));
+    const std::string lower = lower_case(with_iso_date(text));
     std::string_view word = lower;
     const int days_back = take_prefix(word, "last ") || lower == "yesterday" ? 1 : 0;
     const auto* const name = std::ranges::find(weekday_names, trimmed(word));
@@ -83,11 +91,28 @@ TimeRange parse_day(pg::Session& session, std::string_view text) {
     return pg::decode<TimeRange>(range[0]);
 }
 
+std::string with_calendar_date(pg::Session& session, std::string_view text) {
+    std::string typed = with_iso_date(text);
+    const std::string name = typed.substr(0, typed.find_first_of("0123456789"));
+    // PostgreSQL ignores a weekday before a date.
+    const bool has_date = name != typed && typed.find(':') > name.size() + 2;
+    if (has_date || !lower_case(trimmed(name)).ends_with("day")) {
+        return typed;
+    }
+    const std::int64_t start_s = parse_day(session, name).from_us / 1'000'000;
+    const pg::Result date =
+        session.query("SELECT to_char(to_timestamp($1::bigint), 'YYYY-MM-DD')", start_s);
+    return fmt::format(
+        "{}{}{}", date[0].text(0), name == typed ? "" : " ", typed.substr(name.size())
+    );
+}
+
 std::int64_t parse_time_us(pg::Session& session, std::string_view text) {
     if (text.find(':') == std::string_view::npos) {
         return parse_day(session, text).from_us;
     }
-    const pg::Result time = query_or_empty(session, iso_time_sql, trimmed(text));
+    const pg::Result time =
+        query_or_empty(session, iso_time_sql, with_calendar_date(session, text));
     if (time.empty()) {
         throw Error(
             ErrorKind::usage,
@@ -97,23 +122,6 @@ std::int64_t parse_time_us(pg::Session& session, std::string_view text) {
         );
     }
     return time[0].integer(0);
-}
-
-std::int64_t parse_cents(std::string_view text) {
-    text = trimmed(text);
-    const auto mark = text.find_first_of(".,");
-    const std::string whole(text.substr(0, mark));
-    std::string fraction(mark == std::string_view::npos ? "0" : text.substr(mark + 1));
-    if (!is_digits(whole) || whole.size() > 8 || !is_digits(fraction) || fraction.size() > 2) {
-        throw Error(
-            ErrorKind::usage,
-            "bad_amount",
-            fmt::format("'{}' isn't a valid amount", printable(std::string(text), 40)),
-            "write it as 86.40, between 0 and 99999999.99"
-        );
-    }
-    fraction.resize(2, '0');
-    return std::stoll(whole + fraction);
 }
 
 bool is_storable(std::string_view text) {

@@ -1,4 +1,4 @@
-// Reads the days, times and amounts that people type.
+// Reads the days and times that people type.
 #pragma once
 
 #include <cstdint>
@@ -34,19 +34,19 @@ struct DayName {
     std::optional<int> weekday;
 };
 
-/// Reads "2026-11-20", "today", "yesterday", "friday" (which may be today) or "last friday" (which
-/// is never today). Throws Error{usage, "bad_day"}.
+/// Reads "2026-11-20", "20.11.2026", "today", "yesterday", "friday" (which may be today) or "last
+/// friday" (which is never today). Throws Error{usage, "bad_day"}.
 [[nodiscard]] DayName parse_day_name(std::string_view text);
 
 /// Reads such a day, from midnight to midnight in the session's time zone.
 [[nodiscard]] TimeRange parse_day(pg::Session& session, std::string_view text);
 
+/// Rewrites such a day at the start of a time as an ISO date. Any other text is only trimmed.
+[[nodiscard]] std::string with_calendar_date(pg::Session& session, std::string_view text);
+
 /// Reads the start of such a day, or an ISO time such as "2026-11-20 21:30", which may have an
 /// offset. Throws Error{usage, "bad_day" | "bad_time"}.
 [[nodiscard]] std::int64_t parse_time_us(pg::Session& session, std::string_view text);
-
-/// Reads "86", "86.4" or "86,40". Throws Error{usage, "bad_amount"}.
-[[nodiscard]] std::int64_t parse_cents(std::string_view text);
 
 /// Whether PostgreSQL accepts it as text: UTF-8 without a zero byte.
 [[nodiscard]] bool is_storable(std::string_view text);

@@ -9,6 +9,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/correction.hpp"
+#include "central/ingest/pours/input.hpp"
 #include "common/error.hpp"
 
 namespace tapline::reconcile {
@@ -94,7 +95,9 @@ ORDER BY w.guest, w.guest_id, w.at, w.pour_id
 
 /// A typed time without an offset is in UTC, whichever zone the rules run in.
 std::string with_utc_offset(pg::Session& session, const std::string& time) {
-    return std::string(session.query("SELECT $1::timestamptz", time)[0].text(0));
+    return std::string(
+        session.query("SELECT $1::timestamptz", pours::with_calendar_date(session, time))[0].text(0)
+    );
 }
 
 /// Books with the rules' section `correct`, in one transaction for each guest.

@@ -32,6 +32,7 @@
 #include "central/schema/revision/own_tables.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/quantity.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::change {
@@ -86,7 +87,7 @@ std::string read_time(pg::Session& session, const std::string& text) {
             "has a zone that PostgreSQL reads with the opposite sign: UTC+1 is west of Greenwich"
         );
     }
-    std::vector<std::string> words = split_at(text, ' ');
+    std::vector<std::string> words = split_at(with_iso_date(text), ' ');
     words.back() = pg::unambiguous_zone(words.back());
     try {
         const pg::Result time = session.query(

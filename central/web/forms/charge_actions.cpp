@@ -71,7 +71,7 @@ http::Response amend_charge(Action& action) {
     request.guest = std::get<std::string>(guest);
     request.card = action.fields.trimmed("card");
     request.keg_id = action.fields.trimmed("keg");
-    request.volume_ml = action.fields.number("volume", max_volume_ml);
+    request.volume_ml = volume_field_ml(action);
     request.amount_cents = cents_field(action, "amount");
     return preview_or_apply(action, request);
 }

@@ -5,6 +5,8 @@
 #include "central/ingest/pours/input.hpp"
 #include "central/web/forms/read_labels.hpp"
 #include "common/log.hpp"
+#include "common/pour.hpp"
+#include "common/quantity.hpp"
 
 namespace tapline::page {
 
@@ -47,7 +49,15 @@ std::string required_reason(const Action& action) {
 
 std::optional<std::int64_t> cents_field(const Action& action, const char* name) {
     const std::string typed = action.fields.trimmed(name);
-    return typed.empty() ? std::nullopt : std::optional(pours::parse_cents(typed));
+    return typed.empty() ? std::nullopt : std::optional(parse_cents(typed));
+}
+
+std::optional<std::int64_t> volume_field_ml(const Action& action) {
+    const std::string typed = action.fields.trimmed("volume");
+    if (typed.empty()) {
+        return std::nullopt;
+    }
+    return whole_number("volume", std::to_string(parse_volume_ml(typed)), 0, max_volume_ml);
 }
 
 Html repeated_form(const Action& action, Html fields, const Html& button) {

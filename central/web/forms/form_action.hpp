@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "central/web/forms/auth_middleware.hpp"
+#include "common/quantity.hpp"
 
 namespace tapline::page {
 
@@ -30,8 +31,9 @@ struct Action {
 /// Refuses "bad_reason" if the field `reason` is blank or too long.
 [[nodiscard]] std::string required_reason(const Action& action);
 
-/// Returns nullopt if the field is blank. Throws as pours::parse_cents.
+/// Returns nullopt if the field is blank. Throws as parse_cents.
 [[nodiscard]] std::optional<std::int64_t> cents_field(const Action& action, const char* name);
+[[nodiscard]] std::optional<std::int64_t> volume_field_ml(const Action& action);
 
 /// Returns a form that sends the same decision again, with these fields in addition. It doesn't
 /// repeat `guest` and `after`, which change from step to step.

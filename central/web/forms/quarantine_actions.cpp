@@ -49,7 +49,7 @@ settle::Override values_instead(const Action& action, const std::string& guest_i
     }
     instead.card_uid = action.fields.trimmed("card");
     instead.tap_id = action.fields.number("tap", INT32_MAX);
-    instead.volume_ml = action.fields.number("volume", max_volume_ml);
+    instead.volume_ml = volume_field_ml(action);
     instead.keg_id = action.fields.trimmed("keg");
     instead.separate = !action.fields.text("separate").empty();
     if (!instead.keg_id.empty() && !is_uuid(instead.keg_id) &&

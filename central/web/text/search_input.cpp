@@ -6,6 +6,7 @@
 
 #include "central/web/text/i18n.hpp"
 #include "common/error.hpp"
+#include "common/quantity.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::page {
@@ -29,10 +30,7 @@ std::string word_in_english(const std::string& word) {
             return std::string(day);
         }
     }
-    if (const auto parts = split_at(word, '.'); parts.size() == 3 && parts[2].size() == 4) {
-        return fmt::format("{}-{:0>2}-{:0>2}", parts[2], parts[1], parts[0]);
-    }
-    return has_meaning(word, "last") ? "last" : word;
+    return has_meaning(word, "last") ? "last" : with_iso_date(word);
 }
 
 std::optional<int> minute_of(std::string_view time) {

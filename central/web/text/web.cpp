@@ -9,6 +9,7 @@
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/pour.hpp"
+#include "common/quantity.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::page {
@@ -80,9 +81,8 @@ std::optional<std::int64_t> Fields::number(const std::string& name, std::int64_t
 std::int64_t whole_number(
     std::string_view name, std::string_view digits, std::int64_t least, std::int64_t most
 ) {
-    std::int64_t value = least - 1;
-    const char* end = digits.data() + digits.size();
-    if (std::from_chars(digits.data(), end, value).ptr != end || value < least || value > most) {
+    const std::int64_t value = try_whole_number(digits).value_or(least - 1);
+    if (value < least || value > most) {
         throw Error(
             ErrorKind::usage,
             "bad_number",

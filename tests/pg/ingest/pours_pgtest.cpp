@@ -11,6 +11,7 @@
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/input.hpp"
 #include "central/ingest/pours/search.hpp"
+#include "common/quantity.hpp"
 #include "common/strings.hpp"
 #include "tests/pg/ingest/later_bar.hpp"
 #include "tests/support/pg_cluster.hpp"
@@ -407,10 +408,10 @@ TEST_CASE("Days, times and amounts are read as people type them", "[pours]") {
         CHECK(time_error(text) == "bad_day");
     }
     CHECK(time_error("2026-10-25 25:00") == "bad_time");
-    CHECK(pours::parse_cents("86,4") == 8'640);
-    CHECK(pours::parse_cents("99999999.99") == 9'999'999'999);
+    CHECK(parse_cents("86,4") == 8'640);
+    CHECK(parse_cents("99999999.99") == 9'999'999'999);
     for (const std::string text : {"", "-1", "1,000", "1e3", "100000000"}) {
-        const auto code = error_of([&] { return pours::parse_cents(text); });
+        const auto code = error_of([&] { return parse_cents(text); });
         CHECK(code == "bad_amount");
     }
 }

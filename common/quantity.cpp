@@ -1,0 +1,193 @@
+#include "common/quantity.hpp"
+
+#include <charconv>
+#include <span>
+
+#include <fmt/format.h>
+
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+
+namespace tapline {
+
+namespace {
+
+struct QuantityUnit {
+    std::string_view names;  ///< separated by spaces
+    std::int64_t factor;
+};
+
+struct QuantityKind {
+    const char* code;
+    const char* hint;
+    std::span<const QuantityUnit> units;
+};
+
+constexpr QuantityUnit duration_units[] = {
+    {"d day days", 86'400'000},
+    {"h hour hours", 3'600'000},
+    {"min m minute minutes", 60'000},
+    {"s sec second seconds", 1'000},
+    {"ms", 1}};
+constexpr QuantityUnit volume_units[] = {{"l", 1'000}, {"cl", 10}, {"ml", 1}};
+constexpr QuantityKind duration_kind{"time", "write 90s, 30min, 2h or 7d", duration_units};
+constexpr QuantityKind volume_kind{"bad_number", "write 500ml or 0.5l", volume_units};
+constexpr QuantityKind number_kind{"bad_number", "write only digits, such as 12", {}};
+
+bool has_only_digits(std::string_view text) {
+    return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
+}
+
+[[noreturn]] void refuse_quantity(
+    const QuantityKind& kind, std::string_view text, std::string_view cause
+) {
+    throw Error(
+        ErrorKind::usage,
+        kind.code,
+        fmt::format("'{}' {}", printable(std::string(text), 40), cause),
+        kind.hint
+    );
+}
+
+std::int64_t unit_factor(const QuantityKind& kind, std::string_view name) {
+    for (const QuantityUnit& unit : kind.units) {
+        if (has_item(split_at(unit.names, ' '), lower_case(name))) {
+            return unit.factor;
+        }
+    }
+    return 0;
+}
+
+/// Returns it in the kind's smallest unit.
+std::int64_t parse_quantity(const QuantityKind& kind, std::string_view text) {
+    text = trimmed(text);
+    const std::string number(text.substr(0, text.find_first_not_of("0123456789.,")));
+    const auto mark = number.find_first_of(".,");
+    const std::string whole = number.substr(0, mark);
+    const std::string fraction = mark == std::string::npos ? "0" : number.substr(mark + 1);
+    // With nine digits, no product overflows.
+    if (!has_only_digits(whole) || !has_only_digits(fraction) || whole.size() > 9 ||
+        fraction.size() > 3) {
+        refuse_quantity(kind, text, "doesn't begin with a number from 0 to 999999999");
+    }
+    const std::int64_t factor = unit_factor(kind, trimmed(text.substr(number.size())));
+    if (factor == 0) {
+        refuse_quantity(kind, text, number == text ? "needs a unit" : "has an unknown unit");
+    }
+    if (fraction.size() == 3 && std::stoll(whole) != 0) {
+        refuse_quantity(kind, text, "is ambiguous: its mark may separate thousands or decimals");
+    }
+    const std::int64_t thousandths = std::stoll(fmt::format("{:0<3}", fraction)) * factor;
+    if (thousandths % 1'000 != 0) {
+        refuse_quantity(
+            kind, text, fmt::format("isn't a whole number of {}", kind.units.back().names)
+        );
+    }
+    return std::stoll(whole) * factor + thousandths / 1'000;
+}
+
+}  // namespace
+
+std::optional<std::int64_t> try_whole_number(std::string_view text) {
+    text = trimmed(text);
+    const bool has_plus = take_prefix(text, "+");
+    // Released options accept hexadecimal, which nobody types by mistake.
+    const bool is_hex = take_prefix(text, "0x") || take_prefix(text, "0X");
+    std::int64_t value = 0;
+    const char* const end = text.data() + text.size();
+    const auto [stop, error] = std::from_chars(text.data(), end, value, is_hex ? 16 : 10);
+    const bool is_valid =
+        error == std::errc{} && stop == end && (value >= 0 || !(has_plus || is_hex));
+    return is_valid ? std::optional(value) : std::nullopt;
+}
+
+std::int64_t parse_whole_number(std::string_view text) {
+    const auto value = try_whole_number(text);
+    if (!value) {
+        refuse_quantity(number_kind, text, "isn't a whole number");
+    }
+    return *value;
+}
+
+std::int64_t parse_volume_ml(std::string_view text) {
+    const auto bare_ml = try_whole_number(text);
+    return bare_ml ? *bare_ml : parse_quantity(volume_kind, text);
+}
+
+std::int64_t parse_duration_in(std::chrono::milliseconds unit, std::string_view text) {
+    const std::int64_t duration_ms = parse_quantity(duration_kind, text);
+    if (duration_ms % unit.count() != 0) {
+        refuse_quantity(duration_kind, text, "isn't a multiple of " + duration_text(unit));
+    }
+    return duration_ms / unit.count();
+}
+
+std::chrono::seconds read_duration(
+    std::string_view text, std::chrono::seconds least, std::chrono::seconds most
+) {
+    const std::chrono::seconds duration(parse_duration_in(std::chrono::seconds(1), text));
+    if (duration < least || duration > most) {
+        refuse_quantity(
+            duration_kind,
+            text,
+            fmt::format("isn't a duration from {} to {}", duration_text(least), duration_text(most))
+        );
+    }
+    return duration;
+}
+
+std::optional<std::int64_t> parse_duration_setting(std::string_view key, std::string_view text) {
+    const std::chrono::milliseconds unit(unit_factor(duration_kind, key.substr(key.rfind('_') + 1))
+    );
+    if (unit.count() == 0 || key.find("_per_") != std::string_view::npos) {
+        return std::nullopt;
+    }
+    try {
+        return parse_duration_in(unit, text);
+    } catch (const Error&) {
+        return std::nullopt;  // The caller's error names the file and line.
+    }
+}
+
+std::int64_t parse_cents(std::string_view text) {
+    text = trimmed(text);
+    const auto mark = text.find_first_of(".,");
+    const std::string whole(text.substr(0, mark));
+    std::string fraction(mark == std::string_view::npos ? "0" : text.substr(mark + 1));
+    if (!has_only_digits(whole) || whole.size() > 8 || !has_only_digits(fraction) ||
+        fraction.size() > 2) {
+        throw Error(
+            ErrorKind::usage,
+            "bad_amount",
+            fmt::format("'{}' isn't a valid amount", printable(std::string(text), 40)),
+            "write it as 86.40, between 0 and 99999999.99, without a currency or a separator of "
+            "thousands"
+        );
+    }
+    fraction.resize(2, '0');
+    return std::stoll(whole + fraction);
+}
+
+std::string with_iso_date(std::string_view text) {
+    text = trimmed(text);
+    const std::string_view date = text.substr(0, text.find(' '));
+    const auto parts = split_at(date, '.');
+    if (parts.size() != 3 || parts[2].size() != 4 || !std::ranges::all_of(parts, has_only_digits)) {
+        return std::string(text);
+    }
+    return fmt::format(
+        "{}-{:0>2}-{:0>2}{}", parts[2], parts[1], parts[0], text.substr(date.size())
+    );
+}
+
+std::string duration_text(std::chrono::milliseconds duration) {
+    for (const auto& [names, factor] : duration_units) {
+        if (duration.count() != 0 && duration.count() % factor == 0) {
+            return fmt::format("{}{}", duration.count() / factor, names.substr(0, names.find(' ')));
+        }
+    }
+    return "0s";
+}
+
+}  // namespace tapline
