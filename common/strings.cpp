@@ -5,6 +5,8 @@
 #include <arpa/inet.h>
 #include <fmt/format.h>
 
+#include "common/error.hpp"
+
 namespace tapline {
 
 std::string_view trimmed(std::string_view text, std::string_view blanks) noexcept {
@@ -70,6 +72,43 @@ bool is_ip_address(const std::string& host) noexcept {
     in6_addr bytes{};
     return ::inet_pton(AF_INET, host.c_str(), &bytes) == 1 ||
            ::inet_pton(AF_INET6, host.c_str(), &bytes) == 1;
+}
+
+std::string fold_case(std::string text) {
+    for (std::size_t at = 0; at < text.size(); ++at) {
+        const auto lead = static_cast<unsigned char>(text[at]);
+        if (lead >= 'A' && lead <= 'Z') {
+            text[at] = static_cast<char>(lead - 'A' + 'a');
+        } else if ((lead == 0xC3 || lead == 0xD0) && at + 1 < text.size()) {
+            int letter = (lead & 0x1F) << 6 | (text[at + 1] & 0x3F);
+            if ((letter >= u'À' && letter <= u'Þ') || (letter >= u'А' && letter <= u'Я')) {
+                letter += u'а' - u'А';
+            } else if (letter >= u'Ѐ' && letter <= u'Џ') {
+                letter += u'ё' - u'Ё';
+            }
+            text[at] = static_cast<char>(0xC0 | letter >> 6);
+            text[++at] = static_cast<char>(0x80 | (letter & 0x3F));
+        }
+    }
+    return text;
+}
+
+std::string known_spelling(std::string_view name, const std::vector<std::string>& known) {
+    std::string typed(trimmed(name, " "));
+    std::vector<std::string> matches = known;
+    std::erase_if(matches, [&](const auto& each) { return fold_case(each) != fold_case(typed); });
+    if (matches.empty() || has_item(matches, typed)) {
+        return typed;
+    }
+    if (matches.size() > 1) {
+        throw Error(
+            ErrorKind::usage,
+            "ambiguous",
+            "the name may mean " + joined(matches, " or "),
+            "write it in the same case as one of them"
+        );
+    }
+    return matches.front();
 }
 
 }  // namespace tapline

@@ -25,6 +25,15 @@ bool take_prefix(std::string_view& text, std::string_view prefix) noexcept;
 [[nodiscard]] std::string lower_case(std::string_view text);
 [[nodiscard]] std::string upper_case(std::string_view text);
 
+/// Lowers the letters of the page's languages: ASCII, Latin-1 and Cyrillic, in UTF-8.
+[[nodiscard]] std::string fold_case(std::string text);
+
+/// Returns the known name that differs only in case, unless this one is known itself. Throws
+/// Error{usage, "ambiguous"} if several do.
+[[nodiscard]] std::string known_spelling(
+    std::string_view name, const std::vector<std::string>& known
+);
+
 /// Quotes as SQL does: a mark inside the text is doubled.
 [[nodiscard]] std::string quote_sql(std::string_view text, char mark);
 

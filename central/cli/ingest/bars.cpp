@@ -179,10 +179,11 @@ std::string backdating_text(const std::map<std::string, std::int64_t>& moved_us)
     return text + "This replaces the moves of that time. Archived days stay as they are.\n";
 }
 
-void run_assign_bar(const Context& context, const BarOptions& options) {
+void run_assign_bar(const Context& context, BarOptions options) {
     const std::vector<std::string>& devices = options.update.add_devices;
     pg::Session session = options.since.empty() ? pg::Session(context.connect_options())
                                                 : connect_in_zone(context, "");
+    options.name = fleet::bar_spelling(session, options.name);
     std::optional<fleet::Backdating> backdating;
     if (!options.since.empty()) {
         fleet::require_bar_days(session, "--since");
@@ -233,7 +234,9 @@ std::string new_bar_note(pg::Session& session, const std::string& name) {
     // Older revisions keep neither zones nor hours.
     if (wanted.empty() || !pours::is_storable(wanted) ||
         !session.run(fleet::can_read_bars_sql)[0].boolean(0) ||
-        !session.query("SELECT FROM tapline.bar WHERE name = $1", wanted).empty()) {
+        !session
+             .query("SELECT FROM tapline.bar WHERE name = $1", fleet::bar_spelling(session, wanted))
+             .empty()) {
         return "";
     }
     return fmt::format(

@@ -162,22 +162,9 @@ void retry(Context& context, const QuarantineOptions& options) {
 
 /// Text that matches no name is passed on as a key, which settling looks up.
 std::string payer_key(pg::Session& session, const std::string& key_or_name) {
-    const auto guests = pours::find_guests(session, *bar::choose_rules(session).rules, key_or_name);
-    if (guests.size() <= 1) {
-        return guests.empty() ? key_or_name : guests.begin()->first;
-    }
-    std::vector<std::string> choices;
-    for (const auto& [key, name] : guests) {
-        choices.push_back(fmt::format("{} ({})", name, key));
-    }
-    throw Error(
-        ErrorKind::usage,
-        "ambiguous_guest",
-        fmt::format(
-            "{} guests have that name: {}", guests.size(), printable(joined(choices), 1'000)
-        ),
-        "give the guest's key"
-    );
+    const auto guests =
+        pours::find_one_guest(session, *bar::choose_rules(session).rules, key_or_name);
+    return guests.empty() ? key_or_name : guests.begin()->first;
 }
 
 settle::Override override_of(

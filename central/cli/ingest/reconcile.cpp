@@ -11,7 +11,9 @@
 #include "central/cli/ingest/reconcile_output.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/input.hpp"
+#include "central/ingest/pours/names.hpp"
 #include "central/ingest/reconcile/accept.hpp"
 #include "central/ingest/reconcile/correct.hpp"
 #include "central/ops/plan/plan_validation.hpp"
@@ -217,7 +219,16 @@ void choose_days(
     }
 }
 
-void reconcile_all(Context& context, const ReconcileOptions& options) {
+void reconcile_all(Context& context, ReconcileOptions options) {
+    if (parse_id_filter(options.guest) && !is_uuid(options.guest)) {
+        pg::Session session(context.connect_options());
+        const auto guests =
+            pours::find_one_guest(session, *bar::choose_rules(session).rules, options.guest);
+        if (guests.empty()) {
+            usage(fmt::format("no guest '{}' was found", printable(options.guest, 100)));
+        }
+        options.guest = guests.begin()->first;
+    }
     check(options);
     if (!options.change_id.empty()) {
         correct_change(context, options);
@@ -253,9 +264,11 @@ void add_reconcile_verb(Command& app, Context& context) {
     Command* verb = app.add_subcommand(
         "reconcile", "check balances and kegs against their history; exit 1 on a difference"
     );
-    verb->add_option("--guest", options->guest, "one guest")->type_name("UUID|all");
-    verb->add_option("--keg", options->keg, "one keg")->type_name("UUID|all");
-    verb->add_option("--journal", options->journal, "one journal")->type_name("UUID|all");
+    verb->add_option("--guest", options->guest, "a guest's key or name, or all")
+        ->type_name("UUID|all");
+    verb->add_option("--keg", options->keg, "a keg's key, or all")->type_name("UUID|all");
+    verb->add_option("--journal", options->journal, "the details of one journal, or of all")
+        ->type_name("UUID|all");
     verb->add_option("--tap", options->tap_id, "with --day: only this tap")
         ->in_range(1, 2147483647)
         ->type_name("N");

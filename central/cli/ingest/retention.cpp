@@ -9,7 +9,9 @@
 
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/input.hpp"
+#include "central/ingest/pours/names.hpp"
 #include "central/ingest/retention/archive.hpp"
 #include "central/ingest/retention/erase.hpp"
 #include "central/ingest/retention/period.hpp"
@@ -19,6 +21,7 @@
 #include "common/error.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::retention {
 
@@ -163,9 +166,28 @@ void run_archive(const Context& context, const PeriodOptions& options) {
     );
 }
 
+/// Erasing is final, so only a whole name stands for a guest. Other text is passed on as a key.
+std::string key_to_erase(pg::Session& session, const std::string& text) {
+    const auto sorted_words = [](std::string name) {
+        std::ranges::replace(name, ',', ' ');
+        auto words = split_at(fold_case(name), ' ');
+        std::erase(words, "");
+        std::ranges::sort(words);
+        return words;
+    };
+    if (sorted_words(text).size() < 2) {
+        return text;
+    }
+    const auto guests = pours::find_one_guest(session, *bar::choose_rules(session).rules, text);
+    const bool is_whole =
+        !guests.empty() && sorted_words(guests.begin()->second) == sorted_words(text);
+    return is_whole ? guests.begin()->first : text;
+}
+
 void run_erase(const Context& context, retention::EraseRequest request) {
     pg::Session session(context.connect_options());
     request.justification.who = revision::who();
+    request.guest_id = key_to_erase(session, request.guest_id);
     const auto result = retention::erase_guest(session, request);
     const std::string text = fmt::format(
         "{} guest {}{} from tapline's tables:\n{}{}\n",
@@ -244,7 +266,7 @@ void add_erase_command(Command& app, Context& context) {
     const auto request = std::make_shared<retention::EraseRequest>();
     Command* erase =
         app.add_subcommand("erase", "erase a guest from tapline's tables; this is final");
-    erase->add_option("--guest", request->guest_id, "the guest's key")
+    erase->add_option("--guest", request->guest_id, "the guest's key or whole name")
         ->type_name("KEY")
         ->required();
     erase

@@ -56,25 +56,13 @@ std::string identify_guest(const Store& store, const std::string& text) {
     if (const auto payer = read_payer(store, text)) {
         return payer->guest_id;
     }
-    const NamesByKey guests = find_guests(store.session(), store.rules(), text);
+    const NamesByKey guests = find_one_guest(store.session(), store.rules(), text);
     if (guests.empty()) {
         throw Error(
             ErrorKind::usage,
             "unknown_guest",
             fmt::format("no guest '{}' was found", printable(text, 100)),
             "give the guest's key or card"
-        );
-    }
-    if (guests.size() > 1) {
-        std::vector<std::string> choices;
-        for (const auto& [key, name] : guests) {
-            choices.push_back(printable(fmt::format("{} ({})", key, name)));
-        }
-        throw Error(
-            ErrorKind::usage,
-            "ambiguous_guest",
-            fmt::format("{} guests match '{}'", guests.size(), printable(text, 100)),
-            "give the key of one: " + first_few(choices, 5)
         );
     }
     return guests.begin()->first;

@@ -148,7 +148,10 @@ std::vector<BarDay> only_bar(std::vector<BarDay> days, const std::optional<std::
     if (!name) {
         return days;
     }
-    std::erase_if(days, [&name](const BarDay& day) { return day.bar != trimmed(*name, " "); });
+    std::vector<std::string> names(days.size());
+    std::ranges::transform(days, names.begin(), &BarDay::bar);
+    const std::string wanted = known_spelling(*name, names);
+    std::erase_if(days, [&wanted](const BarDay& day) { return day.bar != wanted; });
     if (days.empty()) {
         throw Error(
             ErrorKind::usage,

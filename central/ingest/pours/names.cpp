@@ -17,7 +17,7 @@ namespace {
 constexpr std::string_view guests_by_name_sql = R"sql(
 SELECT n.key, n.name FROM {}
 WHERE lower(n.name) LIKE ALL (ARRAY(
-    SELECT '%' || regexp_replace(lower(w), '([\\%_])', '\\\1', 'g') || '%' FROM string_to_table($1::text, ' ') AS w))
+    SELECT '%' || regexp_replace(lower(w), '([\\%_])', '\\\1', 'g') || '%' FROM string_to_table(replace($1::text, ',', ' '), ' ') AS w))
 LIMIT $2::int
 )sql";
 
@@ -71,7 +71,7 @@ NamesByKey beer_names(
 
 NamesByKey find_guests(pg::Session& session, const bar::Rules& rules, const std::string& text) {
     NamesByKey guests = guest_names(session, rules, {text});
-    if (!guests.empty() || rules.guests.empty() || trimmed(text).empty()) {
+    if (!guests.empty() || rules.guests.empty() || trimmed(text, " \t\r\n,").empty()) {
         return guests;
     }
     const pg::Result rows = bar::query(
@@ -92,6 +92,23 @@ NamesByKey find_guests(pg::Session& session, const bar::Rules& rules, const std:
         );
     }
     return to_names(rows);
+}
+
+NamesByKey find_one_guest(pg::Session& session, const bar::Rules& rules, const std::string& text) {
+    NamesByKey guests = find_guests(session, rules, text);
+    if (guests.size() > 1) {
+        std::vector<std::string> choices;
+        for (const auto& [key, name] : guests) {
+            choices.push_back(printable(fmt::format("{} ({})", key, name)));
+        }
+        throw Error(
+            ErrorKind::usage,
+            "ambiguous_guest",
+            fmt::format("{} guests match '{}'", guests.size(), printable(text, 100)),
+            "give the key of one: " + first_few(choices, 5)
+        );
+    }
+    return guests;
 }
 
 std::vector<std::string> usual_spellings(const std::string& card) {

@@ -31,6 +31,11 @@ using NamesByKey = std::map<std::string, std::string>;
     pg::Session& session, const bar::Rules& rules, const std::string& text
 );
 
+/// The same, but throws Error{usage, "ambiguous_guest"} if there is more than one.
+[[nodiscard]] NamesByKey find_one_guest(
+    pg::Session& session, const bar::Rules& rules, const std::string& text
+);
+
 /// Returns the usual spellings of a card: in either case, and with or without separators.
 [[nodiscard]] std::vector<std::string> usual_spellings(const std::string& card);
 

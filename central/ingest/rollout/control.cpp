@@ -65,10 +65,18 @@ const Rollout& newest_rollout(const Plan& plan) {
 }
 
 /// The stage's named devices and those of its bars, as an SQL array.
-std::string resolve_devices(pg::Session& session, const Stage& stage) {
+std::string resolve_devices(pg::Session& session, Stage stage) {
+    const std::vector<JournalState> journals = read_journals(session);
+    std::set<std::string> known;
+    for (const JournalState& journal : journals) {
+        known.insert(journal.bar);
+    }
+    for (std::string& name : stage.bars) {
+        name = known_spelling(name, {known.begin(), known.end()});
+    }
     std::set<std::string> devices;
     std::set<std::string> bars;
-    for (const JournalState& journal : read_journals(session)) {
+    for (const JournalState& journal : journals) {
         const bool in_bar = !journal.bar.empty() && has_item(stage.bars, journal.bar);
         if (in_bar) {
             bars.insert(journal.bar);

@@ -105,23 +105,4 @@ const Translations& translations_for(std::string_view wishes) {
     return translations_for("en");
 }
 
-std::string fold_case(std::string text) {
-    for (std::size_t at = 0; at < text.size(); ++at) {
-        const auto lead = static_cast<unsigned char>(text[at]);
-        if (lead >= 'A' && lead <= 'Z') {
-            text[at] = static_cast<char>(lead - 'A' + 'a');
-        } else if ((lead == 0xC3 || lead == 0xD0) && at + 1 < text.size()) {
-            int letter = (lead & 0x1F) << 6 | (text[at + 1] & 0x3F);
-            if ((letter >= u'À' && letter <= u'Þ') || (letter >= u'А' && letter <= u'Я')) {
-                letter += u'а' - u'А';
-            } else if (letter >= u'Ѐ' && letter <= u'Џ') {
-                letter += u'ё' - u'Ё';
-            }
-            text[at] = static_cast<char>(0xC0 | letter >> 6);
-            text[++at] = static_cast<char>(0x80 | (letter & 0x3F));
-        }
-    }
-    return text;
-}
-
 }  // namespace tapline::page

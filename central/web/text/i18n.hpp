@@ -49,7 +49,4 @@ class Translations {
 /// wishes: as in Accept-Language, the preferred one first. English if none of them is there.
 [[nodiscard]] const Translations& translations_for(std::string_view wishes);
 
-/// Lowers the letters of the page's languages: ASCII, Latin-1 and Cyrillic, in UTF-8.
-[[nodiscard]] std::string fold_case(std::string text);
-
 }  // namespace tapline::page

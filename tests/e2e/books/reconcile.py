@@ -232,8 +232,8 @@ class Reconcile(unittest.TestCase):
             self.assertEqual(self.verb("reconcile", "--day", "2026-11-20", code=1).count("pours has 900 ml"), 1)
         self.run_sql("DELETE FROM pours")
         self.assertEqual(self.json_of("--journal", "all", code=1)["journals"][0]["differences"][0]["code"], "pour_gone")
-        for wrong in (["--tap", "1"], ["--guest", GUEST, "--keg", KEG], ["--guest", "Ada"],
-                      ["--guest", JOURNAL], ["--day", "yesterday"], ["--day", "2026-11-20", "--zone", "Mars"]):
+        for wrong in (["--tap", "1"], ["--guest", GUEST, "--keg", KEG], ["--guest", "Nobody"],
+                      ["--guest", JOURNAL], ["--day", "someday"], ["--day", "2026-11-20", "--zone", "Mars"]):
             self.verb("reconcile", *wrong, code=2)
 
 

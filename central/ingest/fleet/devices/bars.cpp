@@ -137,7 +137,9 @@ std::vector<Bar> select_bars(pg::Session& session, const std::optional<std::stri
 
 /// The lock also keeps devices from joining the bar until the transaction ends.
 Bar lock_bar(pg::Session& session, const std::string& name) {
-    session.query("SELECT FROM tapline.bar WHERE name = btrim($1) FOR UPDATE", name);
+    session.query(
+        "SELECT FROM tapline.bar WHERE name = btrim($1) FOR UPDATE", bar_spelling(session, name)
+    );
     return get_bar(session, name);
 }
 
@@ -164,8 +166,9 @@ void move_devices(
     const std::string& who
 ) {
     level::require(session, level::Feature::page, "a device's bar");
+    const std::string spelling = bar_spelling(session, name);
     for (const std::string& device : devices) {
-        if (session.query(move_device_sql, device, name, who).affected() == 0) {
+        if (session.query(move_device_sql, device, spelling, who).affected() == 0) {
             throw Error(
                 ErrorKind::usage,
                 "unknown_controller",
@@ -261,6 +264,19 @@ std::vector<std::string> bar_names(pg::Session& session) {
     return names;
 }
 
+std::string bar_spelling(pg::Session& session, const std::string& name) {
+    if (!session.run(can_read_bars_sql)[0].boolean(0)) {
+        return known_spelling(
+            name,
+            level::has(session, level::Feature::page) ? bar_names(session)
+                                                      : std::vector<std::string>()
+        );
+    }
+    return known_spelling(
+        name, pg::decode_all<std::string>(session.run("SELECT name FROM tapline.bar"))
+    );
+}
+
 std::vector<Bar> list_bars(pg::Session& session) {
     std::vector<Bar> bars = select_bars(session, std::nullopt);
     std::ranges::sort(bars, natural_less, &Bar::name);
@@ -268,7 +284,7 @@ std::vector<Bar> list_bars(pg::Session& session) {
 }
 
 Bar get_bar(pg::Session& session, const std::string& name) {
-    const std::vector<Bar> bars = select_bars(session, name);
+    const std::vector<Bar> bars = select_bars(session, bar_spelling(session, name));
     if (bars.empty()) {
         throw Error(
             ErrorKind::usage,
@@ -284,7 +300,7 @@ Bar set_bar(
     pg::Session& session, const std::string& name, const BarUpdate& update, const std::string& who
 ) {
     pg::Transaction transaction(session);
-    create_bar(session, name);
+    create_bar(session, bar_spelling(session, name));
     Bar record = get_bar(session, name);
     if (update.time_zone == "none") {
         record.time_zone.reset();
@@ -322,7 +338,9 @@ Bar rename_bar(
     check_bar_name(new_name);
     pg::Transaction transaction(session);
     Bar record = lock_bar(session, name);
-    if (!select_bars(session, new_name).empty()) {
+    // A bar may change the case of its own name.
+    const std::string namesake = bar_spelling(session, new_name);
+    if (!select_bars(session, namesake == record.name ? new_name : namesake).empty()) {
         throw Error(
             ErrorKind::refused,
             "bar_exists",

@@ -52,6 +52,9 @@ void require_bar_days(pg::Session& session, std::string_view feature);
 /// In natural order, without removed bars. It works from t0009_page on.
 [[nodiscard]] std::vector<std::string> bar_names(pg::Session& session);
 
+/// The stored name of the bar that a typed name means. A new name is only trimmed.
+[[nodiscard]] std::string bar_spelling(pg::Session& session, const std::string& name);
+
 /// In natural order, without removed bars.
 [[nodiscard]] std::vector<Bar> list_bars(pg::Session& session);
 

@@ -63,11 +63,12 @@ NewImageToken create_image_token(
         session.query(create_image_token_sql, code_id(code), hash, max_devices, days, who);
     if (!bar_name.empty()) {
         require_bar_days(session, "a bar for an image token");
-        create_bar(session, bar_name);
+        const std::string spelling = bar_spelling(session, bar_name);
+        create_bar(session, spelling);
         session.query(
             "UPDATE tapline.image_token SET bar = btrim($2) WHERE token_id = $1",
             code_id(code),
-            bar_name
+            spelling
         );
     }
     transaction.commit();
