@@ -49,17 +49,10 @@ int main(int argc, char** argv) {
     tapline::cli::add_journal_verbs(app, exit_code);
     const std::vector<std::string_view> arguments(argv, argv + argc);
     const bool json = std::find(arguments.begin(), arguments.end(), "--json") != arguments.end();
-    const int unknown = tapline::cli::run_verb(json, [&] {
-        line.check_subcommands(argc, argv);
-        return 0;
-    });
-    if (unknown != 0) {
-        return unknown;
-    }
     try {
-        if (const auto wrong = line.run(argc, argv)) {
-            return tapline::cli::report_usage(json, *wrong);
-        }
+        exit_code = tapline::cli::run_verb(json, [&] {
+            return line.run(argc, argv) ? exit_code : tapline::exit_code(tapline::ErrorKind::usage);
+        });
     } catch (const std::exception& error) {
         // fmt throws when a write fails, and the next line reports that with its own exit code.
         if (std::ferror(stdout) == 0) {

@@ -12,6 +12,7 @@ tapline_library(tapline_common
         system/files.cpp text_table.cpp wire/export_file.cpp wire/user_revisions.cpp wire/wire_answer.cpp
         wire/wire_batch.cpp wire/wire_enroll.cpp wire/wire_epoch.cpp wire/wire_findings.cpp wire/wire_hello.cpp
         wire/wire_json.cpp wire/wire_parts.cpp wire/wire_value.cpp wire/batch_parser.cpp quantity.cpp
+        system/terminal.cpp
     ALONE json_text.cpp net/http_stream.cpp net/net_impl.cpp net/net_tls_impl.cpp row_hash.cpp sha256.cpp
         wire/batch_parser.cpp
     LINK
@@ -31,5 +32,5 @@ if(TAPLINE_HOT_OPTIONS)
         PROPERTIES COMPILE_OPTIONS "${TAPLINE_HOT_OPTIONS}")
 endif()
 # Most tests link the library above and need no command line.
-tapline_library(tapline_command_line SMALL SOURCES command_line.cpp LINK tapline_common CLI11::CLI11)
+tapline_library(tapline_command_line SMALL SOURCES command_help.cpp command_line.cpp LINK tapline_common CLI11::CLI11)
 add_subdirectory(revision)

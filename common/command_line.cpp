@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <iostream>
 #include <utility>
 
 #include <CLI/App.hpp>
@@ -10,20 +11,25 @@
 #include <CLI/Validators.hpp>
 #include <fmt/format.h>
 
+#include "common/command_help.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/quantity.hpp"
 #include "common/strings.hpp"
+#include "common/system/test_hook.hpp"
 #include "common/version.hpp"
 
 namespace tapline {
 
 Option* Option::required(bool is_required) {
     option_->required(is_required);
+    info_.is_required = is_required && !fallback_;
     return this;
 }
 
 Option* Option::needs(const Option* other) {
     option_->needs(other->option_);
+    info_.notes.push_back("with " + other->info_.names.front());
     return this;
 }
 
@@ -37,24 +43,53 @@ Option* Option::excludes(const char* name) {
     return this;
 }
 
-Option* Option::in_range(int lowest, int highest) {
-    option_->check(CLI::Range(lowest, highest));
-    return this;
+Option* Option::duration(std::chrono::milliseconds unit) {
+    unit_ = unit;
+    info_.notes.push_back("a bare 1 means " + duration_text(unit));
+    return type_name("DURATION");
+}
+
+Option* Option::volume() {
+    is_volume_ = true;
+    return type_name("VOLUME");
+}
+
+std::string Option::read_number(std::string& text) const {
+    try {
+        if (unit_ && !try_whole_number(text)) {
+            text = std::to_string(parse_duration_in(*unit_, text));
+        } else {
+            text = std::to_string(is_volume_ ? parse_volume_ml(text) : parse_whole_number(text));
+        }
+        return "";
+    } catch (const Error& error) {
+        return text.empty() ? "" : fmt::format("{}; {}", error.what(), error.hint());
+    }
+}
+
+std::string Option::number_text(std::int64_t value) const {
+    return unit_ ? duration_text(*unit_ * value)
+                 : fmt::format("{}{}", value, is_volume_ ? "ml" : "");
 }
 
 Option* Option::in_range(std::int64_t lowest, std::int64_t highest) {
-    option_->check(CLI::Range(lowest, highest));
-    return this;
-}
-
-Option* Option::in_range(double lowest, double highest) {
-    option_->check(CLI::Range(lowest, highest));
-    return this;
+    const std::string range = number_text(lowest) + " to " + number_text(highest);
+    if (highest < INT32_MAX) {
+        info_.notes.push_back(range);
+    }
+    return check([=](const std::string& text) {
+        const auto value = try_whole_number(text);
+        return value && *value >= lowest && *value <= highest ? "" : "it must be from " + range;
+    });
 }
 
 Option* Option::one_of(const std::vector<std::string>& words) {
-    option_->check(CLI::IsMember(words));
-    return this;
+    check([words](const std::string& text) {
+        return has_item(words, text)
+                   ? ""
+                   : fmt::format("'{}' isn't one of {}", printable(text, 40), joined(words));
+    });
+    return type_name("{" + joined(words, ",") + "}");
 }
 
 Option* Option::check(std::function<std::string(const std::string&)> objection) {
@@ -84,49 +119,70 @@ Option* Option::value_if_bare(const std::string& value) {
 
 Option* Option::type_name(const std::string& name) {
     option_->type_name(name);
+    info_.value_name = name;
     return this;
 }
 
-Option* Option::option_text(const std::string& text) {
-    option_->option_text(text);
+Option* Option::show_default(const std::string& text) {
+    info_.notes.push_back("default " + text);
+    return this;
+}
+
+Option* Option::fallback(std::function<std::string()> find) {
+    fallback_ = std::move(find);
     return this;
 }
 
 Option* Option::capture_default_str() {
-    option_->capture_default_str();
-    return this;
+    return show_default(option_->capture_default_str()->get_default_str());
 }
 
 Option* Option::hidden() {
-    option_->group("");
+    info_.is_hidden = true;
     return this;
 }
 
 Command* Command::add_subcommand(const std::string& name, const std::string& help) {
-    return &commands_.emplace_back(app_->add_subcommand(name, help));
+    Command& added = commands_.emplace_back(
+        app_->add_subcommand(name), CommandInfo{info_.path + ' ' + name, help}
+    );
+    added.parent_ = this;
+    return &added;
 }
 
 void Command::require_subcommand() {
     app_->require_subcommand(1);
+    info_.needs_subcommand = true;
 }
 
 void Command::allow_subcommand() {
     app_->require_subcommand(0, 1);
 }
 
-Command* Command::add_alternatives(const std::string& heading) {
-    return &alternatives_.emplace_back(app_->add_option_group(heading)->require_option(1));
+void Command::alias(const std::string& name) {
+    app_->alias(name);
+    info_.aliases.push_back(name);
 }
 
 template <typename Value>
 Option* Command::add_option(const std::string& names, Value& value, const std::string& help) {
-    return &options_.emplace_back(app_->add_option(names, value, help));
+    using std::is_same_v;
+    constexpr bool is_numbers = is_same_v<Value, std::vector<std::int64_t>>;
+    Option& option = options_.emplace_back(
+        app_->add_option(names, value), OptionInfo{split_at(names, ','), help, "TEXT"}
+    );
+    option.info_.is_list = is_numbers || is_same_v<Value, std::vector<std::string>>;
+    if constexpr (is_numbers || std::is_convertible_v<Value, std::optional<std::int64_t>>) {
+        // CLI11 would read a leading zero as octal.
+        const auto read = [&option](std::string& text) { return option.read_number(text); };
+        option.type_name("N")->option_->transform(CLI::Validator(read, ""));
+    }
+    return &option;
 }
 
 using Text = const std::string&;
 template Option* Command::add_option(Text, int&, Text);
 template Option* Command::add_option(Text, std::int64_t&, Text);
-template Option* Command::add_option(Text, double&, Text);
 template Option* Command::add_option(Text, std::string&, Text);
 template Option* Command::add_option(Text, std::filesystem::path&, Text);
 template Option* Command::add_option(Text, std::optional<int>&, Text);
@@ -140,28 +196,36 @@ Option* Command::add_option_function(
     const std::function<void(const std::string&)>& take,
     const std::string& help
 ) {
-    return &options_.emplace_back(app_->add_option_function<std::string>(names, take, help));
+    return &options_.emplace_back(
+        app_->add_option_function<std::string>(names, take),
+        OptionInfo{split_at(names, ','), help, "TEXT"}
+    );
 }
 
 Option* Command::add_flag(const std::string& names, bool& value, const std::string& help) {
-    return &options_.emplace_back(app_->add_flag(names, value, help));
+    return &options_.emplace_back(
+        app_->add_flag(names, value), OptionInfo{split_at(names, ','), help, ""}
+    );
 }
 
 void Command::require_option(const std::string& name) {
-    app_->get_option(name)->required();
+    std::ranges::find(options_, app_->get_option(name), &Option::option_)->required();
 }
 
 Command* Command::footer(const std::string& text) {
-    app_->footer(text);
+    info_.footer = text;
     return this;
 }
 
 void Command::group(const std::string& heading) {
-    app_->group(heading);
+    info_.heading = heading;
 }
 
 void Command::callback(std::function<void()> work) {
-    app_->callback(std::move(work));
+    app_->callback([run = std::move(work)] {
+        test_stop_at("command.parsed");
+        run();
+    });
 }
 
 const std::string& Command::name() const {
@@ -172,61 +236,89 @@ bool Command::got_subcommand() const {
     return !app_->get_subcommands().empty();
 }
 
+const Command* Command::find_subcommand(const std::string& name) const {
+    const auto found = std::ranges::find_if(commands_, [&name](const Command& command) {
+        return command.app_->check_name(name);
+    });
+    return found == commands_.end() ? nullptr : &*found;
+}
+
 CommandLine::CommandLine(const std::string& name, const std::string& about)
-    : app_(std::make_unique<CLI::App>(about, name)), program_(app_.get()) {
+    : app_(std::make_unique<CLI::App>(about, name)), program_(app_.get(), {name, about}) {
     app_->set_version_flag("--version", std::string(version));
     program_.require_subcommand();
 }
 
 CommandLine::~CommandLine() = default;
 
-void CommandLine::check_subcommands(int argc, char** argv) const {
-    const CLI::App* family = app_.get();
-    for (int at = 1; at < argc && argv[at][0] != '-'; ++at) {
-        const auto commands = family->get_subcommands([](const CLI::App*) { return true; });
-        const auto known =
-            std::find_if(commands.begin(), commands.end(), [&](const CLI::App* command) {
-                return command->check_name(argv[at]);
-            });
-        if (known != commands.end()) {
-            family = *known;
-            continue;
-        }
-        if (family->get_require_subcommand_min() == 0) {
-            return;  // it is an argument
-        }
-        std::vector<std::string> names;
-        names.reserve(commands.size());
-        for (const CLI::App* command : commands) {
-            names.push_back(command->get_name());
-        }
-        throw Error(
-            ErrorKind::usage,
-            "usage",
-            fmt::format("there is no verb '{}'", printable(argv[at], 40)),
-            "one of: " + joined(names)
-        );
+bool CommandLine::run(int argc, char** argv) {
+    std::vector<std::string> words(argv + std::min(argc, 1), argv + argc);
+    const bool wants_help = !words.empty() && words.front() == "help";
+    const bool shows_all = wants_help && std::erase(words, "--all") > 0;
+    if (!words.empty() && words.front() == "version") {
+        words.front() = "--version";
     }
+    const Command* command = &program_;
+    auto rest = words.begin() + (wants_help ? 1 : 0);
+    for (; rest != words.end() && !rest->starts_with('-') && !command->commands_.empty(); ++rest) {
+        const Command* next = command->find_subcommand(*rest);
+        if (next == nullptr) {
+            throw unknown_command_error(*command, *rest);
+        }
+        command = next;
+    }
+    if (wants_help || (rest == words.end() && command->info_.needs_subcommand)) {
+        print_help(*command, shows_all);
+        return wants_help;
+    }
+    for (const Option& option : command->options_) {
+        const auto overrides = [&option](const std::string& word) {
+            return has_item(option.info_.names, word.substr(0, word.find('='))) || word == "--help";
+        };
+        const bool is_missing = option.fallback_ && std::ranges::none_of(words, overrides);
+        if (const std::string value = is_missing ? option.fallback_() : ""; !value.empty()) {
+            rest = words.insert(rest, option.info_.names.front() + '=' + value);
+        }
+    }
+    parse(std::move(words));
+    return true;
 }
 
-std::optional<std::string> CommandLine::run(int argc, char** argv) {
+void CommandLine::parse(std::vector<std::string> words) {
+    const bool shows_all = has_item(words, "--all");
+    std::ranges::reverse(words);  // CLI11 takes them from the back.
     try {
-        app_->parse(argc, argv);
+        app_->parse(words);
+    } catch (const CLI::CallForHelp&) {
+        print_help(parsed_command(), shows_all);
     } catch (const CLI::Success& success) {
         app_->exit(success);
     } catch (const CLI::ParseError& error) {
-        return error.what();
+        throw usage_error(parsed_command(), app_->remaining(true), error.what());
     }
-    return std::nullopt;
+}
+
+const Command& CommandLine::parsed_command() const {
+    const Command* command = &program_;
+    while (command->got_subcommand()) {
+        command = &*std::ranges::find(
+            command->commands_, command->app_->get_subcommands().front(), &Command::app_
+        );
+    }
+    return *command;
+}
+
+void CommandLine::print_help(const Command& command, bool shows_all) const {
+    const bool is_overview = &command == &program_ && !shows_all && !overview_.empty();
+    std::cout << (is_overview ? overview_ : help_text(command));
 }
 
 std::string CommandLine::given_option(const std::string& name) const {
-    const CLI::App* command = app_.get();
-    while (!command->get_subcommands().empty()) {
-        command = command->get_subcommands().front();
-    }
-    const CLI::Option* option = command->get_option_no_throw(name);
-    return option == nullptr || option->results().empty() ? "" : option->results().back();
+    const CLI::Option* option = parsed_command().app_->get_option_no_throw(name);
+    // An older name of another option doesn't count.
+    return option == nullptr || option->get_name() != name || option->results().empty()
+               ? ""
+               : option->results().back();
 }
 
 }  // namespace tapline

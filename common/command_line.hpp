@@ -2,6 +2,7 @@
 // it is slow to compile, and most files of agent/cli and central/cli declare a command.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <list>
@@ -17,11 +18,34 @@ class Option;
 
 namespace tapline {
 
+/// What the help says about an option.
+struct OptionInfo {
+    std::vector<std::string> names;  ///< A second long name is an older one.
+    std::string help;
+    std::string value_name;  ///< empty for a flag
+    std::vector<std::string> notes{};
+    bool is_list = false;
+    bool is_required = false;
+    bool is_hidden = false;
+
+    [[nodiscard]] bool is_positional() const { return !names.front().starts_with('-'); }
+};
+
+/// What the help says about a command.
+struct CommandInfo {
+    std::string path;  ///< "tapline-central pours list"
+    std::string about;
+    std::string footer{};
+    std::string heading = "Subcommands";
+    std::vector<std::string> aliases{};
+    bool needs_subcommand = false;
+};
+
 /// An option, a flag or a positional argument. It lives as long as its CommandLine. Each function
 /// returns this option, so that calls can be chained.
 class Option {
   public:
-    explicit Option(CLI::Option* option) noexcept : option_(option) {}
+    Option(CLI::Option* option, OptionInfo info) : option_(option), info_(std::move(info)) {}
 
     Option* required(bool is_required = true);
     Option* needs(const Option* other);
@@ -29,10 +53,12 @@ class Option {
     /// The other option must be declared already, on the same command.
     Option* excludes(const char* name);
 
+    /// For a whole number of `unit`: it also takes "90s" or "2h". Call it before in_range().
+    Option* duration(std::chrono::milliseconds unit);
+    /// For a whole number of millilitres: it also takes "50cl" or "0,5l".
+    Option* volume();
     /// Both ends are allowed.
-    Option* in_range(int lowest, int highest);
     Option* in_range(std::int64_t lowest, std::int64_t highest);
-    Option* in_range(double lowest, double highest);
     Option* one_of(const std::vector<std::string>& words);
     /// `objection` returns what is wrong with a value, or an empty text.
     Option* check(std::function<std::string(const std::string&)> objection);
@@ -48,22 +74,36 @@ class Option {
 
     /// What the help calls the value, such as FILE.
     Option* type_name(const std::string& name);
-    /// Replaces all that the help says between the option's name and its description.
-    Option* option_text(const std::string& text);
+    Option* show_default(const std::string& text);
+    /// Called if the option isn't given. Its result, unless empty, counts as given.
+    Option* fallback(std::function<std::string()> find);
     /// The help shows the variable's present value as the default.
     Option* capture_default_str();
     /// The help leaves the option out.
     Option* hidden();
 
+    [[nodiscard]] const OptionInfo& info() const noexcept { return info_; }
+
   private:
+    friend class Command;
+    friend class CommandLine;
+
+    /// Rewrites a typed number as plain decimal. Returns what is wrong with it, or an empty text.
+    [[nodiscard]] std::string read_number(std::string& text) const;
+    [[nodiscard]] std::string number_text(std::int64_t value) const;
+
     CLI::Option* option_;
+    OptionInfo info_;
+    std::optional<std::chrono::milliseconds> unit_;
+    bool is_volume_ = false;
+    std::function<std::string()> fallback_;
 };
 
 /// A program, one of its commands, or a subcommand of a command. It lives as long as its
 /// CommandLine, and so must the variables that its options write to.
 class Command {
   public:
-    explicit Command(CLI::App* app) noexcept : app_(app) {}
+    Command(CLI::App* app, CommandInfo info) : app_(app), info_(std::move(info)) {}
 
     Command(const Command&) = delete;
     Command& operator=(const Command&) = delete;
@@ -73,8 +113,8 @@ class Command {
     void require_subcommand();
     /// At most one may follow it.
     void allow_subcommand();
-    /// Returns a group under this heading. Exactly one of the options added to it must be given.
-    Command* add_alternatives(const std::string& heading);
+    /// An older name, which the help doesn't list.
+    void alias(const std::string& name);
 
     /// `names` is "--to", "-n,--count", or "journal" for a positional argument. command_line.cpp
     /// lists the types of Value; the linker reports one that is missing there.
@@ -90,7 +130,7 @@ class Command {
     /// Makes an option required that was declared as optional.
     void require_option(const std::string& name);
 
-    /// The end of the help. Commands that are added afterwards inherit it.
+    /// The end of the help. Indented lines are examples, which subcommands without a footer share.
     Command* footer(const std::string& text);
     /// The heading under which the parent command's help lists this one.
     void group(const std::string& heading);
@@ -105,10 +145,24 @@ class Command {
     /// Whether one of this command's subcommands was called.
     [[nodiscard]] bool got_subcommand() const;
 
+    [[nodiscard]] const std::list<Command>& subcommands() const noexcept { return commands_; }
+
+    [[nodiscard]] const std::list<Option>& options() const noexcept { return options_; }
+
+    [[nodiscard]] const CommandInfo& info() const noexcept { return info_; }
+
+    [[nodiscard]] const Command* parent() const noexcept { return parent_; }
+
+    /// By name or alias; nullptr if there is none.
+    [[nodiscard]] const Command* find_subcommand(const std::string& name) const;
+
   private:
+    friend class CommandLine;
+
     CLI::App* app_;
+    CommandInfo info_;
+    const Command* parent_ = nullptr;
     std::list<Command> commands_;
-    std::list<Command> alternatives_;
     std::list<Option> options_;
 };
 
@@ -120,20 +174,24 @@ class CommandLine {
 
     [[nodiscard]] Command& program() noexcept { return program_; }
 
-    /// Throws Error{usage, "usage"} with the valid commands if a command is mistyped, at any level.
-    /// Call it before run(), which would only say that a command is required.
-    void check_subcommands(int argc, char** argv) const;
+    /// Replaces the program's own help, which then takes `help --all`.
+    void overview(const std::string& text) { overview_ = text; }
 
-    /// Runs the command that the arguments name, or prints the help or the version. Returns what is
-    /// wrong with the arguments, if anything is. What the command throws passes through.
-    [[nodiscard]] std::optional<std::string> run(int argc, char** argv);
-
+    /// Runs the command that the arguments name, or prints the help or the version. Returns false
+    /// if they name none, after listing the commands. Throws Error{usage, "usage"} for wrong
+    /// arguments, and whatever the command throws.
+    [[nodiscard]] bool run(int argc, char** argv);
     /// The last value of an option of the command that was called; empty if it wasn't given.
     [[nodiscard]] std::string given_option(const std::string& name) const;
 
   private:
+    void parse(std::vector<std::string> words);
+    [[nodiscard]] const Command& parsed_command() const;
+    void print_help(const Command& command, bool shows_all) const;
+
     std::unique_ptr<CLI::App> app_;
     Command program_;
+    std::string overview_;
 };
 
 }  // namespace tapline

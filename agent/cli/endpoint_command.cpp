@@ -12,9 +12,12 @@ void add_endpoint_command(Command& app, int& exit_code) {
     auto flags = std::make_shared<endpoint::Flags>();
     auto* command =
         app.add_subcommand("endpoint", "Stand between the tap's program and the bar's backend");
-    command->add_option("--config", flags->config, "Settings (default /etc/tapline/endpoint.toml)");
-    command->add_option("--backend", flags->backend, "The backend's address: http://HOST:PORT");
-    command->add_option("--journal", flags->journals, "Journal file; repeat for several journals");
+    command->add_option("--config", flags->config, "Settings (default /etc/tapline/endpoint.toml)")
+        ->type_name("FILE");
+    command->add_option("--backend", flags->backend, "The backend's address: http://HOST:PORT")
+        ->type_name("URL");
+    command->add_option("--journal", flags->journals, "Journal file; repeat for several journals")
+        ->type_name("FILE");
     command->add_option("--listen", flags->listen, "A loopback address (default 127.0.0.1:8471)");
     command->add_flag(
         "--refresh-screens",

@@ -261,10 +261,12 @@ void add_enroll_verb(Command& app, int& exit_code) {
     auto arguments = std::make_shared<EnrollArguments>();
     auto* verb = app.add_subcommand("enroll", "Get this device's certificate from central");
     const auto* url = verb->add_option("url", arguments->url, "central: https://HOST:PORT");
-    verb->add_option("--config", arguments->flags.config, "Settings (/etc/tapline/agent.toml)");
+    verb->add_option("--config", arguments->flags.config, "Settings (/etc/tapline/agent.toml)")
+        ->type_name("FILE");
     verb->add_option(
-        "--state-dir", arguments->flags.state_dir, "Directory for the key and certificate"
-    );
+            "--state-dir", arguments->flags.state_dir, "Directory for the key and certificate"
+    )
+        ->type_name("DIR");
     verb->add_flag("--again", arguments->again, "Enrol with a new key even if already enrolled");
     auto* unattended = verb->add_flag(
         "--unattended", arguments->unattended, "Take the address and token from the boot partition"
@@ -272,7 +274,10 @@ void add_enroll_verb(Command& app, int& exit_code) {
     unattended->excludes(url)->excludes("--again");
     verb->add_option("--file", arguments->boot_file, "Instead of /boot/firmware/tapline.toml")
         ->needs(unattended);
-    verb->add_option("--wait", arguments->wait_s, "Seconds to keep trying while central is away")
+    verb->add_option(
+            "--timeout,--wait", arguments->wait_s, "How long to keep trying while central is away"
+    )
+        ->duration(std::chrono::seconds(1))
         ->in_range(std::int64_t{0}, max_enroll_wait_s)
         ->needs(unattended);
     verb->add_flag("--json", arguments->json, "Print JSON");

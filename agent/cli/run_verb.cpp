@@ -44,9 +44,12 @@ int run_agent(const RunArguments& arguments) {
 void add_run_verb(Command& app, int& exit_code) {
     auto flags = std::make_shared<RunArguments>();
     auto* verb = app.add_subcommand("run", "Send the pours of this machine's journals to central");
-    verb->add_option("--config", flags->config, "Settings (default /etc/tapline/agent.toml)");
-    verb->add_option("--journal", flags->journals, "Journal file; repeat for several journals");
-    verb->add_option("--central", flags->central, "Central's address: https://HOST:PORT");
+    verb->add_option("--config", flags->config, "Settings (default /etc/tapline/agent.toml)")
+        ->type_name("FILE");
+    verb->add_option("--journal", flags->journals, "Journal file; repeat for several journals")
+        ->type_name("FILE");
+    verb->add_option("--central", flags->central, "Central's address: https://HOST:PORT")
+        ->type_name("URL");
     verb->add_option("--name", flags->name, "This controller's name (default: the host name)");
     verb->add_option(
         "--tap-gate",
@@ -56,25 +59,33 @@ void add_run_verb(Command& app, int& exit_code) {
     );
     verb->add_option("--log-level", flags->log_level, "debug, info, warn or error");
     verb->add_option(
-        "--status-file", flags->status_file, "The file that `status` reads; should be on a tmpfs"
-    );
-    verb->add_option("--state-dir", flags->state_dir, "Directory for the key and certificate");
+            "--status-file",
+            flags->status_file,
+            "The file that `status` reads; should be on a tmpfs"
+    )
+        ->type_name("FILE");
+    verb->add_option("--state-dir", flags->state_dir, "Directory for the key and certificate")
+        ->type_name("DIR");
     verb->add_option(
-        "--retry-base-ms",
-        flags->retry_base_ms,
-        "Longest delay before the first retry; it doubles with each failure"
-    );
-    verb->add_option("--retry-cap-ms", flags->retry_cap_ms, "Maximum delay before a retry");
+            "--retry-base-ms",
+            flags->retry_base_ms,
+            "Longest delay before the first retry; it doubles with each failure"
+    )
+        ->duration(std::chrono::milliseconds(1));
+    verb->add_option("--retry-cap-ms", flags->retry_cap_ms, "Maximum delay before a retry")
+        ->duration(std::chrono::milliseconds(1));
     verb->add_option(
-        "--first-retry-spread-s",
-        flags->first_retry_spread_s,
-        "After losing contact with central, retry at a random time within this many seconds"
-    );
+            "--first-retry-spread-s",
+            flags->first_retry_spread_s,
+            "After losing contact with central, retry at a random time within this many seconds"
+    )
+        ->duration(std::chrono::seconds(1));
     verb->add_option(
-        "--keep-days",
-        flags->keep_days,
-        "Keep sent pours for this many days of running time (default 30)"
-    );
+            "--keep-days",
+            flags->keep_days,
+            "Keep sent pours for this many days of running time (default 30)"
+    )
+        ->duration(std::chrono::days(1));
     verb->add_flag("--check", flags->check, "Only check the settings and the identity, and exit");
     verb->add_flag(
         "--keep-running",

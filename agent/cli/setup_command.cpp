@@ -120,11 +120,13 @@ void add_setup_command(Command& app, int& exit_code) {
         ->required(false);
     add_handover_options(*command, arguments->handover);
     add_pace_flags(*command, arguments->adopt.writer_stopped, arguments->adopt.in_steps);
-    command->add_option(
-        "--writer-sql",
-        arguments->adopt.writer_sql.file,
-        "The tap program's SQL, as for `journal adopt`"
-    );
+    command
+        ->add_option(
+            "--writer-sql",
+            arguments->adopt.writer_sql.file,
+            "The tap program's SQL, as for `journal adopt`"
+        )
+        ->type_name("FILE");
     command->add_flag("--json", arguments->json, "Print one line of JSON");
     command->footer(
         "Run it as root while the tap's program runs. It asks for the token that central printed,\n"

@@ -42,15 +42,39 @@ class TerminalReporter final : public change::Reporter {
 
 constexpr const char* about =
     "Receives the pours of all taps, settles them in PostgreSQL, and migrates its schema.";
+constexpr const char* daily_help =
+    R"(Settles the pours of all taps in PostgreSQL, and migrates its schema.
+Usage: tapline-central COMMAND [OPTIONS]
+
+Commands to run the bars:
+  status       show what is wrong, and what to do about it
+  devices      list, add and manage the Pis
+  pours        find, explain, refund and correct charges
+  quarantine   resolve the pours that wait for a decision
+  takings      show each bar's takings
+  reconcile    check balances and kegs against their history
+  backup       take, verify and restore backups
+  setup        add tapline to a database, and start central
+
+Commands to change the schema:
+  init         create a directory for your revisions, and remember it
+  revision     write a new revision
+  current      show the applied and the pending revisions
+  upgrade      apply revisions to a development database
+  downgrade    revert them; `downgrade -1` reverts your last one
+  change       migrate production: `change apply`, `change undo`
+  rollout      bring journal revisions to the Pis
+
+`help COMMAND` explains a command, and `help --all` lists all of them.
+)";
+
 constexpr const char* examples =
     "Examples:\n"
-    "  tapline-central setup                          connect an existing database\n"
-    "  tapline-central upgrade                        apply all revisions\n"
-    "  tapline-central serve --listen 127.0.0.1:8080  receive pours\n"
-    "  tapline-central serve --embedded DIR           the same with a private PostgreSQL\n"
-    "  tapline-central current -v\n"
+    "  tapline-central setup\n"
+    "  tapline-central status\n"
     "Exit codes: 0 ok, 1 negative finding, 2 usage, 3 refused by a gate, 4 unreachable,\n"
-    "5 data needs attention. DATABASE_URL names the database, and TAPLINE_CENTRAL_CONFIG\n"
+    "5 data needs attention. DATABASE_URL overrides the database that `setup` stored, and "
+    "TAPLINE_CENTRAL_CONFIG is\n"
     "the default of --config.";
 
 struct VerbGroup {
@@ -90,10 +114,8 @@ void add_commands(Command& app, Context& context, std::string_view wanted) {
     };
     for (const auto add : families) {
         add(app, context);
-        for (const Command& command : app.subcommands()) {
-            if (command.name() == wanted) {
-                return;
-            }
+        if (app.find_subcommand(std::string(wanted)) != nullptr) {
+            return;
         }
     }
 }
@@ -157,7 +179,7 @@ int report_error(const Context& context, const Error& error) {
 void add_database_options(Command& verb, Context& context) {
     verb.add_option("--config", context.config_path, "configuration file")
         ->type_name("FILE")
-        ->option_text(std::string("FILE (") + default_config_path + ")");
+        ->show_default(default_config_path);
     verb.add_option(
             "--database-url",
             context.database_url_flag,
@@ -189,17 +211,12 @@ int run_program(int argc, char** argv) {
     Command& app = line.program();
     add_commands(app, context, argc > 1 ? argv[1] : "");
     group_verbs(app);
-    app.footer(examples);  // after the verbs, which would inherit it
+    app.footer(examples);
+    line.overview(daily_help);
     try {
         const std::vector<std::string_view> arguments(argv, argv + argc);
         context.json = has_item(arguments, "--json");
-        line.check_subcommands(argc, argv);
-        if (const std::optional<std::string> wrong = line.run(argc, argv)) {
-            return report_error(
-                context, {ErrorKind::usage, "usage", *wrong, "run the command with --help"}
-            );
-        }
-        return context.exit_code;
+        return line.run(argc, argv) ? context.exit_code : exit_code(ErrorKind::usage);
     } catch (const Error& error) {
         // With --current no database is asked.
         if (line.given_option("--current").empty()) {

@@ -16,7 +16,7 @@ import time
 from collections import Counter
 from dataclasses import dataclass
 
-COLUMN = 30  # where CLI11 begins the texts of its tables
+COLUMN = 30  # where the help begins the texts of its tables
 CHOICES = re.compile(r":?\{(.*?)\}")
 
 
@@ -27,7 +27,6 @@ class Entry:
     names: list
     value: str  # TEXT REQUIRED
     text: str
-    requirement: str  # how many of this one and its neighbours must be given, if help says so
 
 
 @dataclass
@@ -43,7 +42,7 @@ class Verb:
 
 def ask(program, path, option):
     # The name in place of the file's path: some programs print how they were called.
-    command = [*path.split(), option]
+    command = [*path.split(), *option.split()]
     done = subprocess.run(command, executable=program, capture_output=True, encoding="utf-8", check=False)
     if done.returncode != 0:
         sys.exit(f"manual.py: `{path} {option}` ended with {done.returncode}: {done.stderr.strip()}")
@@ -53,24 +52,22 @@ def ask(program, path, option):
 def read_tables(lines, fail):
     """Takes the tables off the lines: places, options and verbs. The footer is left."""
     tables = {"Positionals:": [], "Options:": [], "Subcommands:": []}
-    table, indent, requirement = None, "", ""
+    table = None
     while lines:
         line = re.sub(r"^Commands to .*:$", "Subcommands:", lines[0])
         if line.strip() in tables:
-            indent, table = line.partition(line.strip())[0], tables[line.strip()]
-        elif note := re.fullmatch(r" *\[((Exactly|At least|At most|Between) .*)\]", line):
-            requirement = note[1]
-        elif not line.strip() or line.startswith("[Option Group: "):
-            table, requirement = None, ""
-        elif table is not None and re.match(indent + r"  \S", line):
-            line, more = line.removeprefix(indent), []
-            while len(lines) > 1 and lines[1].startswith(indent + " " * COLUMN):
+            table = tables[line.strip()]
+        elif not line.strip():
+            table = None
+        elif table is not None and re.match(r"  \S", line):
+            more = []
+            while len(lines) > 1 and lines[1].startswith(" " * COLUMN):
                 more.append(lines.pop(1).strip())
             # A name too long for its column has its text below, and may have a blank where the column ends.
             fits = line[COLUMN - 2 : COLUMN] == "  " or (line[COLUMN - 1 : COLUMN] == " " and not more)
             head, text = (line[:COLUMN], line[COLUMN:]) if fits else (line, "")
             names, _, value = head.strip().partition(" ")
-            table.append(Entry(names.split(","), value.strip(), " ".join([text, *more]).strip(), requirement))
+            table.append(Entry(names.split(","), value.strip(), " ".join([text, *more]).strip()))
         elif table is not None or line.startswith(" ") or re.fullmatch(r".*(?<!Example)(?<!Examples):", line):
             fail(f"has a section that isn't known here: {line!r}")
         else:
@@ -79,13 +76,16 @@ def read_tables(lines, fail):
     return tables.values()
 
 
-def read_help(program, path, footer_above=""):
+def read_help(program, path):
     """The verb of that path and, by asking again, all below it."""
 
     def fail(what):
         sys.exit(f"manual.py: `{path} --help` {what}")
 
-    parts = re.fullmatch(r"(.+?)\nUsage: ([^\n]+)\n(.*)", ask(program, path, "--help"), re.DOTALL)
+    text = ask(program, path, "--help")
+    if "`help --all`" in text:
+        text = ask(program, path, "help --all")
+    parts = re.fullmatch(r"(.+?)\nUsage: ([^\n]+)\n(.*)", text, re.DOTALL)
     if not parts:
         fail("doesn't begin with a text and its usage")
     about, usage, lines = " ".join(parts[1].split()), parts[2].removeprefix(path), parts[3].splitlines()
@@ -99,10 +99,9 @@ def read_help(program, path, footer_above=""):
     if promised != found:
         fail(f"has {promised} in its usage, but tables of {found}")
 
-    # CLI11 hands a footer down to the verbs that have none; it stands once.
-    verbs = [Verb(path, about, usage, places, options, below, "" if footer == footer_above else footer)]
+    verbs = [Verb(path, about, usage, places, options, below, footer)]
     for entry in below:
-        verbs += read_help(program, f"{path} {entry.names[0]}", footer)
+        verbs += read_help(program, f"{path} {entry.names[0]}")
     return verbs
 
 
@@ -122,11 +121,7 @@ def page_footer(verb):
 
 
 def page_entries(entries):
-    requirement = ""
     for entry in entries:
-        if entry.requirement != requirement:
-            requirement = entry.requirement
-            yield f".PP\n{troff(requirement)}:"
         value, text = entry.value, entry.text
         if choices := CHOICES.search(value):  # may be longer than a line, and a name isn't broken
             value = value.replace(choices[0], "")

@@ -221,9 +221,8 @@ void add_bundle_verb(Command& app, int& exit_code) {
             "--log", arguments->logs, "A log file to include (its last MiB); at most 8 of them"
     )
         ->repeatable();
-    verb->add_option(
-            "--time-limit", arguments->time_limit_s, "Total time limit in seconds (default 180)"
-    )
+    verb->add_option("--time-limit", arguments->time_limit_s, "Total time limit (default 180)")
+        ->duration(std::chrono::seconds(1))
         ->in_range(std::int64_t{1}, longest_bundle_s);
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(

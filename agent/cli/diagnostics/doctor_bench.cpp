@@ -120,7 +120,8 @@ void add_doctor_bench(Command& doctor, int& exit_code) {
         "directory", arguments->directory, "A directory on the card (default: the journal's)"
     );
     add_config_flag(*verb, arguments->flags);
-    verb->add_option("--seconds", arguments->seconds, "Time limit in seconds (default 15)")
+    verb->add_option("--seconds", arguments->seconds, "Time limit (default 15)")
+        ->duration(std::chrono::seconds(1))
         ->in_range(std::int64_t{1}, longest_bench_s);
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(fmt::format(

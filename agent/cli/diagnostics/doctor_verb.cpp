@@ -99,8 +99,9 @@ void add_report_verb(Command& app, int& exit_code) {
     add_settings_flags(*verb, arguments->flags);
     verb->add_option("--root", arguments->root)->hidden();  // as for the doctor
     verb->add_option(
-        "--status-file", arguments->flags.status_file, "The status file given to `run`, if any"
-    );
+            "--status-file", arguments->flags.status_file, "The status file given to `run`, if any"
+    )
+        ->type_name("FILE");
     verb->add_flag(
         "--if-due",
         arguments->if_due,
@@ -121,15 +122,15 @@ void add_doctor_verb(Command& app, int& exit_code) {
     auto arguments = std::make_shared<DoctorArguments>();
     auto* verb = app.add_subcommand("doctor", "Check this machine for problems and suggest fixes");
     add_settings_flags(*verb, arguments->flags);
-    verb->add_option(
-            "--time-limit", arguments->time_limit_s, "Total time limit in seconds (default 60)"
-    )
+    verb->add_option("--time-limit", arguments->time_limit_s, "Total time limit (default 60)")
+        ->duration(std::chrono::seconds(1))
         ->in_range(std::int64_t{1}, longest_doctor_s);
     verb->add_option(
             "--quick-check",
             arguments->quick_check_s,
-            "Seconds allowed for a journal's integrity check (default 4)"
+            "Time allowed for a journal's integrity check (default 4)"
     )
+        ->duration(std::chrono::seconds(1))
         ->in_range(std::int64_t{0}, longest_doctor_s);
     verb->add_option("--root", arguments->root)->hidden();  // a planted /proc and /sys, for tests
     verb->add_flag("--json", arguments->json, "Print one line of JSON");

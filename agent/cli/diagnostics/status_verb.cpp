@@ -377,21 +377,22 @@ void add_status_verb(Command& app, int& exit_code) {
         "status", "Show the state of this machine's journals and what to do next"
     );
     verb->add_option(
-        "--journal",
-        arguments->flags.journals,
-        "Journal file (default: from the settings or the running agent)"
-    );
+            "--journal",
+            arguments->flags.journals,
+            "Journal file (default: from the settings or the running agent)"
+    )
+        ->type_name("FILE");
     add_config_flag(*verb, arguments->flags);
     verb->add_option(
-        "--status-file", arguments->flags.status_file, "The status file given to `run`, if any"
-    );
+            "--status-file", arguments->flags.status_file, "The status file given to `run`, if any"
+    )
+        ->type_name("FILE");
     verb->add_option("--root", arguments->root)->hidden();  // as for the doctor
     verb->add_flag("--json", arguments->json, "Print one line of JSON");
     verb->add_option(
-            "--watch",
-            arguments->watch_s,
-            "Refresh interval in seconds (default 2); stop with Ctrl-C"
+            "--watch", arguments->watch_s, "Refresh interval (default 2); stop with Ctrl-C"
     )
+        ->duration(std::chrono::seconds(1))
         ->value_if_bare("2")
         ->in_range(1, 3600);
     verb->footer(

@@ -112,14 +112,22 @@ nlohmann::json run_handover(const HandoverArguments& arguments) {
 void add_handover_options(Command& command, HandoverArguments& arguments) {
     auto& order = arguments.order;
     add_config_flag(command, order.flags);
-    command.add_option(
-        "--state-dir", order.flags.state_dir, "Directory for the key and certificate"
-    );
-    command.add_option("--wait", arguments.wait_s, "Seconds to wait for the tap (default 45)")
+    command
+        .add_option("--state-dir", order.flags.state_dir, "Directory for the key and certificate")
+        ->type_name("DIR");
+    command
+        .add_option(
+            "--timeout,--wait", arguments.wait_s, "How long to wait for the tap (default 45)"
+        )
+        ->duration(std::chrono::seconds(1))
         ->in_range(std::int64_t{1}, longest_handover_s);
-    auto* backend = command.add_option(
-        "--backend", order.backend, "Where the endpoint forwards to (default: the tap's SERVER_URL)"
-    );
+    auto* backend = command
+                        .add_option(
+                            "--backend",
+                            order.backend,
+                            "Where the endpoint forwards to (default: the tap's SERVER_URL)"
+                        )
+                        ->type_name("URL");
     backend->check([](const std::string& url) {
         return handover::is_backend_url(url) ? "" : "must be http://HOST:PORT or https://HOST:PORT";
     });

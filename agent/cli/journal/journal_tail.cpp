@@ -242,7 +242,7 @@ void add_journal_tail(Command& journal_verbs, int& exit_code) {
     add_journal_file(*verb, arguments->file);
     verb->add_option("-n", arguments->count, "Number of pours (default 20)")
         ->in_range(std::int64_t{0}, journal::max_seen_pours);
-    verb->add_flag("--follow,-f", arguments->follow, "Keep printing new pours until Ctrl-C");
+    verb->add_flag("-f,--follow", arguments->follow, "Keep printing new pours until Ctrl-C");
     verb->add_flag("--mask-cards", arguments->mask_cards, "Replace card numbers with pseudonyms");
     verb->add_flag("--json", arguments->json, "Print one JSON object; with --follow, one per pour");
     verb->footer(

@@ -22,16 +22,20 @@ Option* add_journal_file(Command& verb, std::string& file, const std::string& ab
 }
 
 void add_config_flag(Command& verb, service::Flags& flags) {
-    verb.add_option("--config", flags.config, "Settings (default /etc/tapline/agent.toml)");
+    verb.add_option("--config", flags.config, "Settings (default /etc/tapline/agent.toml)")
+        ->type_name("FILE");
 }
 
 void add_settings_flags(Command& verb, service::Flags& flags) {
     verb.add_option("--journal", flags.journals, "Journal file (default: from the settings)")
+        ->type_name("FILE")
         ->check(refuse_empty);
     add_config_flag(verb, flags);
-    verb.add_option("--central", flags.central, "Central's address, as for `run`");
+    verb.add_option("--central", flags.central, "Central's address, as for `run`")
+        ->type_name("URL");
     verb.add_option("--name", flags.name, "This controller's name, as for `run`");
-    verb.add_option("--state-dir", flags.state_dir, "Directory for the key and certificate");
+    verb.add_option("--state-dir", flags.state_dir, "Directory for the key and certificate")
+        ->type_name("DIR");
 }
 
 void add_pace_flags(Command& verb, bool& writer_stopped, bool& in_steps) {

@@ -38,16 +38,18 @@ std::string read_statements_file(const std::string& path) {
 
 void add_writer_sql(Command& verb, WriterSql& options) {
     verb.add_option(
-        "--writer-sql",
-        options.file,
-        "File with the tap program's SQL on pours, each statement ended by ';'. Adoption and "
-        "upgrades must not break any of them"
-    );
+            "--writer-sql",
+            options.file,
+            "File with the tap program's SQL on pours, each statement ended by ';'. Adoption and "
+            "upgrades must not break any of them"
+    )
+        ->type_name("FILE");
     verb.add_option(
-        "--config",
-        options.config,
-        "Settings file whose writer_statements are tested too (default /etc/tapline/agent.toml)"
-    );
+            "--config",
+            options.config,
+            "Settings file whose writer_statements are tested too (default /etc/tapline/agent.toml)"
+    )
+        ->type_name("FILE");
 }
 
 std::vector<std::string> writer_statements(const WriterSql& options) {

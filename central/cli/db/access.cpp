@@ -1,4 +1,5 @@
 // maintainers, grants: which role may do what to the schema.
+#include <array>
 #include <memory>
 
 #include <fmt/format.h>
@@ -139,6 +140,15 @@ std::string instead_of_grants(pg::Session& session, const AccessOptions& options
 }
 
 void grant_roles(const Context& context, const AccessOptions& options) {
+    if (std::ranges::count(std::array{options.role, options.gateway_role, options.page_role}, "") !=
+        2) {
+        throw Error(
+            ErrorKind::usage,
+            "usage",
+            "name exactly one role",
+            "give --app-role, --gateway-role or --page-role"
+        );
+    }
     pg::Session session(context.connect_options());
     const bool gateway = !options.gateway_role.empty();
     const bool for_page = !options.page_role.empty();
@@ -216,14 +226,12 @@ void add_grants_verb(Command& app, Context& context) {
         "grants",
         "set the privileges of the role that the application, `serve` or the page uses"
     );
-    Command* which = verb->add_alternatives("role");
-    which->add_option("--app-role", options->role, "the login role of the bar's application")
+    verb->add_option("--app-role", options->role, "the login role of the bar's application")
         ->type_name("ROLE");
-    which
-        ->add_option("--gateway-role", options->gateway_role, "the role with which `serve` logs in")
+    verb->add_option("--gateway-role", options->gateway_role, "the role with which `serve` logs in")
         ->type_name("ROLE");
     const Option* page_role =
-        which->add_option("--page-role", options->page_role, "the role with which the page logs in")
+        verb->add_option("--page-role", options->page_role, "the role with which the page logs in")
             ->type_name("ROLE");
     verb->add_flag(
             "--guest-names",

@@ -126,17 +126,19 @@ void add_trial_options(Command* verb, Context& context, bool store) {
                            options->pour.card_uid,
                            "the number of a card that can pay, in the form that a tap reports"
     )
-                       ->required(store)
-                       ->type_name("UID");
+                       ->type_name("UID")
+                       ->required(store);
     const Option* tap = verb->add_option("--tap", options->pour.tap_id, "a tap with a keg")
                             ->required(store)
                             ->needs(card)
                             ->in_range(1, 2147483647)
                             ->type_name("N");
     card->needs(tap);
-    verb->add_option("--ml", options->pour.volume_ml, "the volume of each of the two test pours")
-        ->in_range(std::int64_t{1}, max_volume_ml)
-        ->type_name("ML");
+    verb->add_option(
+            "--volume,--ml", options->pour.volume_ml, "the volume of each of the two test pours"
+    )
+        ->volume()
+        ->in_range(std::int64_t{1}, max_volume_ml);
     verb->callback([&context, options] { run_rules_check(context, *options); });
 }
 

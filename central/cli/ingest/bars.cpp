@@ -260,7 +260,7 @@ void add_assign_bar_command(Command& controllers, Context& context) {
     verb->add_option(
             "--since", options->since, "they have been there since this day or time, or always"
     )
-        ->type_name("WHEN");
+        ->type_name("TIME");
     verb->footer(
         "Earlier pours stay with a device's previous bar, if it had one.\n"
         "Examples:\n"

@@ -362,6 +362,7 @@ void add_enroll_options(Command& verb, ControllerFlags& flags) {
     add_taps(verb, flags);
     add_bar_option(verb, flags.bar);
     verb.add_option("--minutes", flags.minutes, "how long the token can be used")
+        ->duration(std::chrono::minutes(1))
         ->in_range(std::int64_t{1}, max_minutes)
         ->capture_default_str();
     add_root_options(verb, flags);
@@ -389,6 +390,7 @@ void add_token_commands(Command& controllers, Context& context) {
         ->required()
         ->in_range(std::int64_t{1}, max_token_devices);
     verb->add_option("--days", flags->days, "how long the token can be used")
+        ->duration(std::chrono::days(1))
         ->in_range(std::int64_t{1}, max_token_days)
         ->capture_default_str();
     add_bar_option(*verb, flags->bar);

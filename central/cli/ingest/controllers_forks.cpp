@@ -222,7 +222,9 @@ void add_forks_verbs(Command& family, Context& context) {
     const auto moved = std::make_shared<ForkFlags>();
     verb = add_verb(family, context, "move", "assign a journal to another controller");
     add_journal(*verb, *moved);
-    verb->add_option("--to", moved->to, "the controller that has the journal's SD card now")
+    verb->add_option(
+            "--device,--to", moved->to, "the controller that has the journal's SD card now"
+    )
         ->required()
         ->type_name("NAME");
     add_reason_option(*verb, moved->reason);

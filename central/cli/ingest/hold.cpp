@@ -166,13 +166,17 @@ void run_close(Context& context, change::CloseRequest request) {
 void add_open(Command& family, Context& context) {
     const auto options = std::make_shared<HoldOptions>();
     Command* verb = add_verb(family, context, "open", "stop accepting pours");
-    verb->add_option("--reason", options->reason, "shown to operators and technicians")->required();
-    verb->add_option("--for", options->length, "time until the hold ends by itself: 90s, 30m, 2h");
+    verb->add_option("--reason", options->reason, "shown to operators and technicians")
+        ->type_name("WHY")
+        ->required();
+    verb->add_option("--for", options->length, "time until the hold ends by itself: 90s, 30m, 2h")
+        ->type_name("DURATION");
     verb->add_option(
-        "--spread",
-        options->spread,
-        "period over which journals resume afterwards; the default depends on their number"
-    );
+            "--spread",
+            options->spread,
+            "period over which journals resume afterwards; the default depends on their number"
+    )
+        ->type_name("DURATION");
     verb->add_option(
         "--freeze-role", options->freeze_role, "make this role read-only here and end its sessions"
     );
@@ -208,7 +212,8 @@ void add_hold_verbs(Command& app, Context& context) {
         request->despite_change,
         "close even if a change is running or has paused settling"
     );
-    close->add_option("--reason", request->reason, "for the record; required to override a pause");
+    close->add_option("--reason", request->reason, "for the record; required to override a pause")
+        ->type_name("WHY");
     close->callback([&context, request] { run_close(context, *request); });
 }
 

@@ -120,7 +120,7 @@ void add_import_pours_verb(Command& app, Context& context) {
     );
     verb->add_option("file", flags->file, "the export file, compressed or not")->required();
     verb->add_option(
-            "--controller",
+            "--device,--controller",
             flags->controller,
             "the journal's controller, if central doesn't know the journal"
     )

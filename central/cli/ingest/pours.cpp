@@ -218,22 +218,28 @@ void add_pours_list(Command& family, Context& context) {
         "Days are each bar's own (docs/bars.md). With --zone they run from midnight to midnight."
     );
     add_nonblank_option(command, "--id", filter.id, pour_id_help);
-    add_nonblank_option(command, "--card", filter.card, "a card's number, in any spelling");
-    add_nonblank_option(command, "--guest", filter.guest, "a guest's key, or parts of the name");
+    add_nonblank_option(command, "--card", filter.card, "a card's number, in any spelling")
+        ->type_name("UID");
+    add_nonblank_option(command, "--guest", filter.guest, "a guest's key, or parts of the name")
+        ->type_name("GUEST");
     command.add_option("--tap", filter.tap_id, "a tap's number")->in_range(0, 2147483647);
     add_bar_filter(command, options->bar);
-    add_nonblank_option(
-        command, "--day", options->day, "a date, today, yesterday or 'last friday'"
-    );
+    add_nonblank_option(command, "--day", options->day, "a date, today, yesterday or 'last friday'")
+        ->type_name("DAY");
     add_nonblank_option(command, "--from", options->from, "from this day or time on")
+        ->type_name("TIME")
         ->excludes("--day");
     add_nonblank_option(command, "--until", options->until, "before this day or time")
+        ->type_name("TIME")
         ->excludes("--day");
     add_pours_zone_option(command, options->zone);
-    add_nonblank_option(command, "--amount", options->amount, "exactly this amount, such as 86.40");
+    add_nonblank_option(command, "--amount", options->amount, "exactly this amount, such as 86.40")
+        ->type_name("MONEY");
     add_nonblank_option(command, "--min-amount", options->min_amount, "at least this amount")
+        ->type_name("MONEY")
         ->excludes("--amount");
     add_nonblank_option(command, "--max-amount", options->max_amount, "at most this amount")
+        ->type_name("MONEY")
         ->excludes("--amount");
     command.add_option("--flag", options->flags, "any of these flags, such as overdrawn")
         ->delimiter(',');
@@ -265,9 +271,13 @@ void add_pour_correction_options(
     Command& command, Context& context, const std::shared_ptr<PourCorrectionOptions>& options
 ) {
     command.add_option("id", options->request.id, pour_id_help)->required();
-    command.add_option(
-        "--reason", options->request.reason, "the reason to record; required except with --dry-run"
-    );
+    command
+        .add_option(
+            "--reason",
+            options->request.reason,
+            "the reason to record; required except with --dry-run"
+        )
+        ->type_name("WHY");
     command.add_flag("--dry-run", options->dry_run, "only show the effect");
     command.add_flag("--yes", options->yes, "don't ask at the terminal");
     add_nonblank_option(
@@ -308,14 +318,18 @@ void add_pours_amend(Command& family, Context& context) {
         "  tapline-central pours amend 3F9A1C07 --volume 300 --dry-run\n"
         "Another volume or keg changes the amount too, unless you give --amount."
     );
-    add_nonblank_option(command, "--guest", request.guest, "the key or name of the guest who pays");
+    add_nonblank_option(command, "--guest", request.guest, "the key or name of the guest who pays")
+        ->type_name("GUEST");
     add_nonblank_option(command, "--card", request.card, "charge whoever had this card at the time")
+        ->type_name("UID")
         ->excludes("--guest");
-    add_nonblank_option(command, "--keg", request.keg_id, "the key of the keg that it came from");
-    command.add_option("--volume", request.volume_ml, "the volume poured, in whole millilitres")
-        ->in_range(std::int64_t{0}, max_volume_ml)
-        ->type_name("ML");
-    add_nonblank_option(command, "--amount", options->amount, "what it costs, such as 4.50");
+    add_nonblank_option(command, "--keg", request.keg_id, "the key of the keg that it came from")
+        ->type_name("KEY");
+    command.add_option("--volume", request.volume_ml, "the volume poured")
+        ->volume()
+        ->in_range(std::int64_t{0}, max_volume_ml);
+    add_nonblank_option(command, "--amount", options->amount, "what it costs, such as 4.50")
+        ->type_name("MONEY");
     add_pour_correction_options(command, context, options);
 }
 

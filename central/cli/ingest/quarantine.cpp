@@ -329,7 +329,7 @@ void add_retry_verb(Command& family, Context& context) {
     verb->add_flag("--all", options->all, "retry all waiting pours");
     verb->add_option("--code", options->code, "retry all waiting pours with this code");
     options->reason = "retried";
-    verb->add_option("--reason", options->reason, "the reason to record");
+    verb->add_option("--reason", options->reason, "the reason to record")->type_name("WHY");
     verb->callback([&context, options] { retry(context, *options); });
 }
 
@@ -337,12 +337,9 @@ void add_pour_value_options(Command& command, QuarantineOptions& options) {
     command.add_option("id", options.id, "a pour's id from `quarantine list`")->required();
     command.add_option("--tap", options.instead.tap_id, "the number of the tap to use instead")
         ->in_range(1, 2147483647);
-    command
-        .add_option(
-            "--volume", options.instead.volume_ml, "the volume poured, in whole millilitres"
-        )
-        ->in_range(std::int64_t{0}, max_volume_ml)
-        ->type_name("ML");
+    command.add_option("--volume", options.instead.volume_ml, "the volume poured")
+        ->volume()
+        ->in_range(std::int64_t{0}, max_volume_ml);
     command.add_option("--keg", options.instead.keg_id, "the keg's key in its table")
         ->type_name("KEY");
     add_reason_option(command, options.reason);
@@ -365,15 +362,18 @@ void add_resolve_command(Command& family, Context& context) {
     );
     add_pour_value_options(*verb, *options);
     verb->add_option(
-        "--card", options->instead.card_uid, "a card_uid; its holder at the pour's time pays"
-    );
+            "--card", options->instead.card_uid, "a card_uid; its holder at the pour's time pays"
+    )
+        ->type_name("UID");
     verb->add_option(
             "--guest", options->guest, "the payer's key, or a name that only one guest has"
     )
+        ->type_name("GUEST")
         ->check([](const std::string& text) {
             return trimmed(text).empty() ? "must not be blank" : "";
         });
-    verb->add_option("--price", options->price, "the price per litre, such as 9.50");
+    verb->add_option("--price", options->price, "the price per litre, such as 9.50")
+        ->type_name("MONEY");
     verb->add_option(
             "--candidate", options->candidate, "a candidate's number from `quarantine show`"
     )

@@ -265,15 +265,15 @@ void add_reconcile_verb(Command& app, Context& context) {
         "reconcile", "check balances and kegs against their history; exit 1 on a difference"
     );
     verb->add_option("--guest", options->guest, "a guest's key or name, or all")
-        ->type_name("UUID|all");
-    verb->add_option("--keg", options->keg, "a keg's key, or all")->type_name("UUID|all");
+        ->type_name("GUEST");
+    verb->add_option("--keg", options->keg, "a keg's key, or all")->type_name("KEY");
     verb->add_option("--journal", options->journal, "the details of one journal, or of all")
-        ->type_name("UUID|all");
+        ->type_name("UUID");
     verb->add_option("--tap", options->tap_id, "with --day: only this tap")
         ->in_range(1, 2147483647)
         ->type_name("N");
     verb->add_option("--day", options->request.day, "show that day's pours, per tap")
-        ->type_name("YYYY-MM-DD");
+        ->type_name("DAY");
     verb->add_option(
             "--zone", options->zone, "use this time zone's calendar day, not each bar's day"
     )
@@ -295,7 +295,9 @@ void add_reconcile_verb(Command& app, Context& context) {
         ->type_name("ID");
     verb->add_option("--changes", options->changes_directory, "the directory of the change records")
         ->type_name("DIR");
-    verb->add_flag("--accept", options->accept, "accept the differences of a deliberate repair");
+    verb->add_flag(
+        "--accept-repair,--accept", options->accept, "accept the differences of a deliberate repair"
+    );
     verb->add_option(
             "--reason", options->reason, "with --correct or --accept: book it with this reason"
     )

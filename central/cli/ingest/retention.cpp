@@ -267,7 +267,7 @@ void add_erase_command(Command& app, Context& context) {
     Command* erase =
         app.add_subcommand("erase", "erase a guest from tapline's tables; this is final");
     erase->add_option("--guest", request->guest_id, "the guest's key or whole name")
-        ->type_name("KEY")
+        ->type_name("GUEST")
         ->required();
     erase
         ->add_option(

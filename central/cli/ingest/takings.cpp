@@ -128,7 +128,10 @@ void add_takings_command(Command& app, Context& context) {
     );
     command.add_option("--from", request.from, "the first day; by default 30 days are shown")
         ->type_name("DAY");
-    command.add_option("--to", request.until, "the last day, such as 2026-11-20; default: today")
+    command
+        .add_option(
+            "--through,--to", request.until, "the last day, such as 2026-11-20; default: today"
+        )
         ->type_name("DAY");
     add_bar_filter(command, request.bar);
     command.add_option("--by", request.by, "the length of a row")

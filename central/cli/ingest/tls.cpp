@@ -199,7 +199,7 @@ void announce_central(const Context& context, const TlsFlags& flags) {
 }
 
 void add_tls_directory(Command& verb, TlsFlags& flags) {
-    verb.add_option("--dir", flags.directory, "the directory of the certificates and keys")
+    verb.add_option("--tls,--dir", flags.directory, "the directory of the certificates and keys")
         ->type_name("DIR")
         ->capture_default_str();
 }

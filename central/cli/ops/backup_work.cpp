@@ -9,9 +9,9 @@
 namespace tapline::cli {
 
 void BackupOptions::add_directory_to(Command& verb) {
-    verb.add_option("--dir", directory, "the backup directory")
+    verb.add_option("--backups,--dir", directory, "the backup directory")
         ->type_name("DIR")
-        ->option_text(std::string("DIR (") + default_backup_directory + ")");
+        ->show_default(default_backup_directory);
 }
 
 void BackupOptions::add_to(Command& verb) {
@@ -23,11 +23,12 @@ void BackupOptions::add_to(Command& verb) {
             keep_days,
             "remove older backups, but keep the newest three verified ones"
     )
+        ->duration(std::chrono::days(1))
         ->in_range(1, most_days)
-        ->option_text("DAYS (30)");
+        ->show_default("30");
     verb.add_option("--jobs", job_count, "number of parallel restore connections")
         ->in_range(1, most_jobs)
-        ->option_text("N (2)");
+        ->show_default("2");
     verb.add_option("--scratch-url", scratch_url, "another server on which to verify the backup")
         ->type_name("URL");
 }

@@ -24,7 +24,7 @@ void ChangeOptions::add_to(Command& verb, bool with_id) {
     }
     verb.add_option("--changes", directory, "the directory of the change records")
         ->type_name("DIR")
-        ->option_text(std::string("DIR (") + change::default_directory + ")");
+        ->show_default(change::default_directory);
 }
 
 std::string ChangeOptions::changes(const Context& context) const {
@@ -111,14 +111,14 @@ void add_hold_options(Command& verb, change::HoldTimes& times) {
             times.minutes,
             "expected length of the hold; it is extended if the work takes longer"
     )
-        ->type_name("MINUTES")
+        ->duration(std::chrono::minutes(1))
         ->in_range(1, longest_minutes);
     verb.add_option(
             "--spread",
             times.spread_seconds,
             "period over which taps resume afterwards; the default depends on their number"
     )
-        ->type_name("SECONDS")
+        ->duration(std::chrono::seconds(1))
         ->in_range(0, static_cast<int>(hold::longest_spread.count()));
 }
 

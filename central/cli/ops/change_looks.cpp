@@ -270,6 +270,7 @@ void add_change_looks(Command& family, Context& context) {
         ->required();
     add("abandon", "cancel a change that hasn't started", abandon)
         ->add_option("--reason", options->reason, "the reason to record")
+        ->type_name("WHY")
         ->required();
     add("remind",
         "send a notice if the change's window opens within a day; for a key conversion, also a "

@@ -79,7 +79,8 @@ void run_plan(const Context& context, const PlanOptions& options) {
 
 void add_plan_options(Command& verb, change::PlanRequest& request) {
     verb.add_option("--title", request.title, "a short description of the change");
-    verb.add_option("--to", request.target, "the target: an id, a branch label or heads");
+    verb.add_option("--to", request.target, "the target: an id, a branch label or heads")
+        ->type_name("REVISION");
     verb.add_option("--dir,--revisions", request.files, "directory of the revision files")
         ->type_name("DIR");
     verb.add_option_function(

@@ -106,10 +106,10 @@ void MigrationFlags::add_to(Command& verb) {
     verb.add_option(
             "--lock-wait", lock_wait_seconds, "how long a statement keeps retrying for a lock"
     )
-        ->type_name("SECONDS")
+        ->duration(std::chrono::seconds(1))
         ->in_range(1, 3'600);
-    verb.add_option("--watch", watch, "monitor this long before the change is closed")
-        ->type_name("10m");
+    verb.add_option("--monitor,--watch", watch, "monitor this long before the change is closed")
+        ->type_name("DURATION");
     verb.add_option(
             "--despite",
             migration.despite,

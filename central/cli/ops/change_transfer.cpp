@@ -76,7 +76,8 @@ void add_change_transfer(Command& family, Context& context) {
         "change", options->common.id, "any change of the old database, if that had another name"
     );
     options->common.add_to(*verb, false);
-    verb->add_option("--reason", options->reason, "why the database has moved, for the record");
+    verb->add_option("--reason", options->reason, "why the database has moved, for the record")
+        ->type_name("WHY");
     add_confirm_option(*verb, options->common.confirm);
     verb->footer("Example:\n  tapline-central change transfer --reason 'upgraded to PostgreSQL 18'"
     );

@@ -231,7 +231,7 @@ void add_rebuild_command(Command& app, Context& context) {
         "postgresql:///postgres\n"
         "  tapline-central rebuild --from backups --ca-key ca.key --name central.example"
     );
-    verb->add_option("--from", options->from, "the off-site copy, or a backup directory")
+    verb->add_option("--source,--from", options->from, "the off-site copy, or a backup directory")
         ->type_name("PATH")
         ->required();
     verb->add_option("--recovery-key", options->key_file, "the recovery key")->type_name("FILE");
@@ -251,10 +251,11 @@ void add_rebuild_command(Command& app, Context& context) {
         ->type_name("DIR");
     verb->add_option("--jobs", request.jobs, "number of parallel restore connections")
         ->in_range(1, 32)
-        ->option_text("N (2)");
-    verb->add_option("--wait", options->wait_s, "how long to wait for the devices")
+        ->show_default("2");
+    verb->add_option("--timeout,--wait", options->wait_s, "how long to wait for the devices")
+        ->duration(std::chrono::seconds(1))
         ->in_range(0, 3'600)
-        ->option_text("SECONDS (90)");
+        ->show_default("90");
     verb->add_flag(
         "--keep-database",
         request.keep_database,

@@ -410,7 +410,8 @@ void add_setup_command(Command& app, Context& context) {
     );
     command->add_flag("--team", options->team, "stop after the rehearsal until others approve")
         ->excludes("--one-person");
-    command->add_option("--controller", options->controller, "the name of the Pi to invite")
+    command
+        ->add_option("--device,--controller", options->controller, "the name of the Pi to invite")
         ->type_name("NAME")
         ->capture_default_str();
     add_bar_option(*command, options->bar);

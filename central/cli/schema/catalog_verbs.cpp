@@ -283,10 +283,14 @@ void add_catalog_verbs(Command& app, Context& context) {
         app.add_subcommand("diff", "compare the schemas of two databases; exit 1 if they differ");
     add_json_option(*diff, context);
     diff->add_option("--config", context.config_path, "configuration file")->type_name("FILE");
-    diff->add_option("--from", options->from, "URL of the reference database, without a password")
+    diff->add_option(
+            "--reference,--from", options->from, "URL of the reference database, without a password"
+    )
         ->type_name("URL")
         ->required();
-    diff->add_option("--to", options->to, "URL of the database to compare, without a password")
+    diff->add_option(
+            "--compare,--to", options->to, "URL of the database to compare, without a password"
+    )
         ->type_name("URL")
         ->required();
     diff->footer(

@@ -154,15 +154,19 @@ void add_import_verb(Command& app, Context& context) {
     )
         ->required()
         ->type_name("DIR");
-    Option* to =
-        verb->add_option("--to", options->to, "a new directory, or that of an earlier import");
-    Option* checked =
-        verb->add_option("--check", options->check, "only verify the files in this directory");
+    Option* to = verb->add_option(
+        "--dir,--to", options->to, "a new directory, or that of an earlier import"
+    );
+    Option* checked = verb->add_option(
+        "--verify,--check", options->check, "only verify the files in this directory"
+    );
     to->type_name("DIR")->excludes(checked);
     checked->type_name("DIR");
     verb->add_option("--alembic", options->project.program, "the project's Alembic executable")
         ->type_name("PROGRAM");
-    verb->add_option("--config", options->project.config, "the ini file; default: found in DIR")
+    verb->add_option(
+            "--alembic-ini,--config", options->project.config, "the ini file; default: found in DIR"
+    )
         ->type_name("FILE");
     verb->add_option(
             "--url-variable",
@@ -171,7 +175,8 @@ void add_import_verb(Command& app, Context& context) {
     )
         ->type_name("NAME")
         ->capture_default_str();
-    verb->add_option("--timeout", options->timeout_s, "time limit for one Alembic run, in seconds")
+    verb->add_option("--timeout", options->timeout_s, "time limit for one Alembic run")
+        ->duration(std::chrono::seconds(1))
         ->in_range(1, 86'400)
         ->capture_default_str();
     verb->add_flag(

@@ -384,7 +384,7 @@ class Rekey {
 };
 
 Option* add_rekey_type(Command& verb, RekeyOptions& options) {
-    return verb.add_option("--to", options.to, "the new type; default: uuid")
+    return verb.add_option("--type,--to", options.to, "the new type; default: uuid")
         ->one_of({"uuid", "bigint"});
 }
 
@@ -423,10 +423,13 @@ void add_rekey_write_options(Command& verb, RekeyOptions& options) {
             "let `upgrade` run it, however long it locks the tables"
     )
         ->needs(in_place);
-    verb.add_option("--rows", options.paging.rows, "keys to fill per transaction; default: 1000")
+    verb.add_option(
+            "--batch,--rows", options.paging.rows, "keys to fill per transaction; default: 1000"
+    )
         ->in_range(1, revision::max_batch_rows)
         ->excludes(in_place);
     verb.add_option("--pause-ms", options.paging.pause_ms, "a fixed pause after each page of rows")
+        ->duration(std::chrono::milliseconds(1))
         ->in_range(0, 60'000)
         ->excludes(in_place);
     auto* contract =
@@ -437,7 +440,7 @@ void add_rekey_write_options(Command& verb, RekeyOptions& options) {
             ->excludes(in_place);
     add_rekey_promotion(verb, options)->excludes(contract);
     verb.add_option("--quiet", options.quiet, "how long the old columns must have been unused")
-        ->type_name("24h")
+        ->type_name("DURATION")
         ->needs(contract);
     verb.add_option(
             "--ignore",
@@ -499,9 +502,11 @@ void add_rekey_commands(Command& app, Context& context) {
         "--listen 10m",
         &Rekey::status)
         .add_option(
-            "--listen", options->listen, "watch this long for reads of old columns, then report"
+            "--monitor,--listen",
+            options->listen,
+            "watch this long for reads of old columns, then report"
         )
-        ->type_name("10m");
+        ->type_name("DURATION");
     add("verify", "check rows, maps, keys, indexes and functions", "--json", &Rekey::verify);
     add_rekey_repair_options(
         add("repair",

@@ -71,7 +71,10 @@ void add_reason_option(Command& verb, std::string& reason) {
         const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
         return blank ? std::string("give a reason for the record") : std::string{};
     };
-    verb.add_option("--reason", reason, "the reason to record")->required()->check(not_blank);
+    verb.add_option("--reason", reason, "the reason to record")
+        ->type_name("WHY")
+        ->required()
+        ->check(not_blank);
 }
 
 void add_confirm_option(Command& verb, std::string& word) {

@@ -38,7 +38,7 @@ struct RevisionOptions : revision::LineageSelection {
 /// Prints, once per directory, the files that look like revisions and aren't read.
 void tell_passed_over(const std::string& directory);
 
-/// A sub-command with --json, --config and --database-url. Without a footer it keeps its parent's.
+/// A sub-command with --json, --config and --database-url.
 Command* add_verb(
     Command& parent,
     Context& context,

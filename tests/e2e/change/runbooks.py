@@ -52,7 +52,7 @@ def follows(page, without=None):
 
 class Pages(unittest.TestCase):
     def test_every_command_of_every_page_is_run_by_a_case(self):
-        verbs = re.findall(r"^  ([a-z-]+)  ", run_command("tapline-central", ["--help"]).stdout, re.M)
+        verbs = re.findall(r"^  ([a-z-]+)  ", run_command("tapline-central", ["help", "--all"]).stdout, re.M)
         self.assertIn("change", verbs)
         routes = [route for case in vars(Runbooks).values() for route in getattr(case, "routes", [])]
         for page, script in OWN_SCRIPTS.items():

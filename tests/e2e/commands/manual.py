@@ -39,8 +39,8 @@ def make(path, directory, **env):
 
 def shown_by_help(name, words=()):
     """{words of a verb: (its options, the verbs below it)}, read in another way than the script does."""
-    text = must(name, [*words, "--help"]).stdout
-    options = [option for names in re.findall(r"^ +(-\S+)", text, re.M) for option in names.split(",")]
+    text = must(name, [*words, "--help", *["--all"] * (name == "tapline-central")]).stdout
+    options = [option for names in re.findall(r"^  (-\S+)", text, re.M) for option in names.split(",")]
     below = re.findall(r"^  (\w\S*)", "".join(re.findall(r"^(?:Subcommands|Commands to .*):\n((?:.+\n)+)", text, re.M)), re.M)
     found = {words: (options, below)}
     for verb in below:
@@ -70,7 +70,7 @@ class Manual(unittest.TestCase):
         return done.stdout.split("\n")[:-1] if done.stdout.strip() else []
 
     def test_every_verb_of_central_is_in_a_group(self):
-        self.assertNotIn("Subcommands:", must("tapline-central", ["--help"]).stdout)
+        self.assertNotIn("Subcommands:", must("tapline-central", ["help", "--all"]).stdout)
         self.assertIn(("change", "run"), self.shown["tapline-central"])
 
     def test_every_verb_and_option_of_help_stands_in_its_section_of_the_page(self):

@@ -44,7 +44,11 @@ def find_flags():
     found = {}
     for name in ("tapline-agent", "tapline-central", "tapline-tap-sim"):
         for command in read_help(program(name), name):
-            found[f"flags {command.path}"] = {flag for option in command.options for flag in option.names}
+            flags = {flag for option in command.options
+                     for flag in option.names + re.findall(r"formerly (--[\w-]+)", option.text)}
+            # The tour runs these commands by their older names.
+            for noun in (" devices", " controllers", " fleet"):
+                found[f"flags {command.path.replace(' devices', noun)}"] = flags
     return found
 
 
