@@ -45,7 +45,7 @@ std::string webhook_line(const webhook::Receiver& receiver, const std::string& o
 /// The test itself needs no database.
 void clear_failure(const Context& context, const webhook::Receiver& receiver) {
     try {
-        if (context.find_database(context.settings())) {
+        if (context.find_database(context.settings()) || context.stored_database()) {
             pg::Session session(context.connect_options());
             alerts::note_delivery(session, receiver);
         }

@@ -15,26 +15,10 @@
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
-#include "common/system/files.hpp"
 
 namespace tapline::cli {
 
 namespace {
-
-std::filesystem::path doctor_config_file(const Context& context) {
-    return context.config_path.empty() ? default_config_path : context.config_path;
-}
-
-/// sudo drops DATABASE_URL, so the last resort is the file that the service gets from systemd.
-pg::DatabaseUrl doctor_database(const Context& context) {
-    if (!context.find_database(context.settings())) {
-        const auto file = doctor_config_file(context).replace_filename("database_url");
-        if (const auto url = read_file_if_exists(file); url && !trimmed(*url).empty()) {
-            return pg::parse_database_url(*url, file.string());
-        }
-    }
-    return context.database();
-}
 
 std::optional<trust::Paths> doctor_tls(const Context& context, const std::string& flag) {
     const TlsSettings& tls = context.settings().tls;
@@ -47,7 +31,7 @@ std::optional<trust::Paths> doctor_tls(const Context& context, const std::string
     if (auto handed = credential_tls(context.environment)) {
         return handed;
     }
-    const auto beside = doctor_config_file(context).replace_filename("tls");
+    const auto beside = context.beside_config("tls");
     const bool in_use = std::filesystem::exists(beside) && !std::filesystem::is_empty(beside);
     return in_use ? std::optional(trust::paths_in(beside)) : std::nullopt;
 }
@@ -98,12 +82,12 @@ void run_doctor(Context& context, const std::string& tls_directory) {
     central_doctor::Report report = check_central_settings(context);
     const Settings& settings = context.settings();
     central_doctor::Scope scope;
-    scope.database = [&] { return doctor_database(context); };
+    scope.database = [&] { return context.database(); };
     scope.tls = [&] { return doctor_tls(context, tls_directory); };
     scope.check_revisions = servable_revisions;
     scope.backup_directory = settings.backup.directory;
     scope.changes_directory = settings.change.directory;
-    scope.public_key_file = doctor_config_file(context).replace_filename(backup::public_key_name);
+    scope.public_key_file = context.beside_config(backup::public_key_name);
     scope.has_copy_command = !settings.backup.copy_command.empty();
     scope.backup_age_h = settings.change.backup_age_h;
     central_doctor::examine(scope, report);
@@ -112,7 +96,7 @@ void run_doctor(Context& context, const std::string& tls_directory) {
 }
 
 void run_doctor_forget(const Context& context, const std::string& name) {
-    pg::Session session({.url = doctor_database(context).url});
+    pg::Session session({.url = context.database().url});
     fleet::forget_central(session, name);
     print(context, {{"forgotten", name}}, printable(name) + " is forgotten\n");
 }

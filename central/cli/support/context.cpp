@@ -9,6 +9,8 @@
 #include "central/db/pg/idle_connections.hpp"
 #include "central/db/pg/time_zone.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::cli {
 
@@ -276,15 +278,38 @@ std::optional<pg::DatabaseUrl> Context::find_database(const Settings& settings) 
     return url;
 }
 
+std::filesystem::path Context::beside_config(const std::string& name) const {
+    return std::filesystem::path(config_path.empty() ? default_config_path : config_path)
+        .replace_filename(name);
+}
+
+std::optional<pg::DatabaseUrl> Context::stored_database() const {
+    const std::string file = beside_config("database_url");
+    const auto url = try_read_file(file);
+    if (!url && errno != ENOENT && errno != ENOTDIR) {
+        throw Error(
+            ErrorKind::usage,
+            "no_database",
+            fmt::format("the database is named in {}, which you can't read", file),
+            "run this command with sudo, or set DATABASE_URL"
+        );
+    }
+    return url && !trimmed(*url).empty() ? std::optional(pg::parse_database_url(*url, file))
+                                         : std::nullopt;
+}
+
 pg::DatabaseUrl Context::database() const {
     std::optional<pg::DatabaseUrl> url = find_database(settings());
+    if (!url) {
+        url = stored_database();
+    }
     if (!url) {
         throw Error(
             ErrorKind::usage,
             "no_database",
             "no database is named",
-            "set DATABASE_URL=postgresql://user:password@host:5432/database. The service reads the "
-            "URL from /etc/tapline/database_url; the URL of the private database of `serve "
+            "set DATABASE_URL=postgresql://user:password@host:5432/database, or store it with "
+            "`sudo tapline-central setup`. The URL of the private database of `serve "
             "--embedded DIR` is in DIR/database_url"
         );
     }

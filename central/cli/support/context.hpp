@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <filesystem>
 #include <memory>
 #include <optional>
 #include <string>
@@ -82,7 +83,10 @@ struct Context {
     /// --database-url, else the environment (central/db/pg/url.hpp), else systemd's credential,
     /// else the file. nullopt: none of them.
     [[nodiscard]] std::optional<pg::DatabaseUrl> find_database(const Settings& settings) const;
-    /// The same; Error{usage, "no_database"} where there is none.
+    [[nodiscard]] std::filesystem::path beside_config(const std::string& name) const;
+    /// The one that `setup` has stored for the service. sudo drops DATABASE_URL.
+    [[nodiscard]] std::optional<pg::DatabaseUrl> stored_database() const;
+    /// The named one, or else the stored one; Error{usage, "no_database"} where there is none.
     [[nodiscard]] pg::DatabaseUrl database() const;
     /// database() as options, for verbs that need nothing else.
     [[nodiscard]] pg::ConnectOptions connect_options() const;

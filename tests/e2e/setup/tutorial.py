@@ -51,7 +51,7 @@ class Tutorial(ExistingBar):
         })
         self.private = {
             "postgresql://bar:password@localhost/bar": self.url.replace("@", ":s3cret@"),
-            "/etc/tapline": str(self.config.parent),
+            "tapline-central reconcile": f"tapline-central reconcile --config {self.config}",
             "central.example": "127.0.0.1",
             ":8443": f":{self.port}",
             "tapline-central setup": f"tapline-central setup --root {self.home} --listen 127.0.0.1:{self.port}",
