@@ -14,6 +14,7 @@
 
 #include "central/cli/ingest/rollout_output.hpp"
 #include "central/cli/support/journal_check.hpp"
+#include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
 #include "central/db/access/environment.hpp"
@@ -244,9 +245,7 @@ void add_rollout_commands(Command& app, Context& context) {
 
     Command* start = add("start", "publish revisions and start the first stage", start_rollout);
     start->add_option("revision", options->revision, "the target (head)")->type_name("REV");
-    start->add_option("--dir", options->directory, "the directory that contains journal/")
-        ->type_name("DIR")
-        ->required();
+    add_dir_option(*start, options->directory, Revisions::any)->required();
     add_writer_sql_option(*start, options->writer_sql);
     add_rollout_stage_options(*start, options->stage);
     start

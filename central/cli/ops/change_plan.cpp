@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/ops/change_common.hpp"
+#include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ops/change/gates.hpp"
 #include "central/ops/change/planning.hpp"
@@ -81,8 +82,7 @@ void add_plan_options(Command& verb, change::PlanRequest& request) {
     verb.add_option("--title", request.title, "a short description of the change");
     verb.add_option("--to", request.target, "the target: an id, a branch label or heads")
         ->type_name("REVISION");
-    verb.add_option("--dir,--revisions", request.files, "directory of the revision files")
-        ->type_name("DIR");
+    add_dir_option(verb, request.files, Revisions::postgres, "--dir,--revisions");
     verb.add_option_function(
             "--lineage",
             [&request](const std::string&) { request.keep_alembic = true; },

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/access/environment.hpp"
 #include "central/ops/setup/baseline.hpp"
@@ -45,7 +46,7 @@ void run_baseline(Context& context, const RevisionOptions& options) {
         result = migration::stamp(options.scope(context), set, runner, {{id}, false, {}});
     }
     const std::vector<catalog::Finding>& findings = result.parity.blocking;
-    std::string text = joined(files, "\n") + "\n";
+    std::string text = joined(files, "\n") + "\n" + remember_directory(options.directory);
     text += findings.empty() ? "tested in a scratch database: it creates the same schema\n"
                              : "the database differs from it:\n" + catalog::findings_text(findings);
     text += result.report

@@ -11,6 +11,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/support/context.hpp"
+#include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/settings_advice.hpp"
 #include "central/db/pg/private_server.hpp"
@@ -47,12 +48,7 @@ struct CatalogOptions {
 
 void add_lineage_options(Command& verb, RevisionOptions& files) {
     verb.add_option("--lineage", files.lineage, "only this lineage: app or tapline");
-    verb.add_option(
-            "--dir",
-            files.directory,
-            "directory of revision files and their snapshots, instead of the built-in ones"
-    )
-        ->type_name("DIR");
+    add_dir_option(verb, files.directory, Revisions::postgres);
 }
 
 /// accepted: how many a check let stand; nullopt: nothing was accepted or not, as in `diff`.

@@ -12,6 +12,7 @@
 #include "central/cli/schema/lint_text.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/journal_check.hpp"
+#include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/preflight/hazards.hpp"
 #include "central/schema/preflight/lint_targets.hpp"
@@ -93,7 +94,14 @@ struct LintArguments : preflight::LintOptions {
     std::string format = "text";
 };
 
-void run_lint(Context& context, const LintArguments& options) {
+void run_lint(Context& context, LintArguments options) {
+    const auto is_path = [](const std::string& target) {
+        std::error_code unreadable;
+        return target == "-" || std::filesystem::exists(target, unreadable);
+    };
+    if (options.files.directory.empty() && std::ranges::none_of(options.targets, is_path)) {
+        options.files.directory = project_directory(Revisions::any);
+    }
     const preflight::LintResult result = preflight::lint_targets(options);
     for (const std::string& note : result.notes) {
         std::cerr << "note: " << note << '\n';

@@ -9,6 +9,7 @@
 #include "central/cli/schema/rekey_in_place.hpp"
 #include "central/cli/schema/rekey_output.hpp"
 #include "central/cli/support/interrupt.hpp"
+#include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
 #include "central/db/access/environment.hpp"
@@ -406,16 +407,11 @@ Option* add_rekey_promotion(Command& verb, RekeyOptions& options) {
         ->excludes("--in-place");
 }
 
-Option* add_rekey_directory(Command& verb, RekeyOptions& options) {
-    return verb.add_option("--dir", options.directory, "directory of the revision files")
-        ->type_name("DIR");
-}
-
 void add_rekey_write_options(Command& verb, RekeyOptions& options) {
     auto* tables = verb.add_option("tables", options.tables, "the tables whose keys to convert")
                        ->delimiter(',');
     add_rekey_type(verb, options);
-    add_rekey_directory(verb, options)->required();
+    add_dir_option(verb, options.directory, Revisions::postgres)->required();
     auto* in_place = add_rekey_in_place(verb, options);
     verb.add_flag(
             "--allow-locks",
@@ -451,7 +447,7 @@ void add_rekey_write_options(Command& verb, RekeyOptions& options) {
 }
 
 void add_rekey_repair_options(Command& verb, RekeyOptions& options) {
-    auto* directory = add_rekey_directory(verb, options);
+    auto* directory = add_dir_option(verb, options.directory, Revisions::postgres);
     auto* complete = verb.add_flag("--complete", options.complete, "complete the interrupted phase")
                          ->needs(directory);
     verb.add_flag("--back", options.back, "roll back the interrupted phase")

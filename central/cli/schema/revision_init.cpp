@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/migration/init.hpp"
 #include "central/schema/revision/lineages/journal_lineage.hpp"
@@ -24,24 +25,43 @@ namespace {
 
 namespace fs = std::filesystem;
 
-void init(const Context& context, const revision::LineageSelection& options) {
+struct InitOptions : RevisionOptions {
+    bool is_existing = false;
+};
+
+void init(const Context& context, const InitOptions& options) {
     const std::string& directory = options.directory;
     std::vector<std::string> written;
+    if (trimmed(directory).empty()) {
+        throw Error(
+            ErrorKind::usage, "usage", "the directory's name is empty", "write . for this one"
+        );
+    }
+    if (options.is_existing) {
+        static_cast<void>(revision::load_with_journal({"", directory}));
+        print(
+            context, {{"directory", directory}, {"written", written}}, remember_directory(directory)
+        );
+        return;
+    }
     if (options.lineage == revision::user_lineage_name) {
         migration::init_journal_directory(directory);
     } else {
         written = migration::init_directory(directory);
     }
+    const std::string remembered = remember_directory(directory);
+    const bool is_found = is_project_directory(directory);
     print(
         context,
         {{"directory", directory}, {"written", written}},
         fmt::format(
-            "{}{}/ (for revisions of the taps' journals)\n"
-            "next: tapline-central revision -m \"what changes\" --lineage {} --dir {}\n",
+            "{}{}/ (for revisions of the taps' journals)\n{}"
+            "next: tapline-central revision -m \"what changes\"{}{}\n",
             written.empty() ? "" : joined(written, "\n") + "\n",
             (fs::path(directory) / revision::user_lineage_name).string(),
-            options.lineage,
-            in_shell_quotes(directory)
+            remembered,
+            options.lineage == "app" ? "" : " --lineage " + options.lineage,
+            is_found ? "" : revision::directory_option(directory)
         )
     );
 }
@@ -97,10 +117,10 @@ void add_edit_verb(Command& app, Context& context) {
 }  // namespace
 
 void add_init_verbs(Command& app, Context& context) {
-    const auto options = std::make_shared<revision::LineageSelection>();
+    const auto options = std::make_shared<InitOptions>();
     options->lineage = "app";
     Command* verb = app.add_subcommand(
-        "init", "create a directory for your own revision files, for use with --dir"
+        "init", "create a directory for your own revision files, and remember it"
     );
     add_json_option(*verb, context);
     verb->add_option(
@@ -109,6 +129,9 @@ void add_init_verbs(Command& app, Context& context) {
         ->required();
     verb->add_option("--lineage", options->lineage, "journal: leave out the PostgreSQL revisions")
         ->one_of({"app", "journal"});
+    verb->add_flag(
+        "--existing", options->is_existing, "only remember a directory that has revisions"
+    );
     verb->footer("Example:\n  tapline-central init migrations");
     verb->callback([&context, options] { init(context, *options); });
     add_edit_verb(app, context);

@@ -7,6 +7,7 @@
 
 #include "central/cli/schema/revision_entries.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
+#include "common/log.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {
@@ -34,6 +35,20 @@ std::string heads_line(
         }
     }
     return shown.empty() ? "base" : joined(shown);
+}
+
+std::string pending_text(const revision::Lineage& lineage, const std::vector<std::string>& rows) {
+    const revision::IdSet applied = revision::applied_with_files(lineage, rows);
+    std::vector<std::string> pending;
+    for (const Revision& each : lineage.revisions()) {
+        if (!applied.contains(each.id)) {
+            pending.push_back(fmt::format("{} ({})", each.id, printable(each.message, 40)));
+        }
+    }
+    if (pending.empty() || revision::heads_with_files(lineage, rows) != rows) {
+        return "";
+    }
+    return fmt::format("    {} pending: {}\n", pending.size(), first_few(pending, 2));
 }
 
 /// Revisions that aren't in the table because another row depends on them, each its branch's last.
@@ -117,6 +132,7 @@ std::string current_text(const LineageSet& set, const AppliedHeads& applied, boo
     std::string text;
     for (std::size_t i = 0; i < set.size(); ++i) {
         text += fmt::format("{}: {}\n", lineage_of(set, i), heads_line(set[i], applied[i]));
+        text += pending_text(set[i].lineage, applied[i]);
         if (!verbose) {
             continue;
         }

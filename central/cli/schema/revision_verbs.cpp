@@ -202,10 +202,10 @@ void add_migrate_verb(Command& app, Context& context, Direction direction) {
     }
     verb->footer(
         up ? "Examples:\n  tapline-central upgrade\n  tapline-central upgrade --dry-run\n"
-             "  tapline-central upgrade +1 --lineage app\n"
+             "  tapline-central upgrade +1\n"
              "  tapline-central upgrade visits@head --show-steps\n"
              "  tapline-central upgrade heads --show-steps --dir DIR --current base"
-           : "Examples:\n  tapline-central downgrade -1 --lineage tapline\n"
+           : "Examples:\n  tapline-central downgrade -1\n"
              "  tapline-central downgrade visits@base --show-steps\n"
              "  tapline-central downgrade base"
     );

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/support/project.hpp"
 #include "central/schema/revision/lineages/journal_lineage.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
@@ -85,14 +86,17 @@ void add_confirm_option(Command& verb, std::string& word) {
 Command* add_revision_verb(
     Command& app, Context& context, const char* name, const char* help, RevisionOptions& options
 ) {
+    constexpr std::string_view journal_commands[] = {
+        "revision", "edit", "history", "heads", "bases", "branches", "show", "verify-migrations"};
     Command* verb = app.add_subcommand(name, help);
     verb->add_option(
         "--lineage", options.lineage, "only this lineage: app, tapline or (for files) journal"
     );
-    verb->add_option(
-            "--dir", options.directory, "directory of revision files, instead of the built-in ones"
-    )
-        ->type_name("DIR");
+    add_dir_option(
+        *verb,
+        options.directory,
+        has_item(journal_commands, name) ? Revisions::any : Revisions::postgres
+    );
     add_json_option(*verb, context);
     return verb;
 }

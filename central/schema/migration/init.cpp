@@ -33,7 +33,7 @@ void require_empty_directory(const fs::path& folder) {
             ErrorKind::usage,
             "file_exists",
             fmt::format("{} already exists", folder.string()),
-            "name another directory; to use an existing project, pass --dir"
+            "name another directory; to remember this one, add --existing"
         );
     }
 }

@@ -21,6 +21,12 @@ bool is_for_all(const Name& name) noexcept {
     return !name.label && !name.steps && is_keyword(name.symbol);
 }
 
+/// "-1" means the user's last revision. Without their files, it could only mean one of ours.
+bool counts_in_app(const LineageSet& set, const Name& name) {
+    return name.steps && !name.label && (name.symbol.empty() || is_keyword(name.symbol)) &&
+           set.front().name == LineageName::app && !set.front().directory.empty();
+}
+
 bool knows(const Lineage& lineage, const Name& name) {
     if (!name.label && is_keyword(name.symbol)) {
         return true;
@@ -73,6 +79,9 @@ AppliedHeads offline_from(const LineageSet& set, const std::string& text) {
 
 std::vector<std::size_t> owners_of(const LineageSet& set, const std::string& target) {
     const Name name = parse_name(target);
+    if (counts_in_app(set, name)) {
+        return {0};
+    }
     std::vector<std::size_t> owners;
     for (std::size_t i = 0; i < set.size(); ++i) {
         if (set.size() == 1 || is_for_all(name) || knows(set[i].lineage, name)) {
@@ -124,7 +133,8 @@ std::vector<PartStep> plan_set(
     TAPLINE_CHECK(set.size() == applied.size());
     refuse_range(target);
     const Name name = parse_name(target);
-    if (name.steps && name.symbol.empty() && !name.label && set.size() > 1) {
+    if (name.steps && name.symbol.empty() && !name.label && set.size() > 1 &&
+        !counts_in_app(set, name)) {
         fail_ambiguous(fmt::format(
             "'{}' is relative to the current revision, but the database has two lineages", target
         ));
