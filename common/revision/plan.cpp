@@ -116,8 +116,8 @@ IdSet applied_set(const Lineage& lineage, const std::vector<std::string>& heads)
                 ErrorKind::usage,
                 "not_found",
                 fmt::format("the database is at {}, and no file has that id", id),
-                "use the tapline version that migrated the database, or downgrade the database "
-                "with that version first; 'stamp --purge' clears the version table"
+                "name your revision files with --dir DIR, or use the tapline version that migrated "
+                "the database"
             );
         }
     }

@@ -138,7 +138,9 @@ void run_apply(Context& context, const ApplyOptions& options) {
             fmt::format(
                 "nothing to do: {}{}\n",
                 error.what(),
-                options.plan.files.empty() ? "; --dir names revisions of your own" : ""
+                options.plan.files.empty()
+                    ? ". Only tapline's were looked at; --dir names revisions of your own"
+                    : ""
             )
         );
     }

@@ -17,6 +17,7 @@
 #include "central/ops/change/impact/lock_limit.hpp"
 #include "central/ops/change/impact/long_steps.hpp"
 #include "central/ops/change/kinds/phases.hpp"
+#include "central/ops/plan/checkout.hpp"
 #include "central/ops/rollback/carrier.hpp"
 #include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/catalog/finding_json.hpp"
@@ -29,6 +30,7 @@
 #include "central/schema/preflight/utc_values.hpp"
 #include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/lineages/known_heads.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -158,11 +160,29 @@ bool will_keep_alembic(pg::Session& session, const PlanRequest& request) {
             ErrorKind::refused,
             "keeps_alembic",
             "the bar's own Alembic migrates this database, so tapline runs no revision files on it",
-            "leave --dir out, or add --stamp REVISION to let tapline take over "
+            "leave --dir out (in a project, give --dir ''), or add --stamp REVISION to let tapline "
+            "take over "
             "(docs/own-alembic.md)"
         );
     }
     return false;
+}
+
+/// Upgrading tapline's own schema needs no checkout: the records have the bar's applied revisions.
+LineageSet load_files(
+    pg::Session& session, const std::string& directory, Plan& plan, PlanRequest& request
+) {
+    LineageSet set = planned_files(plan);
+    if (!plan.files.empty() || !request.stamp.empty() ||
+        set.front().name != revision::LineageName::app) {
+        return set;
+    }
+    const auto heads = revision::Ledger(session).heads(revision::LineageName::app);
+    if (revision::heads_with_files(set.front().lineage, heads) == heads) {
+        return set;
+    }
+    request.files = plan.files = recorded_files_at(directory, plan, heads);
+    return planned_files(plan);
 }
 
 /// Heads as they will be once the plan's stamp is written.
@@ -421,10 +441,10 @@ Planned make_plan(
     pg::Session session(connect);
     plan.own_tables = revision::has_own_tables(session);
     plan.keeps_alembic = !plan.own_tables && will_keep_alembic(session, request);
-    const LineageSet set = planned_files(plan);
     const DatabaseIdentity database = identify(session);
     plan.cluster = database.cluster;
     plan.database = database.name;
+    const LineageSet set = load_files(session, directory, plan, request);
     refuse_open_change(directory, plan, request.replaces);
     plan.environment = access::to_string(access::environment_of(session).environment);
     plan.window = read_window(session, request.from, request.until);
@@ -439,7 +459,7 @@ Planned make_plan(
         throw Error(
             ErrorKind::refused,
             "nothing_to_do",
-            fmt::format("{} is at {} already", database.name, request.target),
+            fmt::format("the database {} has no pending revision", database.name),
             "nothing was planned"
         );
     }

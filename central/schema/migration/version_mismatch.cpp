@@ -336,11 +336,13 @@ std::string repair_advice(
     const std::string command = repair_command(all, scope);
     std::string text;
     if (has_files_elsewhere(all)) {
-        text =
-            scope.directory.empty()
-                ? "name your files with --dir DIR, or keep your own Alembic (docs/own-alembic.md)"
-                : "name the right files with --dir DIR";
-        text += command.empty() ? "" : "; only if no file has that id any more, ";
+        if (scope.directory.empty()) {
+            return "name your files with --dir DIR, or keep your own Alembic "
+                   "(docs/own-alembic.md). If "
+                   "the files are lost, see docs/revisions.md#the-project";
+        }
+        text = "name the right files with --dir DIR";
+        text += command.empty() ? "" : "; if that revision's file is lost for good, ";
     }
     if (!command.empty()) {
         text += rename_advice(all, *quote == '\0');

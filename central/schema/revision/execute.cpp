@@ -369,8 +369,8 @@ void Runner::refuse_unknown(const AppliedHeads& heads) const {
                         to_string(set_[i].name),
                         id
                     ),
-                    "`tapline-central recognise` identifies the schema's revision; "
-                    "`tapline-central stamp --purge` with that revision replaces the row"
+                    "name your revision files with --dir DIR; `tapline-central recognise` "
+                    "identifies the schema's revision"
                 );
             }
         }

@@ -356,7 +356,7 @@ TEST_CASE("Revision.AnUnknownVersionRowStopsUpgradeAndStampUnlessItIsPurged") {
     const Error stamp =
         error_of([&] { revision::Runner(set, options_for(database)).stamp({"0001_m1_baseline"}); });
     CHECK(stamp.code() == "unknown_revision");
-    CHECK(stamp.hint().find("stamp --purge") != std::string::npos);
+    CHECK(stamp.hint().find("--dir DIR") != std::string::npos);
     revision::Runner(set, options_for(database)).stamp({"0001_m1_baseline"}, true);
     CHECK(heads_of(database, set) == all_heads(set));
 }
