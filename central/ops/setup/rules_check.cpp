@@ -28,7 +28,7 @@ constexpr std::string_view store_rules_sql =
     " ON CONFLICT (name) DO UPDATE SET body = excluded.body, added_at = now()"
     " WHERE settling_rules.body <> excluded.body";
 
-bar::StoredRules read_rules_file(const std::string& path) {
+bar::StoredRules read_rules_file(pg::Session& session, const std::string& path) {
     auto bytes = read_file_head(path, max_rules_bytes + 1);
     if (!bytes) {
         throw Error(
@@ -63,7 +63,18 @@ bar::StoredRules read_rules_file(const std::string& path) {
         );
     }
     const bar::RulesFile read{path, body};
-    const std::string name = bar::read_rules({&read, 1}, bar::built_in_rules()).front().name;
+    std::vector<bar::Rules> known = bar::built_in_rules();
+    try {
+        for (const bar::Rules* rules : bar::inspect_schema(session).rules) {
+            known.push_back(*rules);
+        }
+    } catch (const Error& error) {
+        // This file may be meant to replace the stored rules that are invalid.
+        if (error.code() != "bad_rules") {
+            throw;
+        }
+    }
+    const std::string name = bar::read_rules({&read, 1}, known).front().name;
     if (!bar::built_in_text(name).empty()) {
         throw Error(
             ErrorKind::usage,
@@ -157,7 +168,7 @@ offline::Trial check_rules(pg::Session& session, const RulesCheck& options) {
     session.set_local_timeouts(std::chrono::seconds(5), std::chrono::seconds(30));
     std::optional<bar::StoredRules> fresh;
     if (!options.file.empty()) {
-        fresh = read_rules_file(options.file);
+        fresh = read_rules_file(session, options.file);
     }
     if (options.store && !revision::is_being_connected(session)) {
         access::refuse_in_production(session, "rules add");
