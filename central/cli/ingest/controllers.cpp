@@ -7,10 +7,12 @@
 #include <fmt/format.h>
 
 #include "central/cli/ingest/bars.hpp"
+#include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/fleet/devices/code.hpp"
 #include "central/ingest/fleet/devices/image_tokens.hpp"
 #include "central/ingest/fleet/devices/retire.hpp"
+#include "central/ingest/fleet/overview.hpp"
 #include "central/ingest/fleet/shared_taps.hpp"
 #include "central/ingest/trust/address.hpp"
 #include "central/ingest/trust/files.hpp"
@@ -19,6 +21,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/json_mapping.hpp"
+#include "common/log.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
 #include "common/text_table.hpp"
@@ -53,7 +56,7 @@ constexpr std::int64_t default_token_days = 30;
 constexpr std::int64_t max_token_days = 730;
 constexpr std::int64_t max_token_devices = 10'000;
 
-struct ControllerFlags {
+struct ControllerFlags : Confirmation {
     std::string name;
     std::vector<std::int64_t> taps;
     std::string reason;
@@ -174,7 +177,46 @@ void print_controllers(const Context& context) {
     print(context, {{"controllers", controllers}}, text.empty() ? "no controllers\n" : text);
 }
 
+bool confirm_removal(const Context& context, const ControllerFlags& flags, const char* effect) {
+    return flags.allows(context, [&] {
+        pg::Session session(context.connect_options());
+        std::int64_t waiting = 0;
+        std::string status;
+        for (const fleet::FleetLine& line : fleet::overview(session)) {
+            if (line.controller == flags.name &&
+                (flags.journal.empty() || line.journal_id == lower_case(flags.journal))) {
+                waiting += line.waiting;
+                status = line.status;
+            }
+        }
+        const std::string name = printable(
+            flags.journal.empty() ? flags.name
+                                  : fmt::format("journal {} of {}", flags.journal, flags.name)
+        );
+        if (status.empty()) {
+            throw Error(
+                ErrorKind::usage,
+                flags.journal.empty() ? "unknown_controller" : "unknown_journal",
+                name + " isn't known",
+                "`tapline-central devices` lists the devices"
+            );
+        }
+        return fmt::format(
+            "{} is {}, and last reported {}.\n{}\n",
+            name,
+            status,
+            counted(waiting, "unsent pour"),
+            effect
+        );
+    });
+}
+
 void revoke_controller(const Context& context, const ControllerFlags& flags) {
+    if (!confirm_removal(
+            context, flags, "It would send nothing more until somebody enrols it again."
+        )) {
+        return;
+    }
     pg::Session session(context.connect_options());
     const bool fresh = fleet::revoke(session, flags.name, flags.reason, revision::who());
     print(
@@ -186,6 +228,9 @@ void revoke_controller(const Context& context, const ControllerFlags& flags) {
 }
 
 void retire_journal(const Context& context, const ControllerFlags& flags) {
+    if (!confirm_removal(context, flags, "Migrations would no longer wait for this journal.")) {
+        return;
+    }
     pg::Session session(context.connect_options());
     fleet::retire_journal(session, flags.name, flags.journal, flags.reason, revision::who());
     print(
@@ -203,6 +248,13 @@ void retire_journal(const Context& context, const ControllerFlags& flags) {
 void retire(const Context& context, const ControllerFlags& flags) {
     if (!flags.journal.empty()) {
         retire_journal(context, flags);
+        return;
+    }
+    if (!confirm_removal(
+            context,
+            flags,
+            "It would be retired for good, and its late pours would wait in quarantine."
+        )) {
         return;
     }
     pg::Session session(context.connect_options());
@@ -430,9 +482,11 @@ void add_controllers_verbs(Command& app, Context& context) {
 
     Command* verb = add("revoke", "revoke a device's access", revoke_controller);
     add_reason_option(*verb, flags->reason);
+    flags->add_to(*verb);
 
     verb = add("retire", "retire a device permanently", retire);
     add_reason_option(*verb, flags->reason);
+    flags->add_to(*verb);
     verb->add_option(
             "--journal", flags->journal, "retire only this journal, after its SD card was replaced"
     )

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/support/confirm.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/revision_options.hpp"
@@ -22,10 +23,9 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-struct ImportFlags {
+struct ImportFlags : Confirmation {
     std::string file;
     std::string controller;
-    bool dry_run = false;
 };
 
 Json import_json(const offline::ImportResult& result, bool dry_run) {
@@ -102,6 +102,12 @@ void run_import(const Context& context, const ImportFlags& flags) {
     options.price_from_journal = settings.price_from_journal;
     options.guess_uncertain = settings.guess_uncertain;
     options.dry_run = flags.dry_run;
+    options.on_revoked = [&](const std::string& name) {
+        std::cerr << fmt::format(
+            "warning: {} is revoked, so make sure that you trust this file\n", printable(name)
+        );
+        flags.require(context, [] { return "Its pours would be charged to guests.\n"; });
+    };
     check_before_import(options.database_url);
     const auto result = offline::import_pours(flags.file, options);
     if (context.json) {
@@ -125,7 +131,7 @@ void add_import_pours_verb(Command& app, Context& context) {
             "the journal's controller, if central doesn't know the journal"
     )
         ->type_name("NAME");
-    verb->add_flag("--dry-run", flags->dry_run, "verify and compare only");
+    flags->add_to(*verb);
     verb->footer(
         "Like `serve`, this follows the journal's cursor: each pour counts once, however it "
         "arrived,\n"

@@ -47,12 +47,10 @@ struct PourShowOptions {
     std::string zone;
 };
 
-struct PourCorrectionOptions {
+struct PourCorrectionOptions : Confirmation {
     pours::CorrectionRequest request;
     std::string zone;
     std::string amount;
-    bool dry_run = false;
-    bool yes = false;
 };
 
 struct PoursSeenOptions {
@@ -162,9 +160,8 @@ void correct_settled_pour(const Context& context, const PourCorrectionOptions& o
         effect.token
     );
     if (effect.changed && !options.dry_run) {
-        if (runs_at_terminal() && !context.json && !options.yes &&
-            !trimmed(request.reason).empty()) {
-            require_yes("Apply this correction?", "the correction");
+        if (!trimmed(request.reason).empty()) {
+            options.require(context, [] { return ""; });  // Scripts see the effect too.
         }
         request.token = effect.token;
         effect = pours::apply_correction(store, request);
@@ -278,8 +275,7 @@ void add_pour_correction_options(
             "the reason to record; required except with --dry-run"
         )
         ->type_name("WHY");
-    command.add_flag("--dry-run", options->dry_run, "only show the effect");
-    command.add_flag("--yes", options->yes, "don't ask at the terminal");
+    options->add_to(command);
     add_nonblank_option(
         command,
         "--expect",

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/ingest/quarantine_output.hpp"
+#include "central/cli/support/confirm.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/revision_options.hpp"
@@ -36,7 +37,7 @@ using Json = nlohmann::ordered_json;
 
 constexpr std::int64_t retry_page = 500;
 
-struct QuarantineOptions {
+struct QuarantineOptions : Confirmation {
     std::string code;
     std::string journal_id;
     std::int64_t id = 0;
@@ -48,7 +49,6 @@ struct QuarantineOptions {
     std::string guest;
     std::optional<std::string> price;
     std::optional<std::int64_t> candidate;
-    bool dry_run = false;
 };
 
 settle::OperatorWord word_of(const Context& context, const QuarantineOptions& options) {
@@ -207,7 +207,10 @@ settle::Override override_of(
 /// --card charges whoever held the card at the pour's time. If somebody else holds it today, the
 /// operator may mean that guest: a person is asked, and a script only gets a warning.
 void confirm_former_holder(
-    const Context& context, pg::Session& session, const settle::Preview& preview, bool is_dry_run
+    const Context& context,
+    pg::Session& session,
+    const settle::Preview& preview,
+    const Confirmation& confirmation
 ) {
     if (preview.guest_id.empty()) {
         return;
@@ -224,21 +227,8 @@ void confirm_former_holder(
         printer.guest_text(preview.guest_id),
         printer.guest_text(holder)
     );
-    const bool is_terminal =
-        ::isatty(STDIN_FILENO) != 0 && ::isatty(STDOUT_FILENO) != 0 && ::isatty(STDERR_FILENO) != 0;
-    if (is_dry_run || context.json || !is_terminal) {
-        return;
-    }
-    std::cerr << "Charge the former holder? [y/N] " << std::flush;
-    std::string answer;
-    std::getline(std::cin, answer);
-    if (answer != "y" && answer != "Y" && answer != "yes") {
-        throw Error(
-            ErrorKind::refused,
-            "not_confirmed",
-            "the charge wasn't confirmed",
-            "nothing was changed; name the payer with --guest"
-        );
+    if (::isatty(STDERR_FILENO) != 0) {
+        confirmation.require(context, [] { return ""; });
     }
 }
 
@@ -250,7 +240,7 @@ void resolve(Context& context, const QuarantineOptions& options) {
         return settle::preview_resolving(session, options.id, instead, word);
     };
     if (!instead.card_uid.empty() && instead.given.guest_id.empty()) {
-        confirm_former_holder(context, session, preview(), options.dry_run);
+        confirm_former_holder(context, session, preview(), options);
     }
     auto result = options.dry_run ? preview().result
                                   : settle::resolve_quarantined(session, options.id, instead, word);
@@ -268,20 +258,20 @@ void resolve(Context& context, const QuarantineOptions& options) {
     }
 }
 
-void write_off(Context& context, const QuarantineOptions& options) {
+void leave_uncharged(Context& context, const QuarantineOptions& options, bool is_write_off) {
     pg::Session session = connect(context);
-    const auto word = word_of(context, options);
+    auto word = word_of(context, options);
     const settle::WriteOffOptions values{
         options.instead.tap_id, options.instead.volume_ml, options.instead.keg_id};
-    print_results(
-        context, session, {settle::write_off_quarantined(session, options.id, word, values)}
-    );
-}
-
-void dismiss(Context& context, const QuarantineOptions& options) {
-    pg::Session session = connect(context);
-    const auto word = word_of(context, options);
-    print_results(context, session, {settle::dismiss_quarantined(session, options.id, word)});
+    const auto decide = [&](bool is_preview) {
+        word.is_preview = is_preview;
+        return is_write_off ? settle::write_off_quarantined(session, options.id, word, values)
+                            : settle::dismiss_quarantined(session, options.id, word);
+    };
+    options.require(context, [&] {
+        return QuarantinePrinter(session, {}).result_text(decide(true), true) + "This is final.\n";
+    });
+    print_results(context, session, {decide(options.dry_run)}, options.dry_run);
 }
 
 void add_looking_verbs(Command& family, Context& context) {
@@ -387,9 +377,7 @@ void add_resolve_command(Command& family, Context& context) {
         options->instead.separate,
         "charge in full: what staff booked by hand was other beer"
     );
-    verb->add_flag(
-        "--dry-run", options->dry_run, "show who would pay how much, and change nothing"
-    );
+    options->add_to(*verb);
     verb->callback([&context, options] { resolve(context, *options); });
 }
 
@@ -405,7 +393,8 @@ void add_write_off_commands(Command& family, Context& context) {
         "  tapline-central quarantine write-off 18 --volume 0 --reason 'only water flowed'"
     );
     add_pour_value_options(*verb, *options);
-    verb->callback([&context, options] { write_off(context, *options); });
+    options->add_to(*verb);
+    verb->callback([&context, options] { leave_uncharged(context, *options, true); });
 
     const auto dismissed = std::make_shared<QuarantineOptions>();
     verb = add_verb(
@@ -417,7 +406,8 @@ void add_write_off_commands(Command& family, Context& context) {
     );
     verb->add_option("id", dismissed->id, "a pour's id from `quarantine list`")->required();
     add_reason_option(*verb, dismissed->reason);
-    verb->callback([&context, dismissed] { dismiss(context, *dismissed); });
+    dismissed->add_to(*verb);
+    verb->callback([&context, dismissed] { leave_uncharged(context, *dismissed, false); });
 }
 
 }  // namespace

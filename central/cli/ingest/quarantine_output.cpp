@@ -154,16 +154,17 @@ std::string QuarantinePrinter::result_text(const settle::MoveResult& result, boo
     }
     if (result.outcome == "written_off") {
         return fmt::format(
-            "{}: written off; nobody pays, and {}\n",
+            "{}: {}written off; nobody pays, and {}\n",
             result.id,
+            is_preview ? "would be " : "",
             result.keg_id.empty()
-                ? "no keg was changed"
+                ? "no keg is changed"
                 : fmt::format(
-                      "{} ml were deducted from {}", result.volume_ml, keg_text(result.keg_id)
+                      "{} ml are deducted from {}", result.volume_ml, keg_text(result.keg_id)
                   )
         );
     }
-    return fmt::format("{}: {}\n", result.id, result.outcome);
+    return fmt::format("{}: {}{}\n", result.id, is_preview ? "would be " : "", result.outcome);
 }
 
 std::string QuarantinePrinter::list_text(const std::vector<settle::QuarantineItem>& items) const {

@@ -37,12 +37,14 @@ namespace tapline::cli {
 
 namespace {
 
-struct PeriodOptions {
+struct EraseOptions : Confirmation {
+    retention::EraseRequest request;
+};
+
+struct PeriodOptions : Confirmation {
     std::string before;
     std::string reason;
     std::string output;
-    bool dry_run = false;
-    bool yes = false;
     retention::ArchiveRequest archive;
 };
 
@@ -81,12 +83,14 @@ retention::Closing close_as_asked(
 ) {
     const std::int64_t ends_us = pours::parse_time_us(session, options.before);
     const reconcile::Justification justification{revision::who(), options.reason};
-    if (runs_at_terminal() && !context.json && !options.yes && !options.dry_run) {
+    if (options.asks(context)) {
         justification.validate();
         const auto preview = retention::close_period(session, ends_us, justification, true);
         if (preview.changed) {
-            std::cout << period_totals_text(preview.period);
-            require_yes("Its pours can never be corrected again. Close it?", "the close");
+            options.require(context, [&] {
+                return period_totals_text(preview.period) +
+                       "Its pours can never be corrected again.\n";
+            });
         }
     }
     return retention::close_period(session, ends_us, justification, options.dry_run);
@@ -184,29 +188,35 @@ std::string key_to_erase(pg::Session& session, const std::string& text) {
     return is_whole ? guests.begin()->first : text;
 }
 
-void run_erase(const Context& context, retention::EraseRequest request) {
+void run_erase(const Context& context, const EraseOptions& options) {
+    retention::EraseRequest request = options.request;
     pg::Session session(context.connect_options());
     request.justification.who = revision::who();
     request.guest_id = key_to_erase(session, request.guest_id);
+    const auto describe = [&request](const auto& result) {
+        return fmt::format(
+            "{} guest {}{} from tapline's tables:\n{}",
+            request.dry_run ? "would erase" : "erased",
+            printable(request.guest_id, 100),
+            result.name.empty() ? "" : fmt::format(" ({})", printable(result.name, 100)),
+            rows_by_table_text(result.rows)
+        );
+    };
+    options.require(context, [&] {
+        request.justification.validate();
+        request.dry_run = true;
+        return describe(retention::erase_guest(session, request)) + "This is final.\n";
+    });
+    request.dry_run = options.dry_run;
     const auto result = retention::erase_guest(session, request);
-    const std::string text = fmt::format(
-        "{} guest {}{} from tapline's tables:\n{}{}\n",
-        request.dry_run ? "would erase" : "erased",
-        printable(request.guest_id, 100),
-        result.name.empty() ? "" : fmt::format(" ({})", printable(result.name, 100)),
-        rows_by_table_text(result.rows),
-        request.dry_run
-            ? "Nothing was changed."
-            : "Now delete the guest from the bar's tables. Backups and archives are unchanged."
-    );
+    const std::string text =
+        describe(result) +
+        (request.dry_run
+             ? "Nothing was changed.\n"
+             : "Now delete the guest from the bar's tables. Backups and archives are unchanged.\n");
     print(
         context, {{"erased", !request.dry_run}, {"name", result.name}, {"rows", result.rows}}, text
     );
-}
-
-void add_closing_flags(Command& command, PeriodOptions& options) {
-    command.add_flag("--dry-run", options.dry_run, "only check and show the period to be closed");
-    command.add_flag("--yes", options.yes, "don't ask at the terminal");
 }
 
 void add_period_commands(Command& app, Context& context) {
@@ -224,7 +234,7 @@ void add_period_commands(Command& app, Context& context) {
         ->required();
     close->add_option("--reason", options->reason, "required except with --dry-run")
         ->type_name("WHY");
-    add_closing_flags(*close, *options);
+    options->add_to(*close);
     close->footer(
         "Example:\n  tapline-central period close --before '2026-01-01 06:00+01' --reason 'year "
         "end'"
@@ -253,7 +263,7 @@ void add_archive_command(Command& app, Context& context) {
     archive->add_option("--batch", options->archive.batch_rows, "rows per transaction (5000)")
         ->in_range(std::int64_t{1}, retention::max_batch_rows)
         ->type_name("N");
-    add_closing_flags(*archive, *options);
+    options->add_to(*archive);
     archive->footer(
         "Example:\n  tapline-central archive --output /mnt/archive/2025.jsonl\n"
         "After an interruption, run the same command again."
@@ -263,7 +273,8 @@ void add_archive_command(Command& app, Context& context) {
 }
 
 void add_erase_command(Command& app, Context& context) {
-    const auto request = std::make_shared<retention::EraseRequest>();
+    const auto options = std::make_shared<EraseOptions>();
+    retention::EraseRequest* request = &options->request;
     Command* erase =
         app.add_subcommand("erase", "erase a guest from tapline's tables; this is final");
     erase->add_option("--guest", request->guest_id, "the guest's key or whole name")
@@ -276,14 +287,14 @@ void add_erase_command(Command& app, Context& context) {
         ->type_name("UID");
     erase->add_option("--reason", request->justification.reason, "recorded with your name")
         ->type_name("WHY");
-    erase->add_flag("--dry-run", request->dry_run, "only show what would be erased");
+    options->add_to(*erase);
     erase->footer(
-        "Example:\n  tapline-central erase --guest 00000000-0000-4000-8001-000000000001 --reason "
+        "Example:\n  tapline-central erase --guest 'Ada Lovelace' --reason "
         "'on request'\n"
         "Run it before you delete the guest from the bar's tables (docs/retention.md)."
     );
     add_common_options(*erase, context);
-    erase->callback([&context, request] { run_erase(context, *request); });
+    erase->callback([&context, options] { run_erase(context, *options); });
 }
 
 }  // namespace

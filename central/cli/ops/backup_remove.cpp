@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/ops/change_common.hpp"
+#include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "common/strings.hpp"
 #include "common/system/clock.hpp"
@@ -13,7 +14,7 @@ namespace tapline::cli {
 
 namespace {
 
-struct RemoveOptions {
+struct RemoveOptions : Confirmation {
     BackupOptions common;
     std::vector<std::string> ids;
     bool lose_rollback = false;
@@ -86,6 +87,9 @@ void remove_named(const Context& context, const RemoveOptions& options) {
             refuse_removal(manifest, needed.at(id));
         }
     }
+    if (!options.allows(context, [&] { return "would delete " + joined(options.ids) + "\n"; })) {
+        return;
+    }
     for (const std::string& id : options.ids) {
         store.remove(id);
     }
@@ -112,6 +116,7 @@ void add_backup_remove(Command& family, Context& context) {
     options->common.add_directory_to(*verb);
     verb->add_option("id", options->ids, "ids from `backup list`")->required();
     verb->add_flag("--lose-rollback", options->lose_rollback, "even if a change took them");
+    options->add_to(*verb);
     verb->callback([&context, options] { remove_named(context, *options); });
 }
 

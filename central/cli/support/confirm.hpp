@@ -4,6 +4,8 @@
 #include <optional>
 #include <string_view>
 
+#include "central/cli/support/context.hpp"
+
 namespace tapline::cli {
 
 /// Whether both standard input and standard output are a terminal.
@@ -12,7 +14,19 @@ namespace tapline::cli {
 /// Returns nullopt for any other answer.
 [[nodiscard]] std::optional<bool> ask_yes_or_no(std::string_view prompt);
 
-/// Throws Error{refused, "not_confirmed"}, which names `action`, unless the answer is yes.
-void require_yes(std::string_view question, std::string_view action);
+/// The flags of a command whose effect is final. A script is never asked.
+struct Confirmation {
+    bool yes = false;
+    bool dry_run = false;
+
+    void add_to(Command& command);
+    [[nodiscard]] bool asks(const Context& context) const;
+    /// If asks(), prints the effect, and throws Error{refused, "not_confirmed"} unless the answer
+    /// is yes.
+    void require(const Context& context, const std::function<std::string()>& effect) const;
+    /// The same, but a dry run prints the effect and returns false.
+    [[nodiscard]] bool allows(const Context& context, const std::function<std::string()>& effect)
+        const;
+};
 
 }  // namespace tapline::cli

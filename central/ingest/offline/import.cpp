@@ -379,6 +379,11 @@ ImportResult import_pours(const std::filesystem::path& file, const ImportOptions
     pg::Session session({.url = options.database_url, .application_name = "tapline import"});
     const auto place = find(session, options, result.file);
     check_gap(place, result.file);
+    constexpr auto revoked_sql =
+        "SELECT FROM tapline.controller WHERE name = $1 AND status = 'revoked'";
+    if (options.on_revoked && !session.query(revoked_sql, place.controller).empty()) {
+        options.on_revoked(place.controller);
+    }
     result.controller = place.controller;
     result.new_journal = !place.known;
     result.cursor = place.cursor;

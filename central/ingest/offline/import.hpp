@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <map>
 #include <string>
 
@@ -18,6 +19,8 @@ struct ImportOptions {
     bool price_from_journal = false;
     bool guess_uncertain = false;
     bool dry_run = false;
+    /// Gets the name of a revoked device before anything is settled, and may throw.
+    std::function<void(const std::string&)> on_revoked{};
 };
 
 struct ImportResult {

@@ -66,6 +66,7 @@ struct OperatorWord {
     std::string reason;
     bool price_from_journal = false;
     bool guess_uncertain = false;
+    bool is_preview = false;  ///< a write-off or dismissal is rolled back
 };
 
 /// What an operator puts in the place of what the row says.

@@ -193,7 +193,9 @@ MoveResult write_off_quarantined(
     );
     // Older centrals and agents know only "dismissed".
     keep_uncharged(session, item, "write_off", word);
-    transaction.commit();
+    if (!word.is_preview) {
+        transaction.commit();
+    }
     return result;
 }
 
@@ -210,7 +212,9 @@ MoveResult dismiss_quarantined(pg::Session& session, std::int64_t id, const Oper
         );
     }
     MoveResult result = keep_uncharged(session, item, "dismiss", word);
-    transaction.commit();
+    if (!word.is_preview) {
+        transaction.commit();
+    }
     return result;
 }
 
