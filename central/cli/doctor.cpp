@@ -9,8 +9,6 @@
 #include "central/ingest/fleet/devices/centrals.hpp"
 #include "central/ops/backup/recovery_key.hpp"
 #include "central/ops/doctor/doctor.hpp"
-#include "central/schema/revision/ledger.hpp"
-#include "central/schema/revision/own_tables.hpp"
 #include "central/service/start_checks.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
@@ -36,19 +34,6 @@ std::optional<trust::Paths> doctor_tls(const Context& context, const std::string
     return in_use ? std::optional(trust::paths_in(beside)) : std::nullopt;
 }
 
-std::string servable_revisions(pg::Session& session) {
-    const auto set = revision::without_foreign_app(revision::load_lineages({}), session);
-    revision::Ledger ledger(session);
-    revision::AppliedHeads applied;
-    std::vector<std::string> heads;
-    for (const revision::DatabaseLineage& lineage : set) {
-        applied.push_back(ledger.heads(lineage.name));
-        heads.insert(heads.end(), applied.back().begin(), applied.back().end());
-    }
-    check_at_head(set, applied);
-    return joined(heads);
-}
-
 /// After a mistake in the settings, the other checks go on with the defaults.
 central_doctor::Report check_central_settings(Context& context) {
     try {
@@ -69,7 +54,7 @@ void print_doctor_report(const Context& context, const central_doctor::Report& r
         text += checks::check_text(check);
     }
     text += checks::unchecked_text(report.checks());
-    text += "`tapline-central fleet` lists the problems of devices and pours.\n";
+    text += "`tapline-central status` lists the problems of devices and pours.\n";
     print(
         context,
         {{"checks", checks::checks_json(report.checks())},

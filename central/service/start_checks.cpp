@@ -109,4 +109,17 @@ std::optional<std::string> obstacle_in_schema(
     return std::nullopt;
 }
 
+std::string servable_revisions(pg::Session& session) {
+    const auto set = revision::without_foreign_app(revision::load_lineages({}), session);
+    revision::Ledger ledger(session);
+    revision::AppliedHeads applied;
+    std::vector<std::string> heads;
+    for (const revision::DatabaseLineage& lineage : set) {
+        applied.push_back(ledger.heads(lineage.name));
+        heads.insert(heads.end(), applied.back().begin(), applied.back().end());
+    }
+    check_at_head(set, applied);
+    return joined(heads);
+}
+
 }  // namespace tapline::cli

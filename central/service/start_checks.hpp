@@ -25,4 +25,7 @@ void check_at_head(const revision::LineageSet& set, const revision::AppliedHeads
 /// Runs check_at_head on that database, and throws if no settling rules fit it.
 void check_before_import(const std::string& url);
 
+/// Returns the database's revisions. Throws as check_at_head().
+[[nodiscard]] std::string servable_revisions(pg::Session& session);
+
 }  // namespace tapline::cli

@@ -22,6 +22,24 @@ std::string coloured(Colour colour, std::string_view text) {
                        : std::string(text);
 }
 
+std::string verdict_line(std::int64_t critical, std::int64_t warnings) {
+    const std::string lesser = counted(warnings, "warning");
+    if (critical > 0) {
+        return coloured(
+                   Colour::red,
+                   fmt::format(
+                       "{}{}.",
+                       counted(critical, "critical problem"),
+                       warnings > 0 ? " and " + lesser : ""
+                   )
+               ) +
+               '\n';
+    }
+    return (warnings > 0 ? coloured(Colour::yellow, lesser + ", nothing critical.")
+                         : coloured(Colour::green, "All is well.")) +
+           '\n';
+}
+
 std::string wrapped(std::string_view text, const std::string& lead) {
     std::string lines;
     std::string line = lead;

@@ -245,7 +245,8 @@ void list_fleet(const Context& context) {
         json["rollout"] = rollout_json(*revisions);
         text += "\n" + rollout_text(*revisions);
     }
-    text += problems_text(problems) + silence_text(silence) + wrong_clocks_text(clocks);
+    text += problems_text(problems, health::read_now(session)) + silence_text(silence) +
+            wrong_clocks_text(clocks);
     print(context, json, lines.empty() ? "no controllers\n" : text);
 }
 

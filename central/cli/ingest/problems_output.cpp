@@ -5,6 +5,9 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/web/data/alerts.hpp"
+#include "common/system/terminal.hpp"
+
 namespace tapline::cli {
 
 nlohmann::ordered_json problems_json(const std::vector<health::Problem>& problems) {
@@ -28,20 +31,37 @@ nlohmann::ordered_json problems_json(const std::vector<health::Problem>& problem
     return list;
 }
 
-std::string problems_text(const std::vector<health::Problem>& problems) {
-    std::map<ProblemSeverity, std::map<std::string, std::string>, std::greater<>> groups;
+std::string problems_text(std::vector<health::Problem> problems, health::When now) {
+    page::rank_problems(problems);
+    std::map<std::string, std::string> by_remedy;
     for (const health::Problem& problem : problems) {
         const ProblemSeverity severity = health::severity_of(problem);
-        groups[severity][health::remedy_of(problem)] +=
-            fmt::format("  {}: {}\n", severity_name(severity), health::summary_of(problem));
+        const std::string label(severity_name(severity));
+        const std::int64_t age_s = now.utc_s - problem.since.utc_s;
+        const std::string age = problem.since.known() ? " (" + age_text(age_s) + ")" : "";
+        const Colour colour = severity == ProblemSeverity::critical ? Colour::red : Colour::yellow;
+        by_remedy[health::remedy_of(problem)] +=
+            wrapped(health::summary_of(problem) + age, label + ": ")
+                .replace(0, label.size(), coloured(colour, label));
     }
     std::string text;
-    for (const auto& [severity, by_remedy] : groups) {
-        for (const auto& [remedy, lines] : by_remedy) {
-            text += remedy.empty() ? lines : fmt::format("{}    {}\n", lines, remedy);
+    for (const health::Problem& problem : problems) {
+        if (const auto group = by_remedy.extract(health::remedy_of(problem))) {
+            // The command gets a line of its own, so that it can be pasted.
+            std::string advice = group.key();
+            std::string command = problem_command(health::code_of(problem), problem.key);
+            command.resize(advice.ends_with(command) ? command.size() : 0);
+            advice.resize(advice.size() - command.size());
+            text += group.mapped() + (advice.empty() ? "" : wrapped(advice, "    "));
+            text += command.empty() ? "" : "      " + command + '\n';
         }
     }
-    return text.empty() ? text : "\nproblems:\n" + text;
+    return text.empty() ? text : '\n' + text;
+}
+
+std::string time_with_age(health::When time, health::When now) {
+    return time.known() ? fmt::format("{} ({})", time.local(), age_text(now.utc_s - time.utc_s))
+                        : "never";
 }
 
 }  // namespace tapline::cli

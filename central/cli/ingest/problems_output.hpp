@@ -12,7 +12,10 @@ namespace tapline::cli {
 
 [[nodiscard]] nlohmann::ordered_json problems_json(const std::vector<health::Problem>& problems);
 
-/// The gravest first. A remedy is printed once, after the problems that share it.
-[[nodiscard]] std::string problems_text(const std::vector<health::Problem>& problems);
+/// Ranked as on the page. Problems with the same remedy stand together.
+[[nodiscard]] std::string problems_text(std::vector<health::Problem> problems, health::When now);
+
+/// "2026-11-20 18:03 (41 min ago)" in the zone in which it was read, or "never".
+[[nodiscard]] std::string time_with_age(health::When time, health::When now);
 
 }  // namespace tapline::cli

@@ -71,37 +71,6 @@ const char* rollout_reason_text(rollout::Reason reason) {
     return "unknown";
 }
 
-std::string rollout_heading(const rollout::Overview& overview) {
-    if (overview.plan.rollouts.empty()) {
-        return "No rollout has been started.\n";
-    }
-    const rollout::Rollout& newest = overview.plan.rollouts.front();
-    std::string text = fmt::format(
-        "{} {} on {}{}: {}\n",
-        newest.is_rollback ? "rollback to" : "rollout of",
-        overview.target,
-        newest.all_devices ? "all devices"
-                           : first_few({newest.devices.begin(), newest.devices.end()}, 3),
-        newest.when_closed ? ", while closed" : "",
-        overview.progress == rollout::Progress::stage_done ? "stage done"
-                                                           : to_string(overview.progress)
-    );
-    if (const auto& pause = overview.pause) {
-        text += fmt::format(
-            "{}paused at {} ", newest.pause ? "" : "an earlier rollout was ", pause->at
-        );
-        text += pause->failed_device.empty()
-                    ? fmt::format(
-                          "by {}{}{}\n",
-                          printable(pause->by),
-                          pause->reason.empty() ? "" : ": ",
-                          pause->reason
-                      )
-                    : fmt::format("because {} failed\n", pause->failed_device);
-    }
-    return text;
-}
-
 std::string rollout_journal_note(const rollout::JournalState& journal) {
     std::vector<std::string> notes;
     if (!journal.attempt.code.empty()) {
@@ -154,6 +123,37 @@ nlohmann::ordered_json rollout_text_or_null(const std::string& text) {
 }
 
 }  // namespace
+
+std::string rollout_heading(const rollout::Overview& overview) {
+    if (overview.plan.rollouts.empty()) {
+        return "No rollout has been started.\n";
+    }
+    const rollout::Rollout& newest = overview.plan.rollouts.front();
+    std::string text = fmt::format(
+        "{} {} on {}{}: {}\n",
+        newest.is_rollback ? "rollback to" : "rollout of",
+        overview.target,
+        newest.all_devices ? "all devices"
+                           : first_few({newest.devices.begin(), newest.devices.end()}, 3),
+        newest.when_closed ? ", while closed" : "",
+        overview.progress == rollout::Progress::stage_done ? "stage done"
+                                                           : to_string(overview.progress)
+    );
+    if (const auto& pause = overview.pause) {
+        text += fmt::format(
+            "{}paused at {} ", newest.pause ? "" : "an earlier rollout was ", pause->at
+        );
+        text += pause->failed_device.empty()
+                    ? fmt::format(
+                          "by {}{}{}\n",
+                          printable(pause->by),
+                          pause->reason.empty() ? "" : ": ",
+                          pause->reason
+                      )
+                    : fmt::format("because {} failed\n", pause->failed_device);
+    }
+    return text;
+}
 
 std::string rollout_text(const rollout::Overview& overview) {
     std::string text = rollout_heading(overview);

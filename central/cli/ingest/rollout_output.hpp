@@ -11,6 +11,9 @@ namespace tapline::cli {
 
 /// Whole lines: the state, the counts, the other devices grouped by reason, and the next step.
 [[nodiscard]] std::string rollout_text(const rollout::Overview& overview);
+/// Whole lines with the state alone.
+[[nodiscard]] std::string rollout_heading(const rollout::Overview& overview);
+
 /// One line with the number of journals for each reason.
 [[nodiscard]] std::string rollout_progress_line(const rollout::Overview& overview);
 [[nodiscard]] nlohmann::ordered_json rollout_json(const rollout::Overview& overview);

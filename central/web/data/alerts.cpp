@@ -1,6 +1,7 @@
 #include "central/web/data/alerts.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/natural_order.hpp"
 
@@ -9,8 +10,8 @@ namespace tapline::page {
 namespace {
 
 /// These stop all pours of the chain or of a device.
-constexpr std::array<std::string_view, 5> outage_kinds{
-    "no_rules", "database_read_only", "synchronous_standby", "silent", "stuck"};
+constexpr std::array<std::string_view, 6> outage_kinds{
+    "central_silent", "no_rules", "database_read_only", "synchronous_standby", "silent", "stuck"};
 
 /// The least is the gravest.
 std::int64_t severity_rank(const Problem& problem) {
@@ -49,11 +50,11 @@ void keep_gravest_findings(std::vector<Problem>& problems) {
     problems.erase(std::unique(problems.begin(), problems.end(), of_one_device), problems.end());
 }
 
-void keep_gravest(std::vector<Problem> all, Findings& findings) {
+void keep_gravest(std::vector<Problem> all, std::size_t per_kind, Findings& findings) {
     rank_problems(all);
     for (Problem& alert : all) {
         ++findings.severities[health::severity_of(alert)];
-        if (++findings.counts[alert.kind] <= static_cast<std::int64_t>(max_alerts_per_kind)) {
+        if (std::cmp_less_equal(++findings.counts[alert.kind], per_kind)) {
             findings.alerts.push_back(std::move(alert));
         }
     }
@@ -133,7 +134,7 @@ Urgency urgency_of(const Problem& alert) {
         alert.margin};
 }
 
-Findings evaluate(const DashboardData& dashboard, std::int64_t backup_age_h) {
+Findings evaluate(const DashboardData& dashboard, std::int64_t backup_age_h, std::size_t per_kind) {
     std::map<std::string, BarState> bars;
     std::vector<std::pair<Urgency, std::size_t>> troubled;
     for (std::size_t i = 0; i < dashboard.devices.size(); ++i) {
@@ -165,7 +166,7 @@ Findings evaluate(const DashboardData& dashboard, std::int64_t backup_age_h) {
     add_change_problems(dashboard, all);
     add_beer_problems(dashboard, all);
     Findings findings;
-    keep_gravest(std::move(all), findings);
+    keep_gravest(std::move(all), per_kind, findings);
     count_unlisted("keg_empty", dashboard.empty_kegs, findings);
     count_unlisted("keg_low", dashboard.low_kegs, findings);
     for (auto& [name, state] : bars) {

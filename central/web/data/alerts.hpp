@@ -52,6 +52,10 @@ void rank_problems(std::vector<Problem>& problems);
 );
 
 /// backup_age_h: as the gate of a change has it.
-[[nodiscard]] Findings evaluate(const DashboardData& dashboard, std::int64_t backup_age_h);
+[[nodiscard]] Findings evaluate(
+    const DashboardData& dashboard,
+    std::int64_t backup_age_h,
+    std::size_t per_kind = max_alerts_per_kind
+);
 
 }  // namespace tapline::page

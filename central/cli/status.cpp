@@ -1,0 +1,258 @@
+#include "central/cli/status.hpp"
+
+#include <iostream>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/cli/ingest/bars.hpp"
+#include "central/cli/ingest/problems_output.hpp"
+#include "central/cli/ingest/rollout_output.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "central/ingest/fleet/devices/bars.hpp"
+#include "central/ingest/settle/core/decide.hpp"
+#include "central/ops/health/server_problems.hpp"
+#include "central/service/start_checks.hpp"
+#include "central/web/data/alerts.hpp"
+#include "central/web/data/read.hpp"
+#include "common/counted.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+#include "common/system/terminal.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+constexpr std::size_t problems_per_screen = 4;
+
+struct StatusOptions {
+    std::optional<std::string> bar;
+    int watch_s = 0;
+    bool all = false;
+};
+
+struct StatusReport {
+    page::DashboardData data;
+    page::Findings findings{};
+    std::string revisions{};
+    page::BarState fleet{};
+    page::Today today{};
+    std::int64_t quarantined = 0;
+
+    [[nodiscard]] std::int64_t count(ProblemSeverity severity) const {
+        return findings.severities.contains(severity) ? findings.severities.at(severity) : 0;
+    }
+};
+
+/// The problems of the server and of the quarantine stay, because they concern every bar.
+void keep_only_bar(page::DashboardData& data, const std::string& name) {
+    if (data.empty_kegs + data.low_kegs > page::max_kegs) {
+        data.unread["kegs"] = "too many are low to tell this bar's; leave --bar out";
+    }
+    data.empty_kegs = data.low_kegs = 0;
+    std::erase_if(data.devices, [&](const auto& device) { return device.bar != name; });
+    std::erase_if(data.kegs, [&](const auto& keg) { return keg.bar != name && !keg.bar.empty(); });
+    std::erase_if(data.today, [&](const auto& day) { return day.first != name; });
+    std::erase_if(data.takings, [&](const auto& day) { return day.first != name; });
+}
+
+StatusReport read_status(
+    const Context& context, const StatusOptions& options, health::IdleTapFinder& idle_taps
+) {
+    const auto connect = [&context] {
+        pg::Session session = connect_in_zone(context, "");
+        // A part that a migration has locked is reported as unread.
+        session.run("SET jit = off; SET lock_timeout = '1s'; SET statement_timeout = '20s'");
+        return session;
+    };
+    pg::Session session = connect();
+    std::string revisions = servable_revisions(session);
+    pg::Session second = connect();
+    const change::Settings& settings = context.settings().change;
+    StatusReport report{
+        page::read_dashboard(session, &second, settings.directory, idle_taps),
+        {},
+        std::move(revisions)};
+    page::DashboardData& data = report.data;
+    if (options.bar) {
+        keep_only_bar(data, options.bar->empty() ? "" : fleet::get_bar(session, *options.bar).name);
+    }
+    page::Findings& findings = report.findings;
+    findings = page::evaluate(
+        data,
+        settings.backup_age_h,
+        options.all || context.json ? SIZE_MAX : page::max_alerts_per_kind
+    );
+    // The page can't have this problem, because a central serves it.
+    if (data.centrals && health::running_centrals(data).empty()) {
+        findings.alerts.insert(
+            findings.alerts.begin(),
+            {.kind = "central_silent", .subject = "service", .code = "no_central"}
+        );
+        ++findings.severities[ProblemSeverity::critical];
+    }
+    for (const page::BarState& state : findings.bars) {
+        report.fleet.devices += state.devices;
+        report.fleet.online += state.online;
+        report.fleet.unsent += state.unsent;
+    }
+    for (const auto& [name, day] : data.today) {
+        report.today.cents += day.cents;
+        report.today.volume_ml += day.volume_ml;
+    }
+    for (const health::QuarantineKind& kind : data.quarantine) {
+        report.quarantined += kind.pours;
+    }
+    return report;
+}
+
+std::string status_problems_text(const StatusReport& report, bool shows_all) {
+    const auto& ranked = report.findings.alerts;
+    const auto featured =
+        page::choose_featured(ranked, shows_all ? ranked.size() : problems_per_screen);
+    std::vector<health::Problem> shown;
+    for (std::size_t i = 0; i < ranked.size(); ++i) {
+        if (featured[i]) {
+            shown.push_back(ranked[i]);
+        }
+    }
+    std::int64_t hidden = -std::ssize(shown);
+    for (const auto& [severity, count] : report.findings.severities) {
+        hidden += count;
+    }
+    const std::string more =
+        fmt::format("and {} more{}\n", hidden, shows_all ? "" : "; --all lists them");
+    return problems_text(shown, report.data.now) + (hidden > 0 ? more : "");
+}
+
+std::string status_text(const StatusReport& report, const StatusOptions& options) {
+    const page::DashboardData& data = report.data;
+    std::string text = verdict_line(
+        report.count(ProblemSeverity::critical), report.count(ProblemSeverity::warning)
+    );
+    const auto add = [&](const char* title, const char* part, const std::string& value) {
+        text += wrapped(
+            data.unread.contains(part) ? "couldn't be read" : printable(value, 500),
+            fmt::format("  {:<12}", title)
+        );
+    };
+    const page::BarState& fleet = report.fleet;
+    add("Devices",
+        "devices",
+        fleet.devices == 0 ? "none; `tapline-central devices enroll NAME` adds one"
+                           : fmt::format(
+                                 "{} of {} online; {} on them",
+                                 fleet.online,
+                                 fleet.devices,
+                                 counted(fleet.unsent, "pour waits", "pours wait")
+                             ));
+    add("Quarantine",
+        "quarantine",
+        counted(report.quarantined, "pour waits", "pours wait") + " for a decision" +
+            (options.bar ? " (all bars)" : ""));
+    const std::int64_t ml = report.today.volume_ml;
+    add("Today",
+        "yesterday",
+        fmt::format(
+            "{} for {}.{} litres",
+            settle::money_text(report.today.cents),
+            ml / 1'000,
+            ml % 1'000 / 100
+        ));
+    add("Schema", "", report.revisions);
+    add("Rollout",
+        "rollout",
+        data.rollout ? split_at(rollout_heading(data.rollout->overview), '\n').front() : "none");
+    add("Last backup", "safety", time_with_age(data.backup, data.now));
+    return text + status_problems_text(report, options.all);
+}
+
+nlohmann::ordered_json status_json(const StatusReport& report, int exit_code) {
+    using nlohmann::ordered_json;
+    const page::DashboardData& data = report.data;
+    const auto if_read = [&data](const char* part, const ordered_json& value) {
+        return data.unread.contains(part) ? ordered_json() : value;
+    };
+    const page::BarState& fleet = report.fleet;
+    return {
+        {"critical", report.count(ProblemSeverity::critical)},
+        {"warnings", report.count(ProblemSeverity::warning)},
+        {"devices",
+         if_read(
+             "devices",
+             {{"total", fleet.devices}, {"online", fleet.online}, {"waiting", fleet.unsent}}
+         )},
+        {"quarantined_pours", if_read("quarantine", report.quarantined)},
+        {"today",
+         if_read(
+             "yesterday",
+             {{"charged_cents", report.today.cents}, {"charged_ml", report.today.volume_ml}}
+         )},
+        {"schema", report.revisions},
+        {"rollout",
+         data.rollout ? ordered_json(to_string(data.rollout->overview.progress)) : ordered_json()},
+        {"last_backup", data.backup.known() ? ordered_json(data.backup.iso_utc()) : ordered_json()},
+        {"problems", problems_json(report.findings.alerts)},
+        {"exit_code", exit_code}};
+}
+
+void run_central_status(Context& context, const StatusOptions& options) {
+    health::IdleTapFinder idle_taps;
+    const auto show = [&] {
+        const StatusReport report = read_status(context, options, idle_taps);
+        context.exit_code = report.count(ProblemSeverity::critical) > 0
+                                ? exit_code(ErrorKind::data)
+                                : static_cast<int>(report.count(ProblemSeverity::warning) > 0);
+        print(context, status_json(report, context.exit_code), status_text(report, options));
+    };
+    if (options.watch_s == 0) {
+        show();
+        return;
+    }
+    watch_output(std::chrono::seconds(options.watch_s), context.json, [&] {
+        try {
+            show();
+        } catch (const Error& error) {
+            // A database that is away is what somebody watches for.
+            if (error.kind() == ErrorKind::usage) {
+                throw;
+            }
+            print(
+                context,
+                {{"error", {{"kind", error.code()}, {"message", error.what()}}}},
+                render_error(program_name, error)
+            );
+        }
+        std::cout.flush();
+    });
+}
+
+}  // namespace
+
+void add_status_command(Command& app, Context& context) {
+    const auto options = std::make_shared<StatusOptions>();
+    Command& command = *add_verb(
+        app,
+        context,
+        "status",
+        "show what is wrong, and what to do about it",
+        "Examples:\n  tapline-central status\n  tapline-central status --bar Harbour --watch\n"
+        "It reads only the database. `doctor` also examines this machine, and `reconcile` every "
+        "balance.\n"
+        "Exit codes: 0 all is well, 1 a warning, 4 the database is unreachable, 5 a critical "
+        "problem."
+    );
+    add_bar_filter(command, options->bar);
+    command.add_flag("--all", options->all, "list every problem");
+    command
+        .add_option(
+            "--watch", options->watch_s, "refresh at this interval, or every 5s without one"
+        )
+        ->duration(std::chrono::seconds(1))
+        ->value_if_bare("5")
+        ->in_range(1, 3'600);
+    command.callback([&context, options] { run_central_status(context, *options); });
+}
+
+}  // namespace tapline::cli
