@@ -5,7 +5,7 @@ tapline_library(tapline_central_cli SMALL
         ingest/quarantine.cpp ingest/quarantine_output.cpp ingest/reconcile.cpp ingest/reconcile_output.cpp
         ingest/retention.cpp ingest/rollout.cpp ingest/rollout_output.cpp ingest/takings.cpp ingest/tls.cpp
         ingest/tls_guards.cpp ops/backup.cpp ops/backup_files.cpp ops/backup_offsite.cpp ops/backup_sources.cpp
-        ops/backup_remove.cpp schema/baseline.cpp status.cpp support/project.cpp
+        ops/backup_remove.cpp schema/baseline.cpp ingest/device_details.cpp status.cpp support/project.cpp
         ops/backup_work.cpp ops/change_apply.cpp ops/change_common.cpp ops/change_looks.cpp ops/change_plan.cpp
         ops/change_recover.cpp ops/change_rehearse.cpp ops/change_run.cpp ops/change_sync.cpp ops/change_transfer.cpp
         ops/rebuild.cpp ops/setup.cpp ops/setup_questions.cpp program.cpp schema/accepted.cpp schema/draft_report.cpp

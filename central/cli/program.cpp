@@ -87,7 +87,7 @@ constexpr VerbGroup verb_groups[] = {
     {"Commands to receive and check pours",
      " status serve doctor pours takings quarantine reconcile import people "},
     {"Commands to remove old data", " period archive erase "},
-    {"Commands to manage taps", " tls controllers bars fleet alerts rollout hold "},
+    {"Commands to manage taps", " tls devices bars alerts rollout hold "},
     {"Commands to connect an existing database",
      " setup baseline recognise stamp accepted rules environment maintainers grants import-alembic "
      "export-alembic "
@@ -125,7 +125,6 @@ void add_commands(Command& app, Context& context, std::string_view wanted) {
         add_tls_verbs,
         add_controllers_verbs,
         add_bars_commands,
-        add_fleet_verbs,
         add_alerts_commands,
         add_rollout_commands,
         add_backup_verbs,
@@ -232,9 +231,10 @@ int run_program(int argc, char** argv) {
     change::set_reporter(&terminal);
     Context context;
     context.config_path = context.environment("TAPLINE_CENTRAL_CONFIG").value_or("");
+    context.typed_command = argc > 1 ? argv[1] : "";
     CommandLine line(program_name, about);
     Command& app = line.program();
-    add_commands(app, context, argc > 1 ? argv[1] : "");
+    add_commands(app, context, context.typed_command);
     group_verbs(app);
     app.footer(examples);
     line.overview(daily_help);

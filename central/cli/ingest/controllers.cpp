@@ -28,19 +28,6 @@
 
 namespace tapline::fleet {
 
-TAPLINE_TO_JSON(
-    ListedController,
-    name,
-    status,
-    reason,
-    by,
-    taps,
-    agent_version,
-    last_seen,
-    certificate_until,
-    pending_certificates,
-    code_until
-)
 TAPLINE_TO_JSON(SharedTap, tap, controller)
 TAPLINE_TO_JSON(ImageToken, id, state, used_devices, max_devices, expires_at, created_by, bar)
 
@@ -153,28 +140,6 @@ void enroll(const Context& context, const ControllerFlags& flags) {
             shared_taps_text(flags.name, shared)
         )
     );
-}
-
-void print_controllers(const Context& context) {
-    pg::Session session(context.connect_options());
-    const auto controllers = fleet::list_controllers(session);
-    const TextTable table({{"name", 20}, {"status", 9}, {"taps", 17}, {"notes"}});
-    std::string text;
-    for (const auto& controller : controllers) {
-        std::string notes = "last seen " + controller.last_seen.value_or("never");
-        if (controller.certificate_until) {
-            notes += "  certificate until " + *controller.certificate_until;
-        }
-        if (controller.code_until) {
-            notes += "  code until " + *controller.code_until;
-        }
-        if (controller.pending_certificates > 0) {
-            notes += "  a device waits for approval: run `controllers approve`";
-        }
-        const std::string taps = controller.taps.empty() ? "all" : joined(controller.taps, ",");
-        text += table.row(controller.name, controller.status, "taps " + taps, notes);
-    }
-    print(context, {{"controllers", controllers}}, text.empty() ? "no controllers\n" : text);
 }
 
 bool confirm_removal(const Context& context, const ControllerFlags& flags, const char* effect) {
@@ -460,8 +425,10 @@ void add_token_commands(Command& controllers, Context& context) {
 }  // namespace
 
 void add_controllers_verbs(Command& app, Context& context) {
-    Command* family = add_verb(app, context, "controllers", "enrol, list and manage the devices");
-    family->require_subcommand();
+    Command* family = add_verb(app, context, "devices", "list, add and manage the Pis");
+    family->alias("controllers");
+    family->alias("fleet");
+    add_fleet_verbs(*family, context);
     family->footer(
         "Examples:\n  tapline-central controllers enroll bar-3 --tap 3 --tap 4 --bar 'Old Town'\n"
         "  tapline-central controllers list\n"
@@ -470,16 +437,13 @@ void add_controllers_verbs(Command& app, Context& context) {
     const auto flags = std::make_shared<ControllerFlags>();
     const auto add = [&](const char* name, const char* help, auto run) {
         Command* verb = add_verb(*family, context, name, help);
-        verb->add_option("name", flags->name, "the controller")->required();
+        verb->add_option("name", flags->name, "the device")->required();
         verb->callback([&context, flags, run] { run(context, *flags); });
         return verb;
     };
-    add_enroll_options(*add("enroll", "print an enrolment token for one device", enroll), *flags);
-    Command* listing = add_verb(
-        *family, context, "list", "list the devices with their status, taps and certificates"
+    add_enroll_options(
+        *add("enroll", "add a Pi: print its token, and the command to run on it", enroll), *flags
     );
-    listing->callback([&context] { print_controllers(context); });
-
     Command* verb = add("revoke", "revoke a device's access", revoke_controller);
     add_reason_option(*verb, flags->reason);
     flags->add_to(*verb);
@@ -500,7 +464,7 @@ void add_controllers_verbs(Command& app, Context& context) {
     );
 
     verb = add_verb(*family, context, "approve", "let devices that wait for approval send pours");
-    const Option* names = verb->add_option("name", flags->names, "the controllers");
+    const Option* names = verb->add_option("name", flags->names, "the devices");
     verb->add_flag("--all", flags->all, "every waiting device that enrolled with an image token")
         ->excludes(names);
     add_bar_option(*verb, flags->bar);

@@ -5,11 +5,15 @@
 
 #include <fmt/format.h>
 
+#include "central/cli/ingest/bars.hpp"
+#include "central/cli/ingest/device_details.hpp"
 #include "central/cli/ingest/problems_output.hpp"
 #include "central/cli/ingest/rollout_output.hpp"
 #include "central/cli/support/fleet_text.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/compat/blockers.hpp"
+#include "central/ingest/fleet/devices/bars.hpp"
+#include "central/ingest/fleet/devices/controllers.hpp"
 #include "central/ingest/fleet/overview.hpp"
 #include "central/ingest/fleet/silence.hpp"
 #include "central/ingest/hold/hold.hpp"
@@ -20,11 +24,26 @@
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/json_mapping.hpp"
+#include "common/log.hpp"
 #include "common/strings.hpp"
+#include "common/system/terminal.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::fleet {
 
+TAPLINE_TO_JSON(
+    ListedController,
+    name,
+    status,
+    reason,
+    by,
+    taps,
+    agent_version,
+    last_seen,
+    certificate_until,
+    pending_certificates,
+    code_until
+)
 TAPLINE_TO_JSON(WrongClock, controller, offset_ms)
 
 }  // namespace tapline::fleet
@@ -34,9 +53,6 @@ namespace tapline::cli {
 namespace {
 
 using Json = nlohmann::ordered_json;
-
-constexpr std::int64_t mib = 1024 * 1024;
-constexpr std::int64_t seconds_per_hour = 3'600;
 
 struct CompatOptions {
     std::string revision;
@@ -80,30 +96,84 @@ std::size_t agent_column_width(const auto& controllers) {
     return width;
 }
 
-std::string line_text(
-    const TextTable& table,
-    const fleet::FleetLine& one,
-    std::optional<std::int64_t> buffer_s,
-    bool one_of_several
-) {
-    const bool journal = !one.journal_id.empty();
-    std::string room = one.free_bytes > 0 ? fmt::format("{} MiB", one.free_bytes / mib) : "-";
-    if (buffer_s) {
-        room += fmt::format(", {} h", *buffer_s / seconds_per_hour);
+/// The fleet, or one bar's part of it.
+struct FleetListing {
+    health::State state;
+    std::vector<fleet::FleetLine> lines;
+    fleet::Silence silence;
+    std::vector<fleet::WrongClock> clocks;
+    std::map<std::string, std::string> bar_of_device{};
+};
+
+FleetListing read_listing(pg::Session& session, const std::optional<std::string>& only_bar) {
+    health::IdleTapFinder idle_taps;
+    FleetListing all{
+        health::read_state(session, idle_taps),
+        fleet::overview(session),
+        fleet::find_silence(session),
+        fleet::find_wrong_clocks(session)};
+    for (const health::Device& device : all.state.devices) {
+        all.bar_of_device[device.name] = device.bar;
     }
-    if (one_of_several) {
-        room += fmt::format("  (journal {:.8})", one.journal_id);
+    if (only_bar) {
+        const std::string name = only_bar->empty() ? "" : fleet::get_bar(session, *only_bar).name;
+        const auto keep = [&](auto& list, auto device) {
+            std::erase_if(list, [&](const auto& row) {
+                return all.bar_of_device[row.*device] != name;
+            });
+        };
+        keep(all.state.devices, &health::Device::name);
+        keep(all.lines, &fleet::FleetLine::controller);
+        keep(all.silence.controllers, &fleet::SilentController::name);
+        keep(all.clocks, &fleet::WrongClock::controller);
     }
-    return table.row(
-        one.controller,
-        one.status,
-        one.agent_version.empty() ? "-" : one.agent_version,
-        journal ? one.revision : "-",
-        journal && one.waiting > 0 ? one.oldest_unacked : "-",
-        journal ? fmt::format("{}", one.waiting) : "-",
-        one.last_seen.value_or("never"),
-        room
+    return all;
+}
+
+std::string age_of(const std::string& time, health::When now) {
+    return age_text(std::max<std::int64_t>(0, now.utc_s - health::when_of(time).utc_s));
+}
+
+std::string devices_table(FleetListing& listing) {
+    const TextTable table(
+        {{"DEVICE", 16},
+         {"BAR", 12},
+         {"STATUS", 8},
+         {"REVISION", 12},
+         {"WAITING", 7, TextTable::right, 2},
+         {"LAST SEEN", 11},
+         {"AGENT"}}
     );
+    const auto revisions = user_revisions_by_journal(listing.state.rollout);
+    std::map<std::string, int> journals;
+    for (const fleet::FleetLine& one : listing.lines) {
+        ++journals[one.controller];
+    }
+    const auto or_dash = [](const std::string& text) {
+        return text.empty() ? "-" : printable(text);
+    };
+    std::string text = table.header();
+    for (const fleet::FleetLine& one : listing.lines) {
+        const auto own = revisions.find(one.journal_id);
+        text += table.row(
+            one.controller,
+            or_dash(listing.bar_of_device[one.controller]),
+            one.status,
+            or_dash(own == revisions.end() ? one.revision : own->second),
+            one.journal_id.empty() ? "-" : std::to_string(one.waiting),
+            one.last_seen ? age_of(*one.last_seen, listing.state.now) : "never",
+            or_dash(one.agent_version) + (journals[one.controller] > 1
+                                              ? fmt::format("  (journal {:.8})", one.journal_id)
+                                              : "")
+        );
+    }
+    if (journals.size() < listing.lines.size()) {
+        text += wrapped(
+            "A device has one row for each journal, also for a replaced one. You can ignore that "
+            "row once its WAITING is 0."
+        );
+    }
+    return text;
 }
 
 Json silence_json(const fleet::Silence& silence) {
@@ -130,11 +200,11 @@ Json silence_json(const fleet::Silence& silence) {
 }
 
 std::string silent_line(const TextTable& table, const fleet::SilentController& one) {
-    std::string line = "last heard " + one.last_heard;
+    std::string line = "last heard " + age_text(one.silent_s);
     if (one.change) {
         line += fmt::format(
             "; {} went from {} to {} at {}",
-            one.evidence == fleet::UpgradeEvidence::reported ? "it" : "another controller",
+            one.evidence == fleet::UpgradeEvidence::reported ? "it" : "another device",
             one.change->from,
             one.change->to,
             one.change->at
@@ -151,7 +221,7 @@ std::string silence_text(const fleet::Silence& silence) {
          "silent since others were upgraded; the new agent may not have started"},
         {Evidence::unknown,
          silence.history_readable
-             ? "silent with no upgrade reported; switched off, offline, or a new agent didn't start"
+             ? "silent; check their power and network, and then their agent"
              : "silent; to see upgrades, use a role that may read tapline.controller_event"}};
     const TextTable table(
         {{"name", 20}, {"agent", agent_column_width(silence.controllers)}, {"notes"}}, 2
@@ -181,73 +251,70 @@ std::string wrong_clocks_text(const std::vector<fleet::WrongClock>& clocks) {
     return lines.empty() ? "" : "\nwrong clock:\n" + lines;
 }
 
-std::vector<health::Problem> read_fleet_problems(const Context& context, pg::Session& session) {
-    health::IdleTapFinder idle_taps;
-    return health::find_problems(
-        health::read_state(session, idle_taps), context.settings().change.backup_age_h
-    );
+/// What `controllers list` has always printed. It needs fewer rights than the listing below.
+void print_controllers(const Context& context) {
+    pg::Session session(context.connect_options());
+    const auto controllers = fleet::list_controllers(session);
+    const TextTable table({{"name", 20}, {"status", 9}, {"taps", 17}, {"notes"}});
+    std::string text;
+    for (const auto& controller : controllers) {
+        std::string notes = "last seen " + controller.last_seen.value_or("never");
+        if (controller.certificate_until) {
+            notes += "  certificate until " + *controller.certificate_until;
+        }
+        if (controller.code_until) {
+            notes += "  code until " + *controller.code_until;
+        }
+        if (controller.pending_certificates > 0) {
+            notes += "  a device waits for approval: run `controllers approve`";
+        }
+        const std::string taps = controller.taps.empty() ? "all" : joined(controller.taps, ",");
+        text += table.row(controller.name, controller.status, "taps " + taps, notes);
+    }
+    print(context, {{"controllers", controllers}}, text.empty() ? "no controllers\n" : text);
 }
 
-void list_fleet(const Context& context) {
+void list_fleet(const Context& context, const std::optional<std::string>& only_bar) {
     pg::Session session(context.connect_options());
     session.run("SET jit = off");
     const auto terms = fleet::journal_terms(session);
-    const auto buffers = buffer_seconds(session);
+    const auto buffers =
+        context.json ? buffer_seconds(session) : std::map<std::string, std::int64_t>();
+    FleetListing listing = read_listing(session, only_bar);
     Json lines = Json::array();
-    const auto overview = fleet::overview(session);
-    const TextTable table(
-        {{"CONTROLLER", 20},
-         {"STATUS", 9},
-         {"AGENT", agent_column_width(overview)},
-         {"JOURNAL", 9},
-         {"OLDEST", 9},
-         {"WAITING", 7, TextTable::right, 2},
-         {"LAST SEEN", 20, TextTable::left, 2},
-         {"ROOM"}}
-    );
-    std::string text = table.header();
-    std::map<std::string, int> journals;
-    for (const fleet::FleetLine& one : overview) {
-        ++journals[one.controller];
-    }
-    for (const fleet::FleetLine& one : overview) {
+    for (const fleet::FleetLine& one : listing.lines) {
         const auto buffer = buffers.find(one.journal_id);
-        const auto seconds =
-            buffer == buffers.end() ? std::optional<std::int64_t>() : std::optional(buffer->second);
-        lines.push_back(line_json(one, seconds));
-        text += line_text(table, one, seconds, journals[one.controller] > 1);
+        lines.push_back(
+            line_json(one, buffer == buffers.end() ? std::nullopt : std::optional(buffer->second))
+        );
     }
-    if (journals.size() < overview.size()) {
-        text +=
-            "A controller has one row for each journal. A journal that was removed or replaced "
-            "keeps its row and its LAST SEEN. You can ignore that row once its WAITING is 0.\n";
-    }
-    const Json minimum = terms.minimum.empty() ? Json(nullptr) : Json(terms.minimum);
-    text += fmt::format(
-        "central settles journals at {}{}\n",
-        joined(terms.known),
-        terms.minimum.empty()
-            ? ""
-            : fmt::format("; the oldest allowed is {}, set by {}", terms.minimum, terms.contract)
-    );
-    const fleet::Silence silence = fleet::find_silence(session);
-    const auto clocks = fleet::find_wrong_clocks(session);
-    const auto problems = read_fleet_problems(context, session);
+    const health::State& state = listing.state;
+    const auto problems = health::find_problems(state, context.settings().change.backup_age_h);
     Json json{
         {"fleet", lines},
         {"journal_revisions", terms.known},
-        {"journal_minimum", minimum},
-        {"silent", silence_json(silence)},
-        {"wrong_clocks", clocks},
+        {"journal_minimum", terms.minimum.empty() ? Json(nullptr) : Json(terms.minimum)},
+        {"silent", silence_json(listing.silence)},
+        {"wrong_clocks", listing.clocks},
         {"problems", problems_json(problems)},
-        {"upgrades_readable", silence.history_readable}};
-    if (const auto revisions = rollout::read_overview(session)) {
-        json["rollout"] = rollout_json(*revisions);
-        text += "\n" + rollout_text(*revisions);
+        {"upgrades_readable", listing.silence.history_readable}};
+    std::string text = verdict_of(problems) + devices_table(listing);
+    if (!terms.minimum.empty()) {
+        text += fmt::format(
+            "Since {}, journals must be at {} or later.\n", terms.contract, terms.minimum
+        );
     }
-    text += problems_text(problems, health::read_now(session)) + silence_text(silence) +
-            wrong_clocks_text(clocks);
-    print(context, json, lines.empty() ? "no controllers\n" : text);
+    if (state.rollout) {
+        json["rollout"] = rollout_json(state.rollout->overview);
+        text += "\n" + rollout_text(state.rollout->overview);
+    }
+    text += problems_text(problems, state.now) + silence_text(listing.silence) +
+            wrong_clocks_text(listing.clocks);
+    print(
+        context,
+        json,
+        lines.empty() ? "No devices; `tapline-central devices enroll NAME` adds one.\n" : text
+    );
 }
 
 void compat_of(Context& context, const CompatOptions& options) {
@@ -283,23 +350,47 @@ void compat_of(Context& context, const CompatOptions& options) {
 
 }  // namespace
 
-void add_fleet_verbs(Command& app, Context& context) {
-    Command* family =
-        add_verb(app, context, "fleet", "show the last reported state of each controller");
-    family->allow_subcommand();
-    family->footer(
-        "OLDEST: the revision of the oldest pour that isn't acked yet. ROOM: free space, and how "
-        "long it lasts.\n"
-        "Problems and their remedies are listed below the table; they don't change the exit code.\n"
-        "A controller is silent after 3 minutes, or later if its heartbeat is slower.\nIf an "
-        "upgrade may explain the silence, the list says so.\n"
-        "Clocks that are off by more than a minute are listed too.\n"
-        "JOURNAL is the built-in revision. Your own revisions are counted below the table.\n"
-        "Examples:\n  tapline-central fleet\n  tapline-central fleet compat j0001"
+void add_fleet_verbs(Command& family, Context& context) {
+    const auto only_bar = std::make_shared<std::optional<std::string>>();
+    const auto list = [&context, only_bar] {
+        if (context.typed_command == "controllers" && !*only_bar) {
+            print_controllers(context);
+        } else {
+            list_fleet(context, *only_bar);
+        }
+    };
+    family.allow_subcommand();
+    // `devices --bar X approve --all` must not look as if it were limited to that bar.
+    const auto take_bar = [&family, only_bar](const std::string& name) {
+        if (family.got_subcommand()) {
+            throw Error(
+                ErrorKind::usage, "usage", "--bar is misplaced", "put it after the subcommand"
+            );
+        }
+        *only_bar = name;
+    };
+    family.add_option_function("--bar", take_bar, "list only this bar's devices")
+        ->type_name("NAME");
+    family.callback([&family, list] {
+        if (!family.got_subcommand()) {
+            list();
+        }
+    });
+    Command* listing = add_verb(
+        family,
+        context,
+        "list",
+        "list the devices and their problems; this is the default",
+        "Example:\n  tapline-central devices list --bar Harbour\n"
+        "A device is silent after 3 minutes, or later if its heartbeat is slower. Problems don't "
+        "change the exit code."
     );
+    add_bar_filter(*listing, *only_bar);
+    listing->callback(list);
+    add_show_device_command(family, context);
     const auto options = std::make_shared<CompatOptions>();
     Command* verb = add_revision_verb(
-        *family,
+        family,
         context,
         "compat",
         "list the journals that are too old for a contract (a revision that drops an old format); "
@@ -310,11 +401,7 @@ void add_fleet_verbs(Command& app, Context& context) {
     verb->add_option("revision", options->revision, "a contract's id, or a journal revision")
         ->required();
     verb->callback([&context, options] { compat_of(context, *options); });
-    family->callback([&context, family] {
-        if (!family->got_subcommand()) {
-            list_fleet(context);
-        }
-    });
+    verb->footer("Example:\n  tapline-central devices compat j0001");
 }
 
 }  // namespace tapline::cli

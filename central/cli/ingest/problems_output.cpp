@@ -64,4 +64,11 @@ std::string time_with_age(health::When time, health::When now) {
                         : "never";
 }
 
+std::string verdict_of(const std::vector<health::Problem>& problems) {
+    return verdict_line(
+        std::ranges::count(problems, ProblemSeverity::critical, health::severity_of),
+        std::ranges::count(problems, ProblemSeverity::warning, health::severity_of)
+    );
+}
+
 }  // namespace tapline::cli

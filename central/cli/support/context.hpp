@@ -73,7 +73,8 @@ struct Settings {
 
 struct Context {
     std::string database_url_flag;
-    std::string config_path;  ///< empty: default_config_path, which need not exist
+    std::string config_path;    ///< empty: default_config_path, which need not exist
+    std::string typed_command;  ///< the first argument, which may be an alias
     bool json = false;
     int exit_code = 0;
     Environment environment = process_environment();
@@ -129,10 +130,10 @@ void add_accepted_verb(Command& app, Context& context);
 void add_recognise_verb(Command& app, Context& context);
 /// tls init, renew, rotate, show.
 void add_tls_verbs(Command& app, Context& context);
-/// controllers enroll, list, approve, revoke, retire, taps, forks, move.
+/// devices enroll, list, approve, revoke, retire, taps, forks, move.
 void add_controllers_verbs(Command& app, Context& context);
-void add_fleet_verbs(Command& app, Context& context);
-/// Into the family `controllers`.
+// Into the family `devices`.
+void add_fleet_verbs(Command& family, Context& context);
 void add_forks_verbs(Command& family, Context& context);
 /// people add, role, password, remove, list, log.
 void add_people_verbs(Command& app, Context& context);

@@ -79,7 +79,7 @@ DeviceDetails read_device(
             ErrorKind::usage,
             "not_found",
             "there is no device " + printable(name),
-            "look in the list of devices"
+            "`tapline-central devices` lists them"
         );
     }
     idle_taps.mark(session, read_now(session), found);

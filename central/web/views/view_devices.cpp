@@ -70,7 +70,7 @@ Html last_report(const View& view, const DeviceDetails& details) {
               );
     Html facts = fact(translate("column.heard"), time_ago(view, device.heard));
     if (device.heard.known()) {
-        facts += fact(translate("column.waiting"), translate.number(device.waiting));
+        facts += fact(translate("column.waiting"), translate.number(device.unsent));
         facts += fact(translate("device.room"), room);
         facts += fact(translate("column.keeps"), keep_time(view, details.keeps, device.name));
     }
@@ -209,7 +209,7 @@ Page devices_page(
              versions.agent,
              versions.journal,
              time_ago(view, device.heard),
-             translate.number(device.waiting),
+             translate.number(device.unsent),
              keep_time(view, keeps, device.name)}
         );
     }

@@ -35,7 +35,8 @@ class Problems(PageCase):
                          {"backup": None, "quarantine": None, "silent": "pi-3", "certificate": "pi-7",
                           "pending": "pi-8", "clock": "pi-9", "room": "pi-25", "fork": "pi-44"})
         for one in problems:
-            self.assertIn(f"{one['severity']}: {one['summary']}\n    {one['remedy']}\n", text)
+            for shown in (f"{one['severity']}: {one['summary']}".replace("_", " "), one["remedy"]):
+                self.assertIn(shown, " ".join(text.split()))
             if one["kind"] != "quarantine":
                 self.assertIn(one["summary"], page[one["kind"]])
                 self.assertIn(one["remedy"], page[one["kind"]])

@@ -65,7 +65,7 @@ class FleetSilence(unittest.TestCase):
         self.let_pass("181 seconds")
         self.post("busy", f"/v1/journals/{journal_of('busy')}/1/pours", batch())
         self.assertEqual(self.silent(), dict.fromkeys(("bar-1", "bar-2"), ("0.1.0", None, None)))
-        self.assertIn("a new agent didn't start", self.text())
+        self.assertIn("and then their agent", self.text())
 
     def test_a_replaced_journal_has_its_id_and_no_waiting_pours_once_they_have_arrived(self):
         old, new = journal_of("old"), journal_of("new")

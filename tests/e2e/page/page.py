@@ -96,10 +96,12 @@ class Overview(PageCase):
             "SELECT count(*) FROM tapline.receipt WHERE settled_at - corrected_at >= '1 hour'")[0]))
         self.assertEqual([row["Pour"] for row in site.get("/quarantine").rows("waiting")],
                          [f"№ {one['id']}" for one in self.good("quarantine", "list")["quarantine"]])
+        self.sql("UPDATE tapline.journal j SET max_seq = c.cursor + 9 FROM tapline.cursor c"
+                 " WHERE c.journal_id = j.journal_id AND controller = 'pi-25'")
         line, = (one for one in self.good("fleet")["fleet"] if one["controller"] == "pi-25")
         facts = site.get("/device?name=pi-25").facts()
         self.assertEqual([facts["Pours waiting when last heard"], facts["Can keep pours for"], facts["tapline-agent"]],
-                         [str(line["depth"]), f"{line['buffer_s'] // 86400} days", line["agent_version"]])
+                         [str(line["waiting"]), f"{line['buffer_s'] // 86400} days", line["agent_version"]])
 
         self.good("quarantine", "dismiss", "1", "--reason", "a test pour")
         self.assertIn("In quarantine: 0.25 L", site.get("/").text("yesterday"))

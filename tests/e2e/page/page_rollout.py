@@ -24,7 +24,7 @@ class RolloutOverview(PageCase):
         site, series = self.serve_and_scrape()
         self.assertEqual(series, [])
         self.assertNotIn("rollout", self.good("fleet"))
-        self.assertIn("central settles journals at j0001\n\nproblems:", self.fleet_text())
+        self.assertNotIn("rollout", self.fleet_text())
         for target in ("/", "/device?name=tap-1"):
             self.assertNotIn("rollout", site.get(target).body)
         self.sql(f"REVOKE ALL ON tapline.user_revision, tapline.user_journal_minimum FROM {PAGE_ROLE}")
