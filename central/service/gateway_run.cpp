@@ -6,6 +6,7 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
+#include "central/ingest/trust/address.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
 
@@ -105,7 +106,10 @@ void GatewayRun::use(const trust::Material& material) {
         std::chrono::duration_cast<std::chrono::seconds>(end.time_since_epoch()).count();
     if (page_) {
         const auto root = pki::Certificate::all_from_pem(material.server_chain).back();
-        page_->use_fleet(root.fingerprint(), page::When{certificate_end_s_.load()});
+        const auto hosts = pki::Certificate::from_pem(material.server_chain).names();
+        const auto url =
+            trust::https_url(hosts.empty() ? "HOST" : hosts.front(), options_.listen.port);
+        page_->use_fleet(root.fingerprint(), url, page::When{certificate_end_s_.load()});
     }
     parts_.reporter.use(material);
     material_ = material;

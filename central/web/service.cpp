@@ -246,8 +246,11 @@ class Service::Impl {
         return gauges_;
     }
 
-    void use_fleet(const RowHash& root, When ends) {
-        asio::post(actor_.thread, [this, root] { actor_.options.fleet_root = root; });
+    void use_fleet(const RowHash& root, const std::string& url, When ends) {
+        asio::post(actor_.thread, [this, root, url] {
+            actor_.options.fleet_root = root;
+            actor_.options.fleet_url = url;
+        });
         asio::post(reader_.thread, [this, ends] { reader_.options.fleet_certificate_ends = ends; });
     }
 
@@ -393,8 +396,8 @@ std::vector<metrics::Gauge> Service::gauges() const {
     return impl_->gauges();
 }
 
-void Service::use_fleet(const RowHash& root, When certificate_ends) {
-    impl_->use_fleet(root, certificate_ends);
+void Service::use_fleet(const RowHash& root, const std::string& url, When certificate_ends) {
+    impl_->use_fleet(root, url, certificate_ends);
 }
 
 }  // namespace tapline::page

@@ -32,7 +32,7 @@ class Service {
     // Any thread; neither waits for the database.
     [[nodiscard]] std::vector<metrics::Gauge> gauges() const;
     /// Whenever the fleet's certificates were read.
-    void use_fleet(const RowHash& root, When certificate_ends);
+    void use_fleet(const RowHash& root, const std::string& url, When certificate_ends);
 
   private:
     class Impl;

@@ -10,6 +10,7 @@
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/fleet/devices/code.hpp"
+#include "central/ingest/fleet/devices/device_trust.hpp"
 #include "central/ingest/fleet/devices/image_tokens.hpp"
 #include "central/ingest/fleet/devices/retire.hpp"
 #include "central/ingest/fleet/overview.hpp"
@@ -17,6 +18,7 @@
 #include "central/ingest/trust/address.hpp"
 #include "central/ingest/trust/files.hpp"
 #include "central/schema/revision/ledger.hpp"
+#include "central/service/service.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -24,6 +26,7 @@
 #include "common/log.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
+#include "common/system/terminal.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::fleet {
@@ -79,20 +82,20 @@ std::string shared_taps_text(const std::string& name, const std::vector<fleet::S
     return text;
 }
 
-/// The root that agents shall pin: the one that central sends along with its certificate.
-/// That certificate must cover the URL, if one is given.
-pki::Certificate root_of(const Context& context, const ControllerFlags& flags) {
+/// The server's chain, which ends with the root that agents shall pin. It must cover the URL, if
+/// one is given.
+std::vector<pki::Certificate> chain_of(const Context& context, const ControllerFlags& flags) {
     const TlsSettings tls = context.settings().tls;
     if (!flags.ca.empty()) {
         const auto text = read_file_if_exists(flags.ca);
-        return pki::Certificate::from_pem(text.value_or(""));
+        return {pki::Certificate::from_pem(text.value_or(""))};
     }
     trust::Paths paths{tls.certificate, tls.key, tls.ca, {}};
     if (!flags.tls_directory.empty() || tls.certificate.empty()) {
         const auto& named = flags.tls_directory.empty() ? tls.directory : flags.tls_directory;
         paths = trust::paths_in(named.empty() ? default_tls_directory : named);
     }
-    const auto chain = pki::Certificate::all_from_pem(trust::load(paths).server_chain);
+    auto chain = pki::Certificate::all_from_pem(trust::load(paths).server_chain);
     const auto address = trust::parse_address(flags.url);
     if (address && !chain.front().covers(address->host)) {
         throw Error(
@@ -106,12 +109,21 @@ pki::Certificate root_of(const Context& context, const ControllerFlags& flags) {
             "use one of these names, or add this one with `tapline-central tls renew --name HOST`"
         );
     }
-    return chain.back();
+    return chain;
 }
 
 void enroll(const Context& context, const ControllerFlags& flags) {
-    const auto root = root_of(context, flags);
+    const auto chain = chain_of(context, flags);
+    const pki::Certificate& root = chain.back();
+    const auto hosts = chain.front().names();
+    const std::string& listen = context.settings().listen;
     pg::Session session(context.connect_options());
+    const std::string command = fleet::agent_setup_command(
+        session,
+        hosts.empty() || listen.empty()
+            ? "https://HOST:PORT"
+            : trust::https_url(hosts.front(), parse_listen(listen, true).port)
+    );
     const std::string note = new_bar_note(session, flags.bar);
     const auto made = fleet::invite(
         session,
@@ -131,12 +143,13 @@ void enroll(const Context& context, const ControllerFlags& flags) {
          {"shared_taps", shared}},
         fmt::format(
             "{}\n"
-            "This token is for {} ({}) and is valid for one use until {}. It isn't shown again.\n"
-            "On the device, run `tapline-agent enroll https://HOST:PORT` and paste the token.\n{}",
+            "This token is for {} ({}) and is valid for one use within {}.\nIt isn't shown again.\n"
+            "On the Pi, run this and paste the token:\n  {}\n{}",
             token,
             flags.name,
             taps_text(made.taps),
-            made.expires_at,
+            span_text(flags.minutes * 60),
+            command,
             shared_taps_text(flags.name, shared)
         )
     );
@@ -283,7 +296,7 @@ void approve_controllers(Context& context, const ControllerFlags& flags) {
 
 /// The text is the device's tapline.toml.
 void create_token(const Context& context, const ControllerFlags& flags) {
-    const auto root = root_of(context, flags);
+    const auto root = chain_of(context, flags).back();
     pg::Session session(context.connect_options());
     const std::string note = new_bar_note(session, flags.bar);
     const auto made =

@@ -14,6 +14,7 @@
 #include "central/db/settling_rules/fit.hpp"
 #include "central/ingest/fleet/devices/code.hpp"
 #include "central/ingest/fleet/devices/controllers.hpp"
+#include "central/ingest/trust/address.hpp"
 #include "central/ops/change/apply.hpp"
 #include "central/ops/setup/database.hpp"
 #include "central/ops/setup/systemd.hpp"
@@ -236,9 +237,7 @@ class SetupCommand {
     }
 
     [[nodiscard]] std::string central_url() const {
-        const std::string& host = answers_.names.front();
-        const bool is_ipv6 = host.find(':') != std::string::npos;
-        return fmt::format("https://{}:{}", is_ipv6 ? "[" + host + "]" : host, listen_.port);
+        return trust::https_url(answers_.names.front(), listen_.port);
     }
 
     void migrate_database() {

@@ -34,4 +34,9 @@ std::optional<Address> parse_address(std::string_view url) {
     return Address{host, fmt::format("https://{}:{}", is_ipv6 ? "[" + host + "]" : host, port)};
 }
 
+std::string https_url(const std::string& host, int port) {
+    const bool is_ipv6 = host.find(':') != std::string::npos;
+    return "https://" + (is_ipv6 ? '[' + host + ']' : host) + ':' + std::to_string(port);
+}
+
 }  // namespace tapline::trust

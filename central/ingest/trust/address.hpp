@@ -15,4 +15,7 @@ struct Address {
 /// Returns nullopt for anything but "https://HOST[:PORT][/]".
 [[nodiscard]] std::optional<Address> parse_address(std::string_view url);
 
+/// Puts an IPv6 address into brackets.
+[[nodiscard]] std::string https_url(const std::string& host, int port);
+
 }  // namespace tapline::trust

@@ -27,6 +27,7 @@ struct Options {
     bool guess_uncertain = false;
     bool gauges = false;                ///< the figures are read for /metrics, too
     std::optional<RowHash> fleet_root;  ///< for enrolment tokens; absent: the fleet has no TLS
+    std::string fleet_url;
     When fleet_certificate_ends;
 };
 

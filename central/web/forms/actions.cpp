@@ -4,6 +4,7 @@
 
 #include "central/ingest/fleet/devices/code.hpp"
 #include "central/ingest/fleet/devices/controllers.hpp"
+#include "central/ingest/fleet/devices/device_trust.hpp"
 #include "central/web/data/read.hpp"
 #include "central/web/forms/change_actions.hpp"
 #include "central/web/forms/charge_actions.hpp"
@@ -34,11 +35,19 @@ http::Response make_token(Action& action) {
     });
     const auto shared_taps = fleet::find_shared_taps(action.session, name, taps);
     const fleet::Invitee invitee{name, taps, action.fields.trimmed("bar")};
+    const auto command =
+        fleet::agent_setup_command(action.session, action.context.options.fleet_url);
     const auto made =
         fleet::invite(action.session, invitee, std::chrono::minutes(token_minutes), action.who());
     return answer_with(
         action.context,
-        token_page(action.context.view, name, fleet::token_of(*root, made.code), taken, shared_taps)
+        token_page(
+            action.context.view,
+            name,
+            {fleet::token_of(*root, made.code), command},
+            taken,
+            shared_taps
+        )
     );
 }
 

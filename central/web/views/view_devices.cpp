@@ -312,17 +312,17 @@ Page enrol_page(const View& view, const Html& bar_field) {
 Page token_page(
     const View& view,
     const std::string& name,
-    const std::string& token,
+    const Enrolment& enrolment,
     bool taken,
     const std::vector<fleet::SharedTap>& shared_taps
 ) {
+    const std::string& token = enrolment.token;
     const auto& translate = view.translate;
     return {
         translate("enrol.token", {name}),
         html(
-            "<section>{}{}<p>{} {}</p>{}<p><code id='token'>{}</code></p><p>{} <code>tapline-agent "
-            "enroll "
-            "https://HOST:PORT</code></p><p>{}</p></section>",
+            "<section>{}{}<p>{} {}</p>{}<p><code id='token'>{}</code></p><p>{} "
+            "<code>{}</code></p><p>{}</p></section>",
             {taken ? html("<p role='alert'>{}</p>", {warning(translate("enrol.taken", {name}))})
                    : Html(),
              shared_tap_warnings(view, shared_taps),
@@ -331,6 +331,7 @@ Page token_page(
              qr_code(token, translate("enrol.token", {name})),
              token,
              translate("enrol.how"),
+             enrolment.command,
              device_link(name)}
         )};
 }

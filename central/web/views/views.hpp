@@ -62,11 +62,17 @@ inline constexpr std::int64_t token_minutes = 60;
 );
 [[nodiscard]] Page device_page(const View& view, const DeviceDetails& details);
 [[nodiscard]] Page enrol_page(const View& view, const Html& bar_field = {});
+
+struct Enrolment {
+    std::string token;
+    std::string command;  ///< to run on the Pi
+};
+
 /// taken: a device works under this name now.
 [[nodiscard]] Page token_page(
     const View& view,
     const std::string& name,
-    const std::string& token,
+    const Enrolment& enrolment,
     bool taken,
     const std::vector<fleet::SharedTap>& shared_taps
 );

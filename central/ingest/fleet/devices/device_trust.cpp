@@ -12,6 +12,7 @@
 #include "common/net/pki.hpp"
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::fleet {
 
@@ -210,6 +211,11 @@ void announce_address(pg::Session& session, const std::string& url) {
         "ON CONFLICT (key) DO UPDATE SET value = excluded.value",
         url
     );
+}
+
+std::string agent_setup_command(pg::Session& session, const std::string& url) {
+    const std::string announced = announced_address(session);
+    return "sudo tapline-agent setup " + in_shell_quotes(announced.empty() ? url : announced);
 }
 
 }  // namespace tapline::fleet

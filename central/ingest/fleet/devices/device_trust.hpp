@@ -64,6 +64,8 @@ struct TrustLag {
 
 /// Empty if there is none.
 [[nodiscard]] std::string announced_address(pg::Session& session);
+/// What to run on a new Pi. An announced address replaces `url`.
+[[nodiscard]] std::string agent_setup_command(pg::Session& session, const std::string& url);
 /// An empty URL withdraws the announcement.
 void announce_address(pg::Session& session, const std::string& url);
 
