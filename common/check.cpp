@@ -2,11 +2,15 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 #include <vector>
 
 #include <nlohmann/json.hpp>
 
+#include "common/counted.hpp"
 #include "common/strings.hpp"
+#include "common/system/output.hpp"
+#include "common/system/terminal.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::checks {
@@ -45,6 +49,36 @@ std::string unchecked_text(std::span<const Check> checks) {
     }
     return ids.empty() ? ""
                        : "Not checked, so a fault there would be missed: " + joined(ids) + ".\n";
+}
+
+std::string report_text(std::vector<Check> checks, bool shows_passed) {
+    std::ranges::stable_sort(checks, std::greater(), [](const Check& check) {
+        return std::max(check.verdict, Verdict::skip);
+    });
+    const auto count = [&checks](Verdict verdict) {
+        return std::ranges::count(checks, verdict, &Check::verdict);
+    };
+    std::string text;
+    std::string subject;
+    for (const Check& check : checks) {
+        if (check.verdict > Verdict::skip || shows_passed) {
+            if (std::exchange(subject, check.subject) != check.subject) {
+                text += (subject.empty() ? "this machine" : subject) + '\n';
+            }
+            text += check_text(check);
+        }
+    }
+    if (!shows_passed) {
+        text += fmt::format(
+            "{} passed, {} skipped; --verbose lists them.\n",
+            counted(count(Verdict::ok), "check"),
+            count(Verdict::skip)
+        );
+    }
+    const bool is_unsure = exit_code_of(checks) == 0 && count(Verdict::unknown) > 0;
+    return (is_unsure ? "No problem was found, but some checks have no result.\n"
+                      : verdict_line(count(Verdict::fail), count(Verdict::warn))) +
+           terminal_text(text) + unchecked_text(checks);
 }
 
 nlohmann::ordered_json checks_json(std::span<const Check> checks) {

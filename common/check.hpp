@@ -4,6 +4,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <nlohmann/json_fwd.hpp>
 
@@ -31,6 +32,9 @@ struct Check {
 /// A closing line that names the checks without a result, which the exit code doesn't show. Empty
 /// if there are none.
 [[nodiscard]] std::string unchecked_text(std::span<const Check> checks);
+
+/// The verdict, and then the checks, the worst first. Safe for a terminal.
+[[nodiscard]] std::string report_text(std::vector<Check> checks, bool shows_passed);
 
 [[nodiscard]] nlohmann::ordered_json checks_json(std::span<const Check> checks);
 

@@ -128,7 +128,13 @@ void check_stopped_agent(const Look& look, JournalStatus& status) {
             *pid
         );
     }
-    add_failure(status, "status", "the agent's state is " + status.state, advice);
+    add_failure(
+        status,
+        "status",
+        status.state == "in_use" ? "an agent has this journal, but its status can't be read"
+                                 : "the agent isn't running",
+        advice
+    );
 }
 
 /// Somebody removed the journal, and the tap's program hasn't noticed.

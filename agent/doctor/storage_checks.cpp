@@ -38,13 +38,15 @@ void check_space(const std::filesystem::path& journal, const Tell& tell) {
          ""}
     );
     const bool none = system.f_files > 0 && system.f_favail == 0;
-    tell(fail_if(none, "disk_inodes", fmt::format("{} free", system.f_favail)));
-    tell(fail_if(read_only, "mount_read_only", read_only ? "read-only" : "writable"));
+    tell(fail_if(none, "disk_inodes", fmt::format("room for {} more files", system.f_favail)));
+    tell(fail_if(
+        read_only, "mount_read_only", read_only ? "the journal's disk is read-only" : "writable"
+    ));
     const bool in_memory = journal::is_in_memory(journal.parent_path());
     tell(fail_if(
         in_memory,
         "journal_in_memory",
-        in_memory ? "in memory" : "on a disk",
+        in_memory ? "the journal is in memory, so a reboot erases its pours" : "on a disk",
         journal::out_of_memory_advice
     ));
 }

@@ -30,6 +30,8 @@ enum class SyncState {
 };
 
 [[nodiscard]] std::string_view name_of(SyncState state) noexcept;
+/// For people.
+[[nodiscard]] std::string_view description_of(SyncState state) noexcept;
 /// One sentence for the technician; empty when there is nothing to do.
 [[nodiscard]] std::string what_to_do(SyncState state);
 /// 0 all is well, 4 central can't be reached, 5 somebody has to act.

@@ -49,11 +49,7 @@ central_doctor::Report check_central_settings(Context& context) {
 }
 
 void print_doctor_report(const Context& context, const central_doctor::Report& report) {
-    std::string text;
-    for (const checks::Check& check : report.checks()) {
-        text += checks::check_text(check);
-    }
-    text += checks::unchecked_text(report.checks());
+    std::string text = checks::report_text(report.checks(), true);
     text += "`tapline-central status` lists the problems of devices and pours.\n";
     print(
         context,

@@ -672,7 +672,7 @@ StartLimitIntervalSec=0
         pours = [self.pour() for _ in range(3)]
         wait_until(lambda: self.one(f"SELECT count(*) FROM pours WHERE client_tx_id IN {tuple(pours)}") == 3, PATIENCE_S, "they settle")
         self.assertEqual(set(pours) & set(self.lines("backend")), set())
-        self.assertRegex(self.machine.run("tapline-agent", "doctor", code=None), r"ok +second_sender +off")
+        self.assertRegex(self.machine.run("tapline-agent", "doctor", "-v", code=None), r"ok +second_sender +off")
         self.machine.run("tapline-agent", "status")
         self.is_confined(ENDPOINT, "tapster")
         self.assertEqual(self.machine.run("sh", "-c", f"systemd-analyze verify --man=no {ENDPOINT} {SOCKET} {TAP_UNIT} 2>&1"), "")
@@ -720,7 +720,7 @@ StartLimitIntervalSec=0
             self.machine.write("/etc/beer-tap/device.env", f"SERVER_URL={backend}\n")
             self.machine.run("systemctl", "restart", TAP_UNIT)
             self.pour()
-            self.assertIn(f"forwards to {backend}", self.machine.run("tapline-agent", "doctor", code=None))
+            self.assertIn(f"forwards to {backend}", self.machine.run("tapline-agent", "doctor", "-v", code=None))
             self.machine.run("systemctl", "stop", SOCKET)
 
     def test_undo_gives_the_pours_back_to_the_tap(self):

@@ -26,6 +26,7 @@ struct DoctorArguments {
     std::int64_t time_limit_s = doctor::usual_time_limit.count();
     std::int64_t quick_check_s = doctor::usual_quick_check.count();
     bool if_due = false;
+    bool verbose = false;
     bool json = false;
 };
 
@@ -48,8 +49,7 @@ int examine(const DoctorArguments& arguments) {
     if (arguments.json) {
         print_json({{"checks", to_json(report)}, {"exit_code", code}});
     } else {
-        print_findings(report);
-        print_safely("{}", checks::unchecked_text(report));
+        fmt::print("{}", checks::report_text(report, arguments.verbose));
     }
     return code;
 }
@@ -133,6 +133,7 @@ void add_doctor_verb(Command& app, int& exit_code) {
         ->duration(std::chrono::seconds(1))
         ->in_range(std::int64_t{0}, longest_doctor_s);
     verb->add_option("--root", arguments->root)->hidden();  // a planted /proc and /sys, for tests
+    verb->add_flag("-v,--verbose", arguments->verbose, "Also list the checks that passed");
     verb->add_flag("--json", arguments->json, "Print one line of JSON");
     verb->footer(
         "Works without the agent and without a network; changes nothing. Run it as root for full "

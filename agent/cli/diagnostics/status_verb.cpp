@@ -5,9 +5,6 @@
 #include <cstdio>
 #include <memory>
 #include <optional>
-#include <thread>
-
-#include <unistd.h>
 
 #include <fmt/format.h>
 
@@ -24,6 +21,7 @@
 #include "common/error.hpp"
 #include "common/json_mapping.hpp"
 #include "common/system/clock.hpp"
+#include "common/system/terminal.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::cli {
@@ -109,7 +107,7 @@ void print_field(const char* name, const std::string& value) {
 }
 
 std::string time_or(const std::optional<UtcTime>& time, const char* otherwise) {
-    return time ? format_utc(*time) : otherwise;
+    return time ? age_text((system_clock().now_utc() - *time).count() / 1'000) : otherwise;
 }
 
 std::string free_space(const JournalStatus& line) {
@@ -125,7 +123,10 @@ std::string free_space(const JournalStatus& line) {
 
 void print_line(const JournalStatus& line) {
     print_safely("{}\n", line.file);
-    print_field("state", line.state);
+    const auto state = sync::state_named(line.state);
+    std::string words(state ? sync::description_of(*state) : std::string_view(line.state));
+    std::ranges::replace(words, '_', ' ');
+    print_field("state", words);
     if (line.facts) {
         const auto& facts = *line.facts;
         print_field(
@@ -155,11 +156,11 @@ void print_line(const JournalStatus& line) {
     }
     if (line.running) {
         const auto& running = *line.running;
-        print_field("last ack", time_or(running.last_ack, "none since the agent started"));
+        print_field("last sent", time_or(running.last_ack, "none since the agent started"));
         if (!running.last_error.empty()) {
             print_field(
                 "last error",
-                fmt::format("{} {}", time_or(running.last_error_at, ""), running.last_error)
+                fmt::format("{}: {}", time_or(running.last_error_at, "earlier"), running.last_error)
             );
         }
         print_field("next try", time_or(running.next_try, ""));
@@ -241,14 +242,10 @@ json tell_wear(const std::vector<service::AgentStatus>& agents, bool as_json) {
         if (!as_json && wear.pours > 0) {
             print_safely("{}\n", agent.name);
             print_field(
-                "card",
+                "SD card",
                 fmt::format(
-                    "{:.1f} KB and {:.2f} syncs a pour; idle: {:.0f} bytes and {:.0f} syncs an "
-                    "hour",
-                    per(wear.busy_bytes, wear.pours) / 1'000,
-                    per(wear.busy_syncs, wear.pours),
-                    bytes_per_hour,
-                    syncs_per_hour
+                    "the agent writes {:.1f} KB for each pour",
+                    per(wear.busy_bytes, wear.pours) / 1'000
                 )
             );
         }
@@ -284,6 +281,38 @@ std::vector<std::string> journals_to_show(
     return files;
 }
 
+json report_certificates(const std::vector<service::AgentStatus>& agents, bool as_json) {
+    json certificates = json::array();
+    for (const auto& agent : agents) {
+        if (agent.certificate_until.empty()) {
+            continue;
+        }
+        certificates.push_back({{"name", agent.name}, {"until", agent.certificate_until}});
+        if (!as_json) {
+            print_safely("{}\n", agent.central);
+            print_field("enrolled as", agent.name);
+            print_field("certificate", "until " + agent.certificate_until);
+        }
+    }
+    return certificates;
+}
+
+void print_verdict(
+    const std::vector<JournalStatus>& journals,
+    const doctor::Report& problems,
+    bool has_bad_settings
+) {
+    std::int64_t critical = has_bad_settings ? 1 : 0;
+    std::int64_t warnings = 0;
+    for (const auto& line : journals) {
+        const auto summary = doctor::summarize(line, problems);
+        critical +=
+            std::max<std::int64_t>(std::ssize(summary.urgent), summary.exit_code != 0 ? 1 : 0);
+        warnings += std::ssize(summary.warnings);
+    }
+    fmt::print("{}", verdict_line(critical, warnings));
+}
+
 int status(const StatusArguments& arguments) {
     const doctor::Scope scope{doctor::Look(arguments.root), arguments.flags, process_environment()};
     auto readable = service::readable_settings(scope.flags, scope.environment);
@@ -301,6 +330,9 @@ int status(const StatusArguments& arguments) {
         !troubles.empty() || std::ranges::any_of(agents, [](const auto& agent) {
             return !agent.refused_settings.empty();
         });
+    if (!arguments.json) {
+        print_verdict(journals, problems, bad_settings);
+    }
     int worst = bad_settings ? doctor::exit_needs_attention : 0;
     json lines = json::array();
     for (const auto& line : journals) {
@@ -321,18 +353,7 @@ int status(const StatusArguments& arguments) {
     const json refused = tell_refused(agents, arguments.json);
     const json unreadable = tell_troubles(troubles, arguments.json);
     const json wear = tell_wear(agents, arguments.json);
-    json certificates = json::array();
-    for (const auto& agent : agents) {
-        if (agent.certificate_until.empty()) {
-            continue;
-        }
-        certificates.push_back({{"name", agent.name}, {"until", agent.certificate_until}});
-        if (!arguments.json) {
-            print_safely("{}\n", agent.central);
-            print_field("enrolled as", agent.name);
-            print_field("certificate", "until " + agent.certificate_until);
-        }
-    }
+    const json certificates = report_certificates(agents, arguments.json);
     if (arguments.json) {
         print_json(
             {{"journals", lines},
@@ -347,26 +368,12 @@ int status(const StatusArguments& arguments) {
     return worst;
 }
 
-/// Until somebody ends it; a screen is painted over, a pipe gets one text after the other.
 int watch(const StatusArguments& arguments) {
-    const bool paint = !arguments.json && ::isatty(STDOUT_FILENO) == 1;
-    for (;;) {
-        if (paint) {
-            fmt::print("\033[H\033[2J");
-        }
-        if (!arguments.json) {
-            print_safely(
-                "{}, every {} s; stop with Ctrl-C\n",
-                format_utc(system_clock().now_utc()),
-                arguments.watch_s
-            );
-        }
-        const int worst = status(arguments);
-        if (std::fflush(stdout) != 0) {
-            return worst;  // nobody reads any more
-        }
-        std::this_thread::sleep_for(std::chrono::seconds(arguments.watch_s));
-    }
+    int worst = 0;
+    watch_output(std::chrono::seconds(arguments.watch_s), arguments.json, [&] {
+        worst = status(arguments);
+    });
+    return worst;
 }
 
 }  // namespace

@@ -64,7 +64,7 @@ class Proxies(unittest.TestCase):
         self.through_proxy("enroll", stage.central.url, "--config", config, stdin=stage.token("bar-1", 1) + "\n")
         options = ["--config", config, "--journal", self.settle_600_pours(stage, self.proxy, state)]
         self.assertEqual(self.through_proxy("report", *options).returncode, 0)
-        doctor = self.through_proxy("doctor", *options).stdout
+        doctor = self.through_proxy("doctor", "--verbose", *options).stdout
         self.assertIn("answers 200", doctor)
         self.assertIn(f"the proxy {self.proxy.address}", doctor)
         must("tapline-agent", ["bundle", *options, "--output", bundle])

@@ -51,7 +51,7 @@ class Findings(PageCase):
         agent.stop()
         sensor.write_text("45000\n")
         self.assertEqual(report(), 0)
-        self.assertIn("stopped", self.shown(site, "/")[0])
+        self.assertIn("isn't running", self.shown(site, "/")[0])
         self.assertNotIn("temperature", " ".join(self.shown(site)))
         stage.central.stop()
         self.assertEqual(report(), 4)
