@@ -246,7 +246,9 @@ void add_pours_list(Command& family, Context& context) {
         ->in_range(std::int64_t{1}, pours::max_page_size)
         ->type_name("N")
         ->capture_default_str();
-    command.add_option("--after", filter.after, "continue where the previous page ended");
+    command.add_option(
+        "--after", filter.after, "continue at the `next` of the previous page's JSON"
+    );
     command.callback([&context, options] { list_settled_pours(context, *options); });
 }
 

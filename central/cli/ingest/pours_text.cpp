@@ -254,7 +254,9 @@ std::string page_text(pg::Session& session, const pours::SearchPage& page) {
         );
     }
     return page.next.empty() ? text
-                             : fmt::format("{}For older pours, add --after {}\n", text, page.next);
+                             : text +
+                                   "Older pours match too. Raise --limit, or narrow the search "
+                                   "with --day or --until.\n";
 }
 
 std::string explanation_text(pg::Session& session, const Explanation& explanation) {

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/quarantine_output.hpp"
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/context.hpp"
@@ -87,18 +88,21 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
         std::cout << "No pours are waiting.\n";
         return;
     }
-    std::cout << QuarantinePrinter(session, word_of(context, options)).list_text(items);
+    std::cout << QuarantinePrinter(session, word_of(context, options)).list_text(items)
+              << fmt::format("Next: tapline-central quarantine show {}\n", items.front().id);
     if (static_cast<std::int64_t>(items.size()) == options.limit) {
         std::cout << fmt::format("(the newest {}; --limit N shows more)\n", options.limit);
     }
 }
 
 void show_waiting(const Context& context, const QuarantineOptions& options) {
-    pg::Session session = connect(context);
+    pg::Session session = context.json ? connect(context) : connect_in_zone(context, "");
+    settle::require_quarantine(session);
     const auto item = settle::find_quarantined(session, options.id);
-    const Json json = QuarantinePrinter(session, word_of(context, options)).details_json(item);
-    // One layout for people and one for programs; the row itself is JSON in both.
-    std::cout << (context.json ? json_text(json) : terminal_text(json_text(json, 2))) << '\n';
+    const QuarantinePrinter printer(session, word_of(context, options));
+    std::cout
+        << (context.json ? json_text(printer.details_json(item)) + '\n'
+                         : terminal_text(printer.details_text(item)));
 }
 
 /// Exit code 5 tells that pours still wait.

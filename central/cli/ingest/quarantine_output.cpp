@@ -6,13 +6,18 @@
 
 #include <fmt/format.h>
 
+#include "central/cli/ingest/problems_output.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/names.hpp"
+#include "central/web/data/read.hpp"
 #include "common/error.hpp"
+#include "common/hex.hpp"
 #include "common/json_mapping.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 #include "common/system/clock.hpp"
+#include "common/system/terminal.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::cli {
@@ -26,19 +31,21 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
     {"volume_", "give the volume poured with `resolve --volume ML`"},
     {"first_volume_differs", "give the volume poured with `resolve --volume ML`"},
     {"assignment_uncertain", "choose one of the candidates with `resolve --candidate N`"},
-    {"card_without_guest", "name the payer with `resolve --guest`, or `write-off` the pour"},
-    {"card_", "name the card with `resolve --card`"},
+    {"card_without_guest", "name the payer with `resolve --guest GUEST`, or `write-off` the pour"},
+    {"card_", "name the card with `resolve --card UID`"},
     {"unknown_card",
-     "add the card and `retry`, name a known one with `resolve --card`, or `write-off` the pour"},
-    {"unknown_guest", "name the payer with `resolve --guest`"},
-    {"unknown_keg", "name the keg with `resolve --keg`"},
+     "add the card and `retry`, name a known one with `resolve --card UID`, or `write-off` the "
+     "pour"},
+    {"unknown_guest", "name the payer with `resolve --guest GUEST`"},
+    {"unknown_keg", "name the keg with `resolve --keg KEY`"},
     {"tap_not_yours",
      "first check TAP_ID on the device. If it is wrong, correct it and use `resolve --tap N`. If "
      "it is right, assign the tap with `controllers taps` and `retry`"},
-    {"tap_without_keg", "use `resolve` with --keg or --price"},
+    {"tap_without_keg", "use `resolve --keg KEY` or `resolve --price MONEY`"},
     {"tap_", "name the tap with `resolve --tap N`"},
     {"unknown_tap", "add the tap and `retry`, or use `resolve --tap N`"},
-    {"history_missing", "use `resolve` with --guest, --keg and the --price of that time"},
+    {"history_missing",
+     "use `resolve --guest GUEST --keg KEY --price MONEY` with the price of that time"},
     {"closed_period", "`write-off` the pour if it was paid; otherwise `resolve` it"},
 };
 
@@ -60,6 +67,25 @@ std::optional<std::string> estimated_amount_text(const settle::ChargeEstimate& e
     }
     return settle::money_text(cents.front()) +
            (cents.size() > 1 ? "-" + settle::money_text(cents.back()) : "");
+}
+
+/// The commands that the advice names, in full.
+std::string advised_commands(std::int64_t id, const std::string& advice) {
+    std::string text;
+    const auto parts = split_at(advice, '`');
+    for (std::size_t i = 1; i < parts.size(); i += 2) {
+        const std::string name = split_at(parts[i], ' ').front();
+        if (name == "resolve" || name == "retry" || name == "write-off") {
+            text += fmt::format(
+                "  tapline-central quarantine {} {}{}{}\n",
+                name,
+                id,
+                parts[i].substr(name.size()),
+                name == "retry" ? "" : " --reason WHY"
+            );
+        }
+    }
+    return text;
 }
 
 std::string candidate_time_text(std::int64_t time_us) {
@@ -171,7 +197,7 @@ std::string QuarantinePrinter::list_text(const std::vector<settle::QuarantineIte
     const TextTable table(
         {{"ID", 8, TextTable::right, 2},
          {"CODE", 26},
-         {"CONTROLLER", 16},
+         {"DEVICE", 16},
          {"SEQ", 8, TextTable::right, 2},
          {"ML", 6, TextTable::right},
          {"AMOUNT", 11, TextTable::right, 2},
@@ -229,10 +255,54 @@ Json QuarantinePrinter::details_json(const settle::QuarantineItem& item) const {
     return json;
 }
 
+std::string QuarantinePrinter::details_text(const settle::QuarantineItem& item) const {
+    const bool waits = item.state == "waiting";
+    std::string text = wrapped(fmt::format(
+        "Pour {} {}: {} [{}]",
+        item.id,
+        waits ? "waits" : "no longer waits; the cause was",
+        printable(item.detail, 1'000),
+        item.code
+    ));
+    const auto add = [&text](const char* title, const std::string& value) {
+        text +=
+            value.empty() ? "" : wrapped(printable(value, 1'000), fmt::format("  {:<9}", title));
+    };
+    const auto local = [&, now = health::read_now(session_)](const std::string& time) {
+        return time_with_age(health::when_of(health::in_zone(session_, time)), now);
+    };
+    const page::PourLine pour = page::line_of(item.raw);
+    const auto charge = estimate(item.id);
+    add("Device", item.controller);
+    add("Tap", pour.tap);
+    add("Card", pour.card);
+    add("Volume", pour.volume_ml.empty() ? "" : pour.volume_ml + " ml");
+    add("Amount", estimated_amount_text(charge).value_or(""));
+    add("Arrived", local(item.created_at));
+    for (const auto& past : settle::decisions_on(session_, item.id)) {
+        std::string action = past.action;
+        std::ranges::replace(action, '_', '-');
+        add("Decision",
+            fmt::format("{} by {}, {}: {}", action, past.who, local(past.decided_at), past.reason));
+    }
+    text += charge.candidates.empty() ? "" : "Candidates:\n" + candidates_text(charge.candidates);
+    if (waits) {
+        std::string advice = quarantine_advice(item.code);
+        advice = advice.empty()
+                     ? "remove the cause and `retry`, or `resolve` or `write-off` the pour"
+                     : advice;
+        text += wrapped("What to do: " + advice) + advised_commands(item.id, advice);
+    }
+    return text + "--json shows the row as the tap wrote it.\n";
+}
+
 std::string QuarantinePrinter::candidates_text(const std::vector<settle::Candidate>& candidates
 ) const {
     std::string text;
     int number = 0;
+    const auto local = [this](std::int64_t time_us) {
+        return health::in_zone(session_, candidate_time_text(time_us / 1'000'000 * 1'000'000));
+    };
     for (const settle::Candidate& candidate : candidates) {
         text += fmt::format(
             "  {}. {} pays {} for {}, if it was poured {} {}\n",
@@ -240,10 +310,8 @@ std::string QuarantinePrinter::candidates_text(const std::vector<settle::Candida
             guest_text(candidate.guest_id),
             settle::money_text(candidate.amount_cents),
             keg_text(candidate.keg_id),
-            candidate.from_us
-                ? fmt::format("between {} and", candidate_time_text(*candidate.from_us))
-                : "before",
-            candidate_time_text(candidate.until_us)
+            candidate.from_us ? fmt::format("between {} and", local(*candidate.from_us)) : "before",
+            local(candidate.until_us)
         );
     }
     return text;
@@ -274,12 +342,16 @@ std::string QuarantinePrinter::beer_name(const std::string& keg_id) const {
 
 std::string QuarantinePrinter::guest_text(const std::string& guest_id) const {
     const std::string name = guest_name(guest_id);
-    return printable(name.empty() ? "guest " + guest_id : fmt::format("{} ({})", name, guest_id));
+    return printable(name.empty() ? "guest " + guest_id : name);
 }
 
 std::string QuarantinePrinter::keg_text(const std::string& keg_id) const {
     const std::string name = beer_name(keg_id);
-    return printable(name.empty() ? "keg " + keg_id : fmt::format("{} (keg {})", name, keg_id));
+    return printable(
+        name.empty()
+            ? "keg " + keg_id
+            : fmt::format("{} (keg {})", name, is_uuid(keg_id) ? "…" + keg_id.substr(32) : keg_id)
+    );
 }
 
 }  // namespace tapline::cli

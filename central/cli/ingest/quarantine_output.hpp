@@ -24,11 +24,12 @@ class QuarantinePrinter {
 
     [[nodiscard]] std::string list_text(const std::vector<settle::QuarantineItem>& items) const;
     [[nodiscard]] nlohmann::ordered_json details_json(const settle::QuarantineItem& item) const;
+    [[nodiscard]] std::string details_text(const settle::QuarantineItem& item) const;
     [[nodiscard]] std::string candidates_text(const std::vector<settle::Candidate>& candidates
     ) const;
     [[nodiscard]] std::string result_text(const settle::MoveResult& result, bool is_preview) const;
     [[nodiscard]] static nlohmann::ordered_json result_json(const settle::MoveResult& result);
-    /// "Ada Lovelace (KEY)", or "guest KEY".
+    /// "Ada Lovelace", or "guest KEY".
     [[nodiscard]] std::string guest_text(const std::string& guest_id) const;
 
   private:

@@ -26,6 +26,7 @@
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/quantity.hpp"
+#include "common/system/terminal.hpp"
 
 namespace tapline::cli {
 
@@ -246,14 +247,20 @@ void reconcile_all(Context& context, ReconcileOptions options) {
     auto request = to_request(options);
     if (request.scope == Scope::day) {
         choose_days(context, session, options, request);
-        if (with_iso_date(request.day).find('-') == std::string::npos) {
+        if (const auto date = pours::parse_day_name(request.day).date) {
+            request.day = *date;
+        } else {
             pg::Session local = connect_in_zone(context, request.zone);
             request.day = pours::with_calendar_date(local, request.day);
         }
-        request.day = with_iso_date(request.day);
     }
     const auto report = reconcile::build_report(session, request);
-    print(context, reconcile_json(report, request), reconcile_text(report, request));
+    const std::string verdict = report.balanced()
+                                    ? coloured(Colour::green, "No difference was found.")
+                                    : coloured(Colour::red, "The books differ.");
+    print(
+        context, reconcile_json(report, request), verdict + '\n' + reconcile_text(report, request)
+    );
     context.exit_code = report.balanced() ? 0 : 1;
 }
 
@@ -318,7 +325,7 @@ void add_reconcile_verb(Command& app, Context& context) {
     verb->footer(
         "Examples:\n"
         "  tapline-central reconcile\n"
-        "  tapline-central reconcile --guest 00000000-0000-4000-8001-000000000001\n"
+        "  tapline-central reconcile --guest Lovelace\n"
         "  tapline-central reconcile --tap 3 --day 2026-11-20 --bar Harbour\n"
         "  tapline-central reconcile --journal all --json\n"
         "  tapline-central reconcile --correct --reason 'charged after the change of price'\n"

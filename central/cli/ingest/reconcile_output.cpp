@@ -250,18 +250,19 @@ Json account_json(const AccountReport& report) {
         {"causes", json_array_of(report.causes, cause_json)}};
 }
 
-std::string journal_text(const reconcile::JournalState& state) {
-    std::string text = fmt::format(
-        "journal {} epoch {} ({}): complete through {}, {}, {} ml, {}, hash {}\n",
-        state.journal_id,
-        state.epoch,
+std::string journal_heading(const reconcile::JournalState& state) {
+    return fmt::format(
+        "{}: complete through pour {}; {}, {} ml, {} charged\n",
         state.controller.empty() ? "unknown to central" : printable(state.controller, 64),
         state.complete_through,
         counted(state.rows, "row"),
         state.volume_ml,
-        settle::money_text(state.amount_cents),
-        state.hash
+        settle::money_text(state.amount_cents)
     );
+}
+
+std::string journal_remarks(const reconcile::JournalState& state) {
+    std::string text;
     if (state.max_seq && *state.max_seq > state.complete_through) {
         text += fmt::format(
             "  not here yet: pours up to {}, according to its agent's last report\n", *state.max_seq
@@ -527,8 +528,23 @@ std::string reconcile_text(
         text += accounts_text(summary, request);
     }
     if (report.journals) {
+        const bool is_detailed = request.scope == reconcile::Scope::journals;
+        text += fmt::format(
+            "Journals: {} checked{}\n",
+            report.journals->size(),
+            is_detailed ? "" : "; --journal all lists them"
+        );
         for (const auto& journal : *report.journals) {
-            text += journal_text(journal);
+            std::string remarks = journal_remarks(journal);
+            if (is_detailed || journal.fault_count > 0) {
+                remarks += fmt::format(
+                    "  journal {}, epoch {}, hash {}\n",
+                    journal.journal_id,
+                    journal.epoch,
+                    journal.hash
+                );
+            }
+            text += remarks.empty() ? "" : journal_heading(journal) + remarks;
         }
     }
     if (report.late_pours) {

@@ -108,7 +108,8 @@ std::string rollout_next_step(const rollout::Overview& overview, const JournalsB
         return "Next: tapline-central rollout resume\n";
     }
     if (overview.progress == Progress::running) {
-        return "Devices start at their next hello. Next: tapline-central rollout status --wait\n";
+        return "Each device starts when it next reports, usually within a minute.\nNext: "
+               "tapline-central rollout status --wait\n";
     }
     if (overview.progress == Progress::stage_done) {
         return "Check these taps. Next: tapline-central rollout extend --bar NAME, or --all\n";

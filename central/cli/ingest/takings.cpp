@@ -122,7 +122,7 @@ void add_takings_command(Command& app, Context& context) {
         "takings",
         "show each bar's takings; exit 1 if they are incomplete",
         "Examples:\n"
-        "  tapline-central takings --from yesterday --to yesterday\n"
+        "  tapline-central takings --day yesterday\n"
         "  tapline-central takings --from 2026-01-01 --to 2026-12-31 --by month --csv\n"
         "Each bar's day ends at its closing time (docs/bars.md)."
     );
@@ -133,6 +133,11 @@ void add_takings_command(Command& app, Context& context) {
             "--through,--to", request.until, "the last day, such as 2026-11-20; default: today"
         )
         ->type_name("DAY");
+    const auto one_day = [&request](const std::string& day) { request.from = request.until = day; };
+    command.add_option_function("--day", one_day, "only this day")
+        ->type_name("DAY")
+        ->excludes("--from")
+        ->excludes("--through");
     add_bar_filter(command, request.bar);
     command.add_option("--by", request.by, "the length of a row")
         ->one_of({"day", "week", "month"})

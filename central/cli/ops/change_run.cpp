@@ -76,7 +76,7 @@ void run_change(Context& context, const RunOptions& options) {
             context,
             json,
             change::gates_text(gates) +
-                (open ? "every gate is open; nothing ran\n" : "nothing was changed\n")
+                (open ? "all checks passed; nothing ran\n" : "nothing was changed\n")
         );
         context.exit_code = open ? 0 : 3;
         return;

@@ -189,7 +189,7 @@ class ApplySequence {
             single_roles_text(change),
             window_text(plan),
             contacts_text(context_.settings),
-            failed_.empty() ? "every gate is open; " : "",
+            failed_.empty() ? "all checks passed; " : "",
             context_.backups.string()
         );
     }

@@ -401,9 +401,9 @@ void add_recorded_details(
 
 std::string after_failed_rehearsal(const std::string& id) {
     return fmt::format(
-        "`change abandon {0} --reason WHY`, fix and commit the revision, then run `change plan` "
-        "again. If the database was at fault, repair it instead, then run `backup take` and "
-        "`change rehearse {0}`",
+        "fix and commit the revision, or repair the data, and run `tapline-central change apply`. "
+        "If the plan is somebody else's or has approvals, first run `tapline-central change "
+        "abandon {} --reason WHY`",
         id
     );
 }

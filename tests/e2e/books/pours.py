@@ -86,7 +86,8 @@ class Pours(unittest.TestCase):
         self.assertEqual(self.listed("--unseen"), ["pi-4", "pi-3", "pi-2"], "older flags start as seen")
         page = self.central("pours list --card 04:a2:b6 --from yesterday --amount 2 --limit 3 --zone Asia/Tokyo")
         self.assertRegex(page, r"JST .* 2\.00  Ada A .*overdrawn \(unseen\)")
-        self.assertEqual(self.listed("--after " + page.split()[-1]), ["pi-1"])
+        self.assertIn("Older pours match too", page)
+        self.assertEqual(self.listed("--after " + self.central("pours list --limit 3 --json")["next"]), ["pi-1"])
         self.assertEqual(self.error("pours list --zone UTC+1", 2), "bad_zone")
 
         self.assertRegex(self.central("pours void pi-2", 2), r"(?s)gets back 2\.00.*needs a reason")

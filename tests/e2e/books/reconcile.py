@@ -190,7 +190,7 @@ class Reconcile(unittest.TestCase):
         self.assertEqual([line["seq"] for line in cause["receipts"]], [2])
         words = self.verb("reconcile", code=1)
         for part in ("difference 4.50", "(backend): 91.00 -> 95.50", f"journal {JOURNAL} epoch 1 seq 2",
-                     "1 guest, 1 with a difference", "1 keg, 0 with a difference", "complete through 2, 2 rows"):
+                     "1 guest, 1 with a difference", "1 keg, 0 with a difference", "Journals: 1 checked"):
             self.assertIn(part, words)
 
     def test_what_is_booked_in_the_transaction_that_inserts_a_guest_or_keg_counts_once(self):

@@ -172,7 +172,7 @@ class Guidance(ChangeCase):
         self.good("change", "plan", "--title", "twice", "--dir", self.files)
         said = self.text("rehearse")
         self.assertNotIn("\\x0a", said)
-        self.assertRegex(said, "(?s)backup take.*secret")
+        self.assertRegex(said, "(?s)change apply.*secret")
         self.assertNotIn("secret", self.text("report") + self.text("status"))
         self.shown_everywhere("[!] rehearse", "FAILED: ", "duplicate key", "change abandon c0001")
         self.assertIn("change abandon c0001", said)
