@@ -74,10 +74,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      critical,
      "Another server answers in place of tapline-central. If it is a proxy, check that central "
      "runs behind it. Otherwise check the address of central."},
-    {"central_accepts",
-     critical,
-     "Central's operator has to act:",
-     "tapline-central controllers list"},
+    {"central_accepts", critical, "Central's operator has to act:", "tapline-central devices list"},
     {"identity", critical},
     {"not_enrolled",
      critical,
@@ -99,7 +96,7 @@ constexpr auto rows = std::to_array<ProblemType>({
     {"pending",
      critical,
      "If the device is yours, run on the server:",
-     "tapline-central controllers approve {}"},
+     "tapline-central devices approve {}"},
     {"revoked",
      critical,
      "Ask central's operator for a token, and run on the device:",
@@ -108,14 +105,14 @@ constexpr auto rows = std::to_array<ProblemType>({
      critical,
      "If this device was enrolled with another tap's token, get the right one and run `sudo "
      "tapline-agent enroll URL --again`. If the journal belongs in this device, run at central: "
-     "`tapline-central controllers move JOURNAL --to NAME --reason WHY`, with the journal's id "
+     "`tapline-central devices move JOURNAL --device NAME --reason WHY`, with the journal's id "
      "from the error and this device's name."},
     {"fork",
      critical,
      "An SD card was copied, moved or restored. Keep the journal; no pour is lost. If two devices "
      "came from an image that held identity.pem, enrol one of them again. To choose the right "
      "device, run on the server:",
-     "tapline-central controllers forks"},
+     "tapline-central devices forks"},
 
     // The journal and its disk.
     {"stray_journal",
@@ -173,7 +170,7 @@ constexpr auto rows = std::to_array<ProblemType>({
     {"tap_not_yours",
      critical,
      "Central has other taps registered for this device. If these pours came with an SD image, see "
-     "docs/forks.md. Otherwise its operator must run `tapline-central controllers taps NAME --tap "
+     "docs/forks.md. Otherwise its operator must run `tapline-central devices taps NAME --tap "
      "N`, then:",
      "tapline-central quarantine retry --all"},
     {"oversized_pours",

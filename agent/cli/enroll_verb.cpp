@@ -90,7 +90,7 @@ nlohmann::json report_identity(
     }
     if (enrollment.pending) {
         print_safely(
-            "Its pours wait until an operator runs: tapline-central controllers approve {}\n",
+            "Its pours wait until an operator runs: tapline-central devices approve {}\n",
             identity.name
         );
     }
@@ -282,7 +282,7 @@ void add_enroll_verb(Command& app, int& exit_code) {
         ->needs(unattended);
     verb->add_flag("--json", arguments->json, "Print JSON");
     verb->footer(
-        "Asks for the token that `tapline-central controllers enroll NAME` printed, or reads it\n"
+        "Asks for the token that `tapline-central devices enroll NAME` printed, or reads it\n"
         "from stdin. The token can't be an argument, because every user of this machine could read "
         "it.\n"
         "If the command is interrupted, run it again with the same token.\n"

@@ -245,7 +245,7 @@ Check verdict_of(
             controller
         );
         check.what_to_do = fmt::format(
-            "Central's operator must register this machine's taps: tapline-central controllers "
+            "Central's operator must register this machine's taps: tapline-central devices "
             "taps {} --tap {}, and then tapline-central quarantine retry --all",
             controller,
             joined(question.taps, " --tap ")

@@ -93,7 +93,7 @@ Error tap_busy(const Tap& tap) {
             "{} was not restarted, because the tap is in use or its program hangs", tap.unit
         ),
         "Run the command again when nobody pours and no card is on the reader, or increase "
-        "--wait."};
+        "--timeout."};
 }
 
 /// The timestamp must advance, because a hung or earlier process may have left the file behind.

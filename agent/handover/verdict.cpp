@@ -117,7 +117,8 @@ Check judge(const Evidence& evidence) {
                 "{}, but one round of the old sync loop may take {}", quiet, seconds(least)
             ),
             fmt::format(
-                "Try again with --wait {}.", std::chrono::ceil<std::chrono::seconds>(least).count()
+                "Try again with --timeout {}.",
+                std::chrono::ceil<std::chrono::seconds>(least).count()
             )
         );
     }
@@ -125,7 +126,8 @@ Check judge(const Evidence& evidence) {
         return unknown(
             quiet + ", but the tap poured nothing, and only its own pours wake its sender",
             fmt::format(
-                "{} To test it, run the command with --wait 300 and pour a glass after the first "
+                "{} To test it, run the command with --timeout 300 and pour a glass after the "
+                "first "
                 "{}.",
                 how_to_go_on(),
                 seconds(least)

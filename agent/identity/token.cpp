@@ -18,7 +18,7 @@ constexpr std::size_t code_chars = 32;
         ErrorKind::usage,
         "bad_token",
         "this isn't a token: " + why,
-        "paste the whole line that `tapline-central controllers enroll NAME` printed; it begins "
+        "paste the whole line that `tapline-central devices enroll NAME` printed; it begins "
         "with TAP1-"
     );
 }

@@ -26,8 +26,8 @@ RowHash chain_before(JournalReader& journal, Seq first, const Identity& identity
                 first
             ),
             fmt::format(
-                "pours up to {} may have been pruned, and the newest pour is {}: give a --from "
-                "between the two, or leave --from out",
+                "pours up to {} may have been pruned, and the newest pour is {}: give a --from-seq "
+                "between the two, or leave --from-seq out",
                 identity.pruned_through,
                 journal.counts().max_seq
             )

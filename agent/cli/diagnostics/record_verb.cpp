@@ -179,7 +179,7 @@ void add_record_verb(Command& app, int& exit_code) {
         "is charged.\n"
         "Like every pour it stays in the journal. Run it as root or as the journal's owner.\n"
         "Example:\n"
-        "  sudo tapline-agent record --journal /var/lib/tap/local_journal.db --wait 30\n"
+        "  sudo tapline-agent record --journal /var/lib/tap/local_journal.db --timeout 30\n"
         "Exit codes: 0 central has it, 1 the wait timed out, 2 usage, 3 not adopted,\n"
         "4 another process is writing, 5 disk error."
     );

@@ -74,7 +74,7 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
     if (report.new_identity) {
         print_safely(
             "  The journal's id is lost. The file becomes a new journal unless you give the id "
-            "(--journal-id; `tapline-central fleet` shows it).\n"
+            "(--journal-id; `tapline-central devices` shows it).\n"
         );
     }
     for (const auto& extra : report.left_behind) {

@@ -264,8 +264,8 @@ void add_assign_bar_command(Command& controllers, Context& context) {
     verb->footer(
         "Earlier pours stay with a device's previous bar, if it had one.\n"
         "Examples:\n"
-        "  tapline-central controllers bar 'Old Town' tap-1 tap-2\n"
-        "  tapline-central controllers bar Harbour tap-3 --since 'last friday'"
+        "  tapline-central devices bar 'Old Town' tap-1 tap-2\n"
+        "  tapline-central devices bar Harbour tap-3 --since 'last friday'"
     );
     verb->callback([&context, options] { run_assign_bar(context, *options); });
 }

@@ -1,4 +1,4 @@
-// The commands `bars` and `controllers bar`, and what other commands need for bars and their days.
+// The commands `bars` and `devices bar`, and what other commands need for bars and their days.
 #pragma once
 
 #include <optional>

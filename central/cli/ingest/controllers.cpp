@@ -282,7 +282,7 @@ void approve_controllers(Context& context, const ControllerFlags& flags) {
     }
     if (!skipped.empty()) {
         warnings +=
-            "Correct TAP_ID on the device and run `controllers taps NAME --tap N`. If the number "
+            "Correct TAP_ID on the device and run `devices taps NAME --tap N`. If the number "
             "is "
             "right, approve the device by name.\n";
         context.exit_code = 1;
@@ -408,9 +408,9 @@ void add_token_commands(Command& controllers, Context& context) {
         add_verb(controllers, context, "token", "manage tokens for many devices from one SD image");
     family->require_subcommand();
     family->footer(
-        "Devices that enrol with such a token wait for `controllers approve` (docs/images.md).\n"
+        "Devices that enrol with such a token wait for `devices approve` (docs/images.md).\n"
         "Example:\n"
-        "  tapline-central controllers token create https://central.example:8443 --devices 20"
+        "  tapline-central devices token create https://central.example:8443 --devices 20"
     );
     Command* verb = add_verb(*family, context, "create", "print a tapline.toml with a new token");
     verb->add_option("url", flags->url, "central's address for the devices: https://HOST:PORT")
@@ -443,9 +443,9 @@ void add_controllers_verbs(Command& app, Context& context) {
     family->alias("fleet");
     add_fleet_verbs(*family, context);
     family->footer(
-        "Examples:\n  tapline-central controllers enroll bar-3 --tap 3 --tap 4 --bar 'Old Town'\n"
-        "  tapline-central controllers list\n"
-        "  tapline-central controllers revoke bar-3 --reason 'stolen on Saturday'"
+        "Examples:\n  tapline-central devices enroll bar-3 --tap 3 --tap 4 --bar 'Old Town'\n"
+        "  tapline-central devices list\n"
+        "  tapline-central devices revoke bar-3 --reason 'stolen on Saturday'"
     );
     const auto flags = std::make_shared<ControllerFlags>();
     const auto add = [&](const char* name, const char* help, auto run) {
@@ -473,7 +473,7 @@ void add_controllers_verbs(Command& app, Context& context) {
         "quarantine.\n"
         "With --journal the device stays active, and central stops waiting for that journal.\n"
         "Example:\n"
-        "  tapline-central controllers retire bar-3 --reason 'drowned in the cellar'"
+        "  tapline-central devices retire bar-3 --reason 'drowned in the cellar'"
     );
 
     verb = add_verb(*family, context, "approve", "let devices that wait for approval send pours");

@@ -39,7 +39,7 @@ std::string what_now(const fleet::ListedFork& fork) {
     if (fork.state == "two_alive") {
         return fmt::format(
             "two devices report it at once; both keep their pours. Switch one off, or run: "
-            "tapline-central controllers forks grant {} --side N --reason WHY (give --side twice "
+            "tapline-central devices forks grant {} --side N --reason WHY (give --side twice "
             "to let both continue). If both came from an SD card image that held identity.pem, "
             "give one its own name with `sudo tapline-agent enroll URL --again`",
             fork.journal_id
@@ -48,14 +48,14 @@ std::string what_now(const fleet::ListedFork& fork) {
     if (fork.state == "shown_elsewhere") {
         return fmt::format(
             "another controller has the SD card. If that is intended, run: tapline-central "
-            "controllers move {} --to NAME --reason WHY",
+            "devices move {} --device NAME --reason WHY",
             fork.journal_id
         );
     }
     if (fork.state == "refused") {
         return fmt::format(
             "a device that wasn't chosen is still connecting; its pours stay in its journal. To "
-            "admit that device too, run: tapline-central controllers forks grant {} --side N "
+            "admit that device too, run: tapline-central devices forks grant {} --side N "
             "--reason WHY",
             fork.journal_id
         );
@@ -193,8 +193,8 @@ void add_forks_verbs(Command& family, Context& context) {
     forks->footer(
         "Exit code 1 means that a fork needs an operator's decision.\n"
         "Examples:\n"
-        "  tapline-central controllers forks\n"
-        "  tapline-central controllers forks grant 6f0c --side 3 --reason 'side 4 is a copy'"
+        "  tapline-central devices forks\n"
+        "  tapline-central devices forks grant 6f0c --side 3 --reason 'side 4 is a copy'"
     );
     forks->callback([&context, flags, forks] {
         if (!forks->got_subcommand()) {
@@ -208,7 +208,7 @@ void add_forks_verbs(Command& family, Context& context) {
         "choose which devices (sides of the fork) may continue to send the journal"
     );
     add_journal(*verb, *flags);
-    verb->add_option("--side", flags->sides, "a side's number from `controllers forks`; repeatable")
+    verb->add_option("--side", flags->sides, "a side's number from `devices forks`; repeatable")
         ->required()
         ->type_name("N");
     add_reason_option(*verb, flags->reason);

@@ -266,7 +266,7 @@ void print_controllers(const Context& context) {
             notes += "  code until " + *controller.code_until;
         }
         if (controller.pending_certificates > 0) {
-            notes += "  a device waits for approval: run `controllers approve`";
+            notes += "  a device waits for approval: run `devices approve`";
         }
         const std::string taps = controller.taps.empty() ? "all" : joined(controller.taps, ",");
         text += table.row(controller.name, controller.status, "taps " + taps, notes);
@@ -339,7 +339,7 @@ void compat_of(Context& context, const CompatOptions& options) {
               )
             : fmt::format(
                   "{}{} migrations that require {}. If a controller won't return, retire "
-                  "it: `tapline-central controllers retire NAME --reason WHY`\n",
+                  "it: `tapline-central devices retire NAME --reason WHY`\n",
                   blockers_text(found),
                   counted(found.size(), "journal blocks", "journals block"),
                   required

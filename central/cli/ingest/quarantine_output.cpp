@@ -40,7 +40,7 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
     {"unknown_keg", "name the keg with `resolve --keg KEY`"},
     {"tap_not_yours",
      "first check TAP_ID on the device. If it is wrong, correct it and use `resolve --tap N`. If "
-     "it is right, assign the tap with `controllers taps` and `retry`"},
+     "it is right, assign the tap with `devices taps` and `retry`"},
     {"tap_without_keg", "use `resolve --keg KEY` or `resolve --price MONEY`"},
     {"tap_", "name the tap with `resolve --tap N`"},
     {"unknown_tap", "add the tap and `retry`, or use `resolve --tap N`"},

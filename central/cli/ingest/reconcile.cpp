@@ -64,10 +64,10 @@ void check(const ReconcileOptions& options) {
     const auto& price = options.price;
     const bool has_price = !price.per_liter.empty();
     if (!options.correct && (has_price || (!options.accept && !options.reason.empty()))) {
-        usage("--price requires --correct, and --reason requires --correct or --accept");
+        usage("--price requires --correct, and --reason requires --correct or --accept-repair");
     }
     if (options.accept && (options.correct || !options.request.day.empty())) {
-        usage("--accept can't be combined with --correct or --day");
+        usage("--accept-repair can't be combined with --correct or --day");
     }
     if (options.correct && subjects > static_cast<int>(!options.guest.empty())) {
         usage("--correct applies to every guest, or to one --guest");
@@ -306,7 +306,9 @@ void add_reconcile_verb(Command& app, Context& context) {
         "--accept-repair,--accept", options->accept, "accept the differences of a deliberate repair"
     );
     verb->add_option(
-            "--reason", options->reason, "with --correct or --accept: book it with this reason"
+            "--reason",
+            options->reason,
+            "with --correct or --accept-repair: book it with this reason"
     )
         ->type_name("WHY");
     verb->add_option("--beverage", options->price.beverage, "the beverage that --price applies to")
@@ -329,7 +331,7 @@ void add_reconcile_verb(Command& app, Context& context) {
         "  tapline-central reconcile --tap 3 --day 2026-11-20 --bar Harbour\n"
         "  tapline-central reconcile --journal all --json\n"
         "  tapline-central reconcile --correct --reason 'charged after the change of price'\n"
-        "  tapline-central reconcile --accept --keg all --reason 'the kegs were weighed'\n"
+        "  tapline-central reconcile --accept-repair --keg all --reason 'the kegs were weighed'\n"
         "By default every guest, keg and journal is checked. docs/reconcile.md explains the terms."
     );
     add_common_options(*verb, context);

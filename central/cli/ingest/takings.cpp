@@ -123,7 +123,7 @@ void add_takings_command(Command& app, Context& context) {
         "show each bar's takings; exit 1 if they are incomplete",
         "Examples:\n"
         "  tapline-central takings --day yesterday\n"
-        "  tapline-central takings --from 2026-01-01 --to 2026-12-31 --by month --csv\n"
+        "  tapline-central takings --from 2026-01-01 --through 2026-12-31 --by month --csv\n"
         "Each bar's day ends at its closing time (docs/bars.md)."
     );
     command.add_option("--from", request.from, "the first day; by default 30 days are shown")

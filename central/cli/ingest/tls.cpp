@@ -129,7 +129,7 @@ TlsResult rotate_tls(const Context& context, const TlsFlags& flags) {
             )};
     }
     constexpr const char* then =
-        "When `tapline-central fleet` shows no device behind, run `tls rotate";
+        "When `tapline-central devices` shows no device behind, run `tls rotate";
     if (flags.finish) {
         const std::string warning = flags.force ? "" : require_new_root(context, flags.directory);
         return {
@@ -190,7 +190,7 @@ void announce_central(const Context& context, const TlsFlags& flags) {
     }
     const char* advice =
         fleet::read_device_trust(session)
-            ? "Keep the old address until `tapline-central fleet` shows no device behind."
+            ? "Keep the old address until `tapline-central devices` shows no device behind."
             : "Keep the old address: without the revision t0018_fleet, `fleet` can't show which "
               "devices have moved.";
     print(

@@ -68,7 +68,7 @@ void require_no_old_tokens(pg::Session& session, const std::string& directory) {
                 first_few(ids, max_named_devices)
             ),
             "put a new token on the cards that haven't enrolled, then run `tapline-central "
-            "controllers token revoke ID`. --force skips the check"
+            "devices token revoke ID`. --force skips the check"
         );
     }
 }

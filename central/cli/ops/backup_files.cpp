@@ -259,7 +259,7 @@ void add_backup_file_verbs(Command& family, Context& context) {
         "The bar stays open. Devices may prune pours that are in a verified backup.\n"
         "With backup.copy_command, the backup must also have been copied off this machine.\n"
         "Example:\n"
-        "  tapline-central backup take --dir /srv/backups --keep-days 14"
+        "  tapline-central backup take --backups /srv/backups --keep-days 14"
     );
     verb->callback([&context, options] { take(context, *options); });
 

@@ -34,7 +34,7 @@ std::string plan_text(
     }
     if (!plan.blockers.empty()) {
         text += fmt::format(
-            "the change is blocked by {}: see `fleet compat`\n",
+            "the change is blocked by {}: see `devices compat`\n",
             counted(plan.blockers.size(), "journal")
         );
     }

@@ -227,9 +227,9 @@ void add_rebuild_command(Command& app, Context& context) {
         "It overwrites nothing. Repeat it to continue after an interruption. See "
         "docs/runbooks/lost-server.md.\n"
         "Examples:\n"
-        "  tapline-central rebuild --from copy --recovery-key recovery.key --database-url "
+        "  tapline-central rebuild --source copy --recovery-key recovery.key --database-url "
         "postgresql:///postgres\n"
-        "  tapline-central rebuild --from backups --ca-key ca.key --name central.example"
+        "  tapline-central rebuild --source backups --ca-key ca.key --name central.example"
     );
     verb->add_option("--source,--from", options->from, "the off-site copy, or a backup directory")
         ->type_name("PATH")

@@ -315,7 +315,7 @@ class SetupCommand {
             // A new token would let another device take this one's place.
             if (controller.name == name && (controller.certificate_until || controller.last_seen)) {
                 text_ += fmt::format(
-                    "\n{} is {} already. For another Pi, run setup with --controller NAME.\n",
+                    "\n{} is {} already. For another Pi, run setup with --device NAME.\n",
                     name,
                     controller.status
                 );

@@ -54,7 +54,7 @@ Json report_leftovers(const std::vector<setup::Leftover>& leftovers, bool force)
                 printable(leftovers.front().message)
             ),
             "nothing was removed. Resolve the quarantine. For each device, run `sudo tapline-agent "
-            "journal handover --undo` there and `tapline-central controllers retire NAME --reason "
+            "journal handover --undo` there and `tapline-central devices retire NAME --reason "
             "WHY` here (docs/leaving.md). With --force, tapline never charges the pours that wait, "
             "but the backend may have"
         );

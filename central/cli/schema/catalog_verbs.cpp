@@ -290,7 +290,8 @@ void add_catalog_verbs(Command& app, Context& context) {
         ->type_name("URL")
         ->required();
     diff->footer(
-        "Example:\n  tapline-central diff --from postgresql:///bar_copy --to postgresql:///bar"
+        "Example:\n  tapline-central diff --reference postgresql:///bar_copy --compare "
+        "postgresql:///bar"
     );
     diff->callback([&context, options] { run_diff(context, *options); });
 

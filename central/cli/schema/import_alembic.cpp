@@ -185,8 +185,8 @@ void add_import_verb(Command& app, Context& context) {
     verb->add_flag("--no-verify", options->no_verify, "skip verification against a database");
     add_json_option(*verb, context);
     verb->footer(
-        "Examples:\n  tapline-central import-alembic ~/bar/backend --to migrations/bar\n"
-        "  tapline-central import-alembic ~/bar/backend --check migrations/bar\n"
+        "Examples:\n  tapline-central import-alembic ~/bar/backend --dir migrations/bar\n"
+        "  tapline-central import-alembic ~/bar/backend --verify migrations/bar\n"
         "Alembic runs against a private PostgreSQL only, never against the bar's. Exit codes: 1 "
         "a step differs, needs a person or is blocked by lint, 3 refused because an upgrade has no "
         "SQL."
@@ -196,8 +196,8 @@ void add_import_verb(Command& app, Context& context) {
             throw Error(
                 ErrorKind::usage,
                 "usage",
-                "either --to or --check is required",
-                "--to DIR creates files, --check DIR verifies existing files"
+                "either --dir or --verify is required",
+                "--dir DIR creates files, --verify DIR verifies existing files"
             );
         }
         options->project.limits.time = std::chrono::seconds(options->timeout_s);

@@ -202,7 +202,7 @@ void add_lint_verb(Command& app, Context& context) {
         "  tapline-central lint --schema schema.sql --json change.sql\n"
         "  tapline-central lint head --lineage journal --dir migrations\n"
         "  tapline-central lint 0001:head --dir migrations\n"
-        "  tapline-central lint --since origin/main --dir migrations --format github\n"
+        "  tapline-central lint --base-ref origin/main --dir migrations --format github\n"
         "A finding is silenced by '-- tapline: allow <hazard>: <reason>' before its statement.\n"
         "Exit codes: 0 nothing blocks, 1 a finding blocks, 2 usage or an invalid file."
     );

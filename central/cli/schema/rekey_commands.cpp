@@ -78,7 +78,7 @@ class Rekey {
                 "next",
                 "next",
                 fmt::format(
-                    "rekey write {} --to {}{}{}",
+                    "rekey write {} --type {}{}{}",
                     in_shell_quotes(joined(keys, ",")),
                     type(),
                     options_.early_promotion ? " --early-promotion" : "",
@@ -495,7 +495,7 @@ void add_rekey_commands(Command& app, Context& context) {
     );
     add("status",
         "show each table's phase and who uses the old keys",
-        "--listen 10m",
+        "--monitor 10m",
         &Rekey::status)
         .add_option(
             "--monitor,--listen",

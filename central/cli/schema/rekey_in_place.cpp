@@ -94,7 +94,7 @@ bool add_in_place_plan(RekeyOutput& out, pg::Session& session, const InPlaceOpti
     out.add_remarks("refused", "keys that are not converted", plan.refused);
     if (plan.bytes > rekey::max_recommended_bytes) {
         out.text +=
-            "this may exceed the lock limit; `rekey plan --to bigint` plans phases instead\n";
+            "this may exceed the lock limit; `rekey plan --type bigint` plans phases instead\n";
     }
     if (!plan.keys.empty()) {
         const std::string keys = in_shell_quotes(joined(plan.keys, ","));

@@ -78,9 +78,10 @@ void check_lineage_options(const NewOptions& options, bool is_journal) {
     const bool drafts = options.autogenerate || !options.from.empty();
     const char* problem = nullptr;
     if (is_journal && drafts) {
-        problem = "--autogenerate and --from work only for PostgreSQL; use --sql";
+        problem = "--autogenerate and --from-schema work only for PostgreSQL; use --upgrade-sql";
     } else if (!drafts && (options.accept_proposals || options.no_renames || !options.renames.empty())) {
-        problem = "--accept-proposals, --rename and --no-renames need --autogenerate or --from";
+        problem =
+            "--accept-proposals, --rename and --no-renames need --autogenerate or --from-schema";
     } else if (!is_journal && !options.requires_central.empty()) {
         problem = "--requires-central needs --lineage journal";
     } else if (!options.requires_journal.empty() && (is_journal || drafts || options.phase != "contract")) {
@@ -183,8 +184,9 @@ void draft_and_write(
         throw Error(
             ErrorKind::usage,
             "autogenerate",
-            "--autogenerate and --from write the SQL, so you can't supply your own",
-            "leave --sql, --downgrade-sql and --irreversible out, and edit the file afterwards"
+            "--autogenerate and --from-schema write the SQL, so you can't supply your own",
+            "leave --upgrade-sql, --downgrade-sql and --irreversible out, and edit the file "
+            "afterwards"
         );
     }
     draft::AutogenerateInput input{
@@ -330,9 +332,9 @@ void add_revision_verb_itself(Command& app, Context& context) {
     verb->footer(
         "Examples:\n  tapline-central revision -m \"add a tip column\"\n"
         "  tapline-central revision -m \"what I tried\" --autogenerate\n"
-        "  tapline-central revision -m \"the new schema\" --from schema.sql\n"
+        "  tapline-central revision -m \"the new schema\" --from-schema schema.sql\n"
         "  tapline-central revision -m \"visits begin\" --head base --branch-label visits\n"
-        "  tapline-central revision -m \"tips\" --sql tips.sql --dir DIR\n"
+        "  tapline-central revision -m \"tips\" --upgrade-sql tips.sql --dir DIR\n"
         "  tapline-central revision -m \"add glass\" --lineage journal --dir DIR"
     );
     verb->callback([&context, options] {

@@ -96,7 +96,7 @@ std::string verification_summary(const migration::Verification& result) {
     }
     if (!result.not_run.empty()) {
         text += fmt::format(
-            "the later revisions weren't tested; `--from {}` starts with the next one\n",
+            "the later revisions weren't tested; `--first {}` starts with the next one\n",
             result.not_run.front()
         );
     }
@@ -154,7 +154,7 @@ void refuse_import_guard(const revision::LineageSet& set, const std::string& id)
                 fmt::format(
                     "{} couldn't be imported from Alembic, so it would fail on a real database", id
                 ),
-                "write its SQL and delete the guard, or start at a later revision with --from"
+                "write its SQL and delete the guard, or start at a later revision with --first"
             );
         }
     }
@@ -201,7 +201,7 @@ void verify_migrations(Context& context, const VerifyMigrationsOptions& options)
         throw Error(
             ErrorKind::usage,
             "usage",
-            "--from and --require-snapshots don't apply to journal revisions",
+            "--first and --require-snapshots don't apply to journal revisions",
             "leave them out, or choose another lineage"
         );
     }
@@ -249,7 +249,7 @@ void add_verify_verb(Command& app, Context& context) {
         "Examples:\n"
         "  tapline-central verify-migrations\n"
         "  tapline-central verify-migrations --dir migrations/postgres --json\n"
-        "  tapline-central verify-migrations --dir migrations --from 0017 --require-snapshots\n"
+        "  tapline-central verify-migrations --dir migrations --first 0017 --require-snapshots\n"
         "The scratch database is created on the server of DATABASE_URL, or else on a private one, "
         "and then dropped.\nJournal revisions are tested by tapline-agent, if it is installed."
     );

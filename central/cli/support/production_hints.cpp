@@ -52,7 +52,7 @@ std::string instead_of_stamp(
         "production is migrated by a change: `tapline-central change apply{}`{}",
         revision::directory_option(directory),
         error.code() == "not_at_head"
-            ? "; or name another --head, or compare a file with --from schema.sql"
+            ? "; or name another --head, or compare a file with --from-schema schema.sql"
             : ", with --stamp REVISION if the schema matches that revision already"
     );
 }

@@ -127,8 +127,8 @@ Blocked::Blocked(const Contract& contract, std::vector<Blocker> blockers)
               some(blockers)
           ),
           fmt::format(
-              "nothing was changed. `tapline-central fleet compat {}` shows when the controllers "
-              "are ready. `tapline-central controllers retire NAME --reason WHY` retires a "
+              "nothing was changed. `tapline-central devices compat {}` shows when the controllers "
+              "are ready. `tapline-central devices retire NAME --reason WHY` retires a "
               "controller. To apply only the revisions before {}, name an earlier revision as the "
               "target",
               contract.journal,

@@ -123,7 +123,7 @@ LockedJournal lock_journal(pg::Session& session, const std::string& journal_id) 
             ErrorKind::usage,
             "unknown_journal",
             fmt::format("there is no journal {}", journal_id),
-            "`tapline-central controllers forks --all` and `reconcile --journal` list the journals"
+            "`tapline-central devices forks --all` and `reconcile --journal` list the journals"
         );
     }
     return pg::decode<LockedJournal>(found[0]);
@@ -167,7 +167,7 @@ std::string find_journal_id(pg::Session& session, const std::string& prefix) {
             : fmt::format(
                   "{} journal's id begins with '{}'", found.empty() ? "no" : "more than one", shown
               ),
-        "give the whole id, or at least its first four characters; `controllers forks --all` lists "
+        "give the whole id, or at least its first four characters; `devices forks --all` lists "
         "journals with several epochs, and `reconcile` lists all journals"
     );
 }
@@ -201,7 +201,7 @@ Decided decide_fork(
             ErrorKind::usage,
             "unknown_side",
             fmt::format("journal {} of {} has no such side", journal_id, controller),
-            "`tapline-central controllers forks` shows the side numbers"
+            "`tapline-central devices forks` shows the side numbers"
         );
     }
     Decided decided;

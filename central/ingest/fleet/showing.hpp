@@ -16,7 +16,7 @@ namespace tapline::fleet {
     pg::Session& session, const std::string& controller, const wire::Hello& hello
 );
 
-/// A controller that shows another one's journal: `controllers forks` lists it.
+/// A controller that shows another one's journal: `devices forks` lists it.
 void note_foreign(pg::Session& session, const std::string& controller, const wire::Hello& hello);
 
 }  // namespace tapline::fleet

@@ -83,7 +83,7 @@ Place new_place(pg::Session& session, const ImportOptions& options, const Verifi
         throw refuse(
             "unknown_journal",
             fmt::format("central doesn't know journal {}", id),
-            "give --controller NAME, with the name under which the device is or will be enrolled"
+            "give --device NAME, with the name under which the device is or will be enrolled"
         );
     }
     if (session.exec(find_controller, options.controller).empty()) {
@@ -91,7 +91,7 @@ Place new_place(pg::Session& session, const ImportOptions& options, const Verifi
             ErrorKind::usage,
             "unknown_controller",
             fmt::format("there is no controller {}", options.controller),
-            "`tapline-central controllers list` lists the controllers; `controllers enroll` adds "
+            "`tapline-central devices list` lists the controllers; `devices enroll` adds "
             "one"
         );
     }
@@ -109,7 +109,7 @@ Place find(pg::Session& session, const ImportOptions& options, const Verified& f
         throw refuse(
             "not_yours",
             fmt::format("journal {} belongs to {}", header.journal_id, row.controller),
-            "leave --controller out, or see `tapline-central controllers move`"
+            "leave --device out, or see `tapline-central devices move`"
         );
     }
     if (!row.cursor) {
@@ -126,14 +126,14 @@ Place find(pg::Session& session, const ImportOptions& options, const Verified& f
                 "epoch {} of this journal is closed: another side of its fork was chosen",
                 header.epoch
             ),
-            "`tapline-central controllers forks` shows the details"
+            "`tapline-central devices forks` shows the details"
         );
     }
     if (row.contested) {
         throw refuse(
             "two_alive",
             "two devices report this journal at once",
-            "decide with `tapline-central controllers forks` first"
+            "decide with `tapline-central devices forks` first"
         );
     }
     return {row.controller, true, *row.cursor, settle::stored_hash(row.hash.value)};
@@ -150,7 +150,7 @@ void check_gap(const Place& place, const Verified& file) {
                 place.cursor + 1
             ),
             fmt::format(
-                "at the device: tapline-agent journal export FILE -o OUT --from {}",
+                "at the device: tapline-agent journal export FILE -o OUT --from-seq {}",
                 place.cursor + 1
             )
         );

@@ -133,7 +133,7 @@ void require_correcting_rights(const Store& store) {
             pour.pour_id
         ),
         "put the row back, or finish that repair by hand and record it with `tapline-central "
-        "reconcile --accept`"
+        "reconcile --accept-repair`"
     );
 }
 

@@ -91,7 +91,8 @@ std::string resolve_devices(pg::Session& session, Stage stage) {
                 ErrorKind::usage,
                 "unknown_controller",
                 fmt::format("no active device is named '{}'", printable(name)),
-                "`tapline-central fleet` lists the devices; pending, retired and revoked ones take "
+                "`tapline-central devices` lists the devices; pending, retired and revoked ones "
+                "take "
                 "no part"
             );
         }

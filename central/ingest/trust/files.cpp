@@ -206,7 +206,7 @@ Material init(
             "tls_exists",
             fmt::format("{} already exists and won't be overwritten", paths.key.string()),
             fmt::format(
-                "`tapline-central tls renew --dir {}` makes a new server certificate",
+                "`tapline-central tls renew --tls {}` makes a new server certificate",
                 in_shell_quotes(directory.string())
             )
         );

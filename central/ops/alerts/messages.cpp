@@ -88,9 +88,9 @@ std::string text_of(const std::vector<Item>& items, bool begun, const health::St
         left_out -= group.size();
     }
     if (left_out > 0) {
-        lines.push_back(
-            fmt::format("And {}; see `tapline-central fleet`.", counted(left_out, "other problem"))
-        );
+        lines.push_back(fmt::format(
+            "And {}; see `tapline-central devices`.", counted(left_out, "other problem")
+        ));
     }
     return joined(lines, "\n");
 }

@@ -132,7 +132,7 @@ std::vector<Device> read_devices(pg::Session& session, const std::optional<std::
             ErrorKind::data,
             "too_many_rows",
             "the fleet has more than " + std::to_string(max_devices) + " journals",
-            "use `tapline-central fleet`"
+            "use `tapline-central devices`"
         );
     }
     auto sorted = pg::decode_all<DeviceRow>(rows);

@@ -84,7 +84,7 @@ std::string report_text(const Report& report, const Progress& progress) {
     );
     if (!report.absent.empty()) {
         text += fmt::format(
-            "Not back yet: {}. `tapline-central fleet` shows when they are.\n",
+            "Not back yet: {}. `tapline-central devices` shows when they are.\n",
             first_few(report.absent, max_reported_devices)
         );
     }
@@ -96,7 +96,7 @@ std::string report_text(const Report& report, const Progress& progress) {
     if (!progress.kept_database) {
         text +=
             "A device that enrolled after the backup keeps its pours until you run "
-            "`tapline-central controllers approve NAME`.\n";
+            "`tapline-central devices approve NAME`.\n";
     }
     return text;
 }

@@ -265,7 +265,7 @@ Source open_source(const SourceRequest& request, const fs::path& backups) {
                 request.path.string(),
                 request.id.empty() ? "" : " " + printable(request.id)
             ),
-            "--from takes a local ID.sealed file, a directory of them, or a backup directory"
+            "--source takes a local ID.sealed file, a directory of them, or a backup directory"
         );
     }
     const Candidates older(std::next(chosen), all.end());

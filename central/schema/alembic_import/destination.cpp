@@ -26,7 +26,7 @@ namespace fs = std::filesystem;
         ErrorKind::usage,
         "file_exists",
         fmt::format("{} already exists and has none of this project's revisions", path.string()),
-        "give --to a directory that doesn't exist yet, or that of an earlier import"
+        "give --dir a directory that doesn't exist yet, or that of an earlier import"
     );
 }
 

@@ -51,7 +51,7 @@ std::string read_text(const fs::path& path) {
             ErrorKind::usage,
             "no_alembic_project",
             fmt::format("{} can't be read, or is empty or larger than 64 MiB", path.string()),
-            "name the directory where `alembic` is run, and the ini file with --config FILE"
+            "name the directory where `alembic` is run, and the ini file with --alembic-ini FILE"
         );
     }
     return text;

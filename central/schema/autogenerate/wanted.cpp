@@ -125,7 +125,7 @@ Wanted read_wanted_database(
                 shown_ids(parents)
             ),
             "run `tapline-central upgrade` (`stamp` if the schema matches), name another --head, "
-            "or compare a file with --from schema.sql"
+            "or compare a file with --from-schema schema.sql"
         );
     }
     Wanted wanted =

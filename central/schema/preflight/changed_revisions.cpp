@@ -31,7 +31,7 @@ std::string git_output(const fs::path& directory, const std::vector<std::string>
         ErrorKind::usage,
         "git_history",
         fmt::format("git can't tell what is new in {}: {}", directory.string(), reason),
-        "--since needs git and a clone with the history of the ref and of HEAD; run `git fetch "
+        "--base-ref needs git and a clone with the history of the ref and of HEAD; run `git fetch "
         "--unshallow`, or give actions/checkout `fetch-depth: 0`"
     );
 }

@@ -332,7 +332,7 @@ void TargetLinter::add_target(const std::string& target) {
             ErrorKind::usage,
             "no_directory",
             target + " isn't a directory",
-            "--since chooses the revisions itself; name only their directory"
+            "--base-ref chooses the revisions itself; name only their directory"
         );
     } else if (is_path || fs::is_regular_file(target, unreadable)) {
         add_file(target);

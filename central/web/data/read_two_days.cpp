@@ -12,7 +12,7 @@ namespace tapline::page {
 
 namespace {
 
-// An edit by SQL is no problem once `reconcile --accept` has accepted the row as it is now.
+// An edit by SQL is no problem once `reconcile --accept-repair` has accepted the row as it is now.
 constexpr std::string_view edit_accepted_sql = R"sql(EXISTS (SELECT FROM tapline.accepted_pour a
     WHERE (a.journal_id, a.epoch, a.seq) = (r.journal_id, r.epoch, r.seq)
     AND (coalesce(a.volume_ml, 0), coalesce(a.amount, 0)) = (coalesce(p.ml::int, 0), coalesce(p.amount::numeric, 0))))sql";

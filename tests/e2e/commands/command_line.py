@@ -178,7 +178,7 @@ class CentralVerbs(unittest.TestCase):
             self.assertEqual(shlex.split(self.verb("init", directory)[1].splitlines()[-1])[-2:], ["--dir", directory])
             tls_init = ("tls", "init", "--dir", directory, "--name", "localhost")
             self.assertEqual(self.verb(*tls_init)[0], 0)
-            self.assertIn(f"--dir {shlex.quote(directory)}", self.hint_of(*tls_init, code=3)[1])
+            self.assertIn(f"--tls {shlex.quote(directory)}", self.hint_of(*tls_init, code=3)[1])
 
     def hint_of(self, *arguments, code):
         rc, out, err = self.verb(*arguments, "--json")

@@ -186,7 +186,7 @@ class StatusOverTls(unittest.TestCase):
         self.enroll()
         self.stage.cluster.rows("TRUNCATE tapline.controller, tapline.controller_event CASCADE")
         self.agent.start()
-        self.assertIn("controllers approve bar-1", self.remedy("pending"))
+        self.assertIn("devices approve bar-1", self.remedy("pending"))
 
     @only_long("status_problems.a_pending_approval_fails_the_status")
     def test_a_certificate_that_cannot_be_renewed_fails_the_status(self):

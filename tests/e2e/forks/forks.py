@@ -204,7 +204,7 @@ class Forks(unittest.TestCase):
         self.pour(card, 20)
         agent = self.device(card, new_state, "pi-1", "new").start()
         wait_until(lambda: "not_yours" in agent.log_text(), 30, "the new device is refused")
-        self.assertIn("controllers move JOURNAL", agent.log_text())
+        self.assertIn("devices move JOURNAL", agent.log_text())
         code, forks = self.forks()
         self.assertEqual((code, forks[0]["state"]), (1, "shown_elsewhere"))
         made = stage.verb(

@@ -96,7 +96,7 @@ class BlockedTap(unittest.TestCase):
         agent.stop()
         agent = self.stage.add_agent(self.journal, name="stranger").start()
         wait_until(lambda: self.doctor(agent)["agent_state"]["verdict"] == "fail", 30, "the doctor names it", 0.25)
-        self.assertIn("controllers move", self.doctor(agent)["agent_state"]["what_to_do"])
+        self.assertIn("devices move", self.doctor(agent)["agent_state"]["what_to_do"])
 
     def test_a_program_that_reads_before_it_writes_pours_beside_the_agent(self):
         self.stage.add_agent(self.journal).start()

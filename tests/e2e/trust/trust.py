@@ -292,7 +292,7 @@ class Trust(unittest.TestCase):
         stage.finish_taps()
         agent.start()
         wait_until(lambda: self.status(agent)["state"] == "held", 20, lambda: str(self.status(agent)))
-        self.assertIn("controllers approve bar-1", self.status(agent)["hold_reason"])
+        self.assertIn("devices approve bar-1", self.status(agent)["hold_reason"])
         self.assertEqual(self.post(f"/v1/journals/{JOURNAL}/1/pours", {}, identity=self.identity(state))[:2],
                          (503, "pending"))
         stage.verb("controllers", "approve", "bar-1")

@@ -115,7 +115,7 @@ void refuse_below_minimum(
             ),
             "Nothing was changed. An older agent can't serve this journal: install the newer one "
             "again. To stop using tapline at this bar, retire the controller at central "
-            "(`tapline-central controllers retire`) and let the agent connect to central once more."
+            "(`tapline-central devices retire`) and let the agent connect to central once more."
         );
     }
 }

@@ -173,7 +173,7 @@ void move_devices(
                 ErrorKind::usage,
                 "unknown_controller",
                 "there is no controller " + printable(device),
-                "nothing was changed; `tapline-central controllers list` lists them"
+                "nothing was changed; `tapline-central devices list` lists them"
             );
         }
     }
@@ -345,7 +345,7 @@ Bar rename_bar(
             ErrorKind::refused,
             "bar_exists",
             fmt::format("there is already a bar '{}'", new_name),
-            "to merge two bars, move the devices with `tapline-central controllers bar`; "
+            "to merge two bars, move the devices with `tapline-central devices bar`; "
             "a removed bar keeps its name until you rename it"
         );
     }
@@ -364,7 +364,7 @@ void remove_bar(pg::Session& session, const std::string& name, const std::string
             ErrorKind::refused,
             "bar_has_devices",
             fmt::format("{} still has devices: {}", printable(name), first_few(record.devices, 5)),
-            "retire them, or move them with `tapline-central controllers bar`"
+            "retire them, or move them with `tapline-central devices bar`"
         );
     }
     session.query(log_bar_devices_sql, record.name, "", who);

@@ -40,7 +40,7 @@ inline std::string lock_controller(
             ErrorKind::usage,
             "unknown_controller",
             "there is no controller " + printable(name, 80),
-            "`tapline-central controllers list` lists the controllers"
+            "`tapline-central devices list` lists the controllers"
         );
     }
     return std::string(rows[0].text(0));

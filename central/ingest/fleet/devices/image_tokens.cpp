@@ -98,7 +98,7 @@ void revoke_image_token(pg::Session& session, const std::string& id, const std::
             ErrorKind::usage,
             "unknown_token",
             "no image token has this id",
-            "`tapline-central controllers token list` shows the ids"
+            "`tapline-central devices token list` shows the ids"
         );
     }
     transaction.commit();

@@ -13,8 +13,7 @@ namespace {
 
 constexpr std::chrono::seconds ask_again_pending{60};
 constexpr std::chrono::seconds ask_again_contested{15};
-constexpr const char* new_code =
-    "ask an operator for a new code: tapline-central controllers enroll";
+constexpr const char* new_code = "ask an operator for a new code: tapline-central devices enroll";
 
 wire::Problem refusal(const char* code, const char* title, std::string detail, int status = 403) {
     return wire::make_problem(status, code, title, "wait", std::move(detail));
@@ -50,7 +49,7 @@ wire::Problem code_used_up() {
     return refusal(
         "code_used_up",
         "This token has enrolled as many devices as it may",
-        "ask an operator for a new one: tapline-central controllers token create"
+        "ask an operator for a new one: tapline-central devices token create"
     );
 }
 
@@ -120,7 +119,7 @@ wire::Problem not_chosen(const std::string& journal_id) {
         "An operator chose another device",
         fmt::format(
             "journal {}: keep the file. An operator can admit this device too with "
-            "`tapline-central controllers forks`",
+            "`tapline-central devices forks`",
             journal_id
         ),
         409
@@ -144,7 +143,7 @@ wire::Problem too_many_epochs(const std::string& journal_id) {
 std::string pending_words(const std::string& name) {
     return fmt::format(
         "this device isn't approved yet. An operator can approve it with: tapline-central "
-        "controllers approve {}",
+        "devices approve {}",
         name
     );
 }

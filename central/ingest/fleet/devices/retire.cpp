@@ -52,7 +52,7 @@ void retire_journal(
             ErrorKind::usage,
             "unknown_journal",
             fmt::format("{} has no journal {}", printable(name, 80), printable(journal_id, 80)),
-            "`tapline-central fleet` lists each controller's journals"
+            "`tapline-central devices` lists each controller's journals"
         );
     }
     const std::string why = printable(reason, max_reason_bytes);

@@ -68,7 +68,7 @@ wire::Problem two_alive(const std::string& journal_id) {
     auto made = make_problem(409, "two_alive", "Two devices report this journal at once", "wait");
     made.detail = fmt::format(
         "journal {}: keep the pours. Switch one of the two devices off, or ask an operator to "
-        "choose one with `tapline-central controllers forks`. If both came from an SD card image "
+        "choose one with `tapline-central devices forks`. If both came from an SD card image "
         "that held identity.pem, give one its own name with `sudo tapline-agent enroll URL "
         "--again`",
         journal_id

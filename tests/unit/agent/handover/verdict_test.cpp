@@ -89,14 +89,14 @@ TEST_CASE("A watch shorter than a round and its time-out proves nothing") {
     auto evidence = quiet();
     evidence.watched = 24'999ms;
     CHECK(judge(evidence).verdict == Verdict::unknown);
-    CHECK(has(judge(evidence).what_to_do, "--wait 25"));
+    CHECK(has(judge(evidence).what_to_do, "--timeout 25"));
     evidence.watched = 25s;
     CHECK(judge(evidence).verdict == Verdict::ok);
 
     // Another interval is set: then that counts, unless it was meant to switch the loop off.
     evidence.programs[0].settings.interval = doctor::Variable{"60", "its environment"};
     CHECK(judge(evidence).verdict == Verdict::unknown);
-    CHECK(has(judge(evidence).what_to_do, "--wait 70"));
+    CHECK(has(judge(evidence).what_to_do, "--timeout 70"));
     evidence.programs[0].settings.interval = doctor::Variable{"31536000", "its environment"};
     CHECK(judge(evidence).verdict == Verdict::ok);
 }
