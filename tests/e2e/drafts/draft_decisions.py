@@ -136,7 +136,9 @@ class DraftDecisions(DraftCase):
     @only_long("draft_decisions.a_statement_that_fails_stays_open_despite_the_flag")
     def test_the_trial_stops_after_12_runs_and_says_so(self):
         remaining = self.draft_failing_columns(14)["remaining"]
-        self.assertEqual([each["object"] for each in remaining[12:]], ["the draft"])
+        # The two columns that weren't tried come first, because lint expects them to fail on rows.
+        columns = [f"table mugs column c{number}" for number in (12, 13, *range(12))]
+        self.assertEqual([each["object"] for each in remaining], [*columns, "the draft"])
 
 
 if __name__ == "__main__":

@@ -97,7 +97,7 @@ class DraftPairs(unittest.TestCase):
         before_dump, data = dump(self.cluster.url()), self.shared_data(before, after)
 
         report = json.loads(self.central("revision", "-m", "pair", "--rev-id", "draft", "--json",
-                                         "--from", directory / "wanted.sql", "--accept-proposals"))
+                                         "--from", directory / "wanted.sql", "--accept-proposals", "--no-renames"))
         self.assertTrue(report["proven"], report["remaining"])
         allow_findings(report, self.revisions)
         if report["revisions"]:
