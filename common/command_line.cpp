@@ -49,6 +49,20 @@ Option* Option::duration(std::chrono::milliseconds unit) {
     return type_name("DURATION");
 }
 
+Option* Option::duration() {
+    return type_name("DURATION")->check([](const std::string& text) {
+        static_cast<void>(text.empty() ? 0 : parse_duration_in(std::chrono::seconds(1), text));
+        return "";
+    });
+}
+
+Option* Option::money() {
+    return type_name("MONEY")->check([](const std::string& text) {
+        static_cast<void>(parse_cents(text));
+        return "";
+    });
+}
+
 Option* Option::volume() {
     is_volume_ = true;
     return type_name("VOLUME");

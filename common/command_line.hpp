@@ -55,6 +55,9 @@ class Option {
 
     /// For a whole number of `unit`: it also takes "90s" or "2h". Call it before in_range().
     Option* duration(std::chrono::milliseconds unit);
+    /// For a text, which the command reads itself. A wrong one is refused before any work starts.
+    Option* duration();
+    Option* money();
     /// For a whole number of millilitres: it also takes "50cl" or "0,5l".
     Option* volume();
     /// Both ends are allowed.

@@ -78,4 +78,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The rollout of a journal revision has stopped, because it failed on {{ $labels.device }}."
-          description: tapline-central rollout status shows the cause. Fix it and resume, skip the device, or roll back.
+          description: For the cause, run `tapline-central rollout status`. Fix it and resume, skip the device, or roll back.

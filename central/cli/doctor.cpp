@@ -100,7 +100,7 @@ void add_doctor_command(Command& app, Context& context) {
         "Checks database, replication, rules, certificates, backups, disks and clock.\n"
         "It changes nothing, and also works while the database is down.\n"
         "Example:\n"
-        "  sudo tapline-central doctor\n"
+        "  sudo tapline-central doctor\n  tapline-central doctor forget old-server:8443\n"
         "Exit codes: 0 healthy, 1 a warning, 2 usage, 5 something has failed."
     );
     command->callback([&context, command, tls] {

@@ -410,7 +410,8 @@ void add_token_commands(Command& controllers, Context& context) {
     family->footer(
         "Devices that enrol with such a token wait for `devices approve` (docs/images.md).\n"
         "Example:\n"
-        "  tapline-central devices token create https://central.example:8443 --devices 20"
+        "  tapline-central devices token create https://central.example:8443 --devices 20\n  "
+        "tapline-central devices token revoke 3f9a1c07"
     );
     Command* verb = add_verb(*family, context, "create", "print a tapline.toml with a new token");
     verb->add_option("url", flags->url, "central's address for the devices: https://HOST:PORT")
@@ -481,12 +482,18 @@ void add_controllers_verbs(Command& app, Context& context) {
     verb->add_flag("--all", flags->all, "every waiting device that enrolled with an image token")
         ->excludes(names);
     add_bar_option(*verb, flags->bar);
-    verb->footer("--all skips a device that shares its tap number with another, and then exits 1.");
+    verb->footer(
+        "--all skips a device that shares its tap number with another, and then exits 1.\n  "
+        "tapline-central devices approve bar-3"
+    );
     verb->callback([&context, flags] { approve_controllers(context, *flags); });
 
     verb = add("taps", "set the taps that a device may report for", set_taps);
     add_taps(*verb, *flags);
-    verb->footer("Without --tap the device may report for every tap.");
+    verb->footer(
+        "Without --tap the device may report for every tap.\n  tapline-central devices taps bar-3 "
+        "--tap 3"
+    );
 
     add_token_commands(*family, context);
     add_assign_bar_command(*family, context);

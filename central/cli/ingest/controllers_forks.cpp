@@ -220,14 +220,15 @@ void add_forks_verbs(Command& family, Context& context) {
     verb->callback([&context, flags] { grant_epoch(context, *flags); });
 
     const auto moved = std::make_shared<ForkFlags>();
-    verb = add_verb(family, context, "move", "assign a journal to another controller");
+    verb = add_verb(family, context, "move", "assign a journal to another device");
     add_journal(*verb, *moved);
     verb->add_option(
-            "--device,--to", moved->to, "the controller that has the journal's SD card now"
+            "--device,--to", moved->to, "the device that has the journal's SD card now"
     )
         ->required()
         ->type_name("NAME");
     add_reason_option(*verb, moved->reason);
+    verb->footer("Example:\n  tapline-central devices move cb2b33fe --device bar-4 --reason 'new Pi'");
     verb->callback([&context, moved] { move(context, *moved); });
 }
 

@@ -170,13 +170,13 @@ void add_open(Command& family, Context& context) {
         ->type_name("WHY")
         ->required();
     verb->add_option("--for", options->length, "time until the hold ends by itself: 90s, 30m, 2h")
-        ->type_name("DURATION");
+        ->duration();
     verb->add_option(
             "--spread",
             options->spread,
             "period over which journals resume afterwards; the default depends on their number"
     )
-        ->type_name("DURATION");
+        ->duration();
     verb->add_option(
         "--freeze-role", options->freeze_role, "make this role read-only here and end its sessions"
     );

@@ -231,12 +231,12 @@ void add_pours_list(Command& family, Context& context) {
         ->excludes("--day");
     add_pours_zone_option(command, options->zone);
     add_nonblank_option(command, "--amount", options->amount, "exactly this amount, such as 86.40")
-        ->type_name("MONEY");
+        ->money();
     add_nonblank_option(command, "--min-amount", options->min_amount, "at least this amount")
-        ->type_name("MONEY")
+        ->money()
         ->excludes("--amount");
     add_nonblank_option(command, "--max-amount", options->max_amount, "at most this amount")
-        ->type_name("MONEY")
+        ->money()
         ->excludes("--amount");
     command.add_option("--flag", options->flags, "any of these flags, such as overdrawn")
         ->delimiter(',');
@@ -327,7 +327,7 @@ void add_pours_amend(Command& family, Context& context) {
         ->volume()
         ->in_range(std::int64_t{0}, max_volume_ml);
     add_nonblank_option(command, "--amount", options->amount, "what it costs, such as 4.50")
-        ->type_name("MONEY");
+        ->money();
     add_pour_correction_options(command, context, options);
 }
 

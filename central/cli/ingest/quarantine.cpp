@@ -366,8 +366,7 @@ void add_resolve_command(Command& family, Context& context) {
         ->check([](const std::string& text) {
             return trimmed(text).empty() ? "must not be blank" : "";
         });
-    verb->add_option("--price", options->price, "the price per litre, such as 9.50")
-        ->type_name("MONEY");
+    verb->add_option("--price", options->price, "the price per litre, such as 9.50")->money();
     verb->add_option(
             "--candidate", options->candidate, "a candidate's number from `quarantine show`"
     )

@@ -216,7 +216,7 @@ void add_rollout_wait_options(Command& command, RolloutOptions& options) {
     const Option* wait =
         command.add_flag("--wait", options.wait, "wait for the stage; exit 1 unless it completes");
     command.add_option("--timeout", options.timeout, "how long to wait (10m)")
-        ->type_name("DURATION")
+        ->duration()
         ->needs(wait);
 }
 

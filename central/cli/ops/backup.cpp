@@ -57,7 +57,8 @@ void add_backup_verbs(Command& app, Context& context) {
     family->require_subcommand();
     family->footer(
         "Examples:\n"
-        "  tapline-central backup take\n"
+        "  tapline-central backup take\n  tapline-central backup verify 20261218T030000-3f9a1c07\n "
+        " tapline-central backup unseal /mnt/copy/backup.sealed --recovery-key recovery.key\n"
         "  tapline-central backup list\n"
         "With another tool:\n"
         "  tapline-central backup begin --note 'nightly'\n"

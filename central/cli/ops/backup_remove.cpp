@@ -112,7 +112,13 @@ std::vector<std::string> remove_expired(
 
 void add_backup_remove(Command& family, Context& context) {
     const auto options = std::make_shared<RemoveOptions>();
-    Command* verb = add_verb(family, context, "remove", "delete backups that nothing needs");
+    Command* verb = add_verb(
+        family,
+        context,
+        "remove",
+        "delete backups that nothing needs",
+        "Example:\n  tapline-central backup remove 20261218T030000-3f9a1c07"
+    );
     options->common.add_directory_to(*verb);
     verb->add_option("id", options->ids, "ids from `backup list`")->required();
     verb->add_flag("--lose-rollback", options->lose_rollback, "even if a change took them");

@@ -109,7 +109,7 @@ void MigrationFlags::add_to(Command& verb) {
         ->duration(std::chrono::seconds(1))
         ->in_range(1, 3'600);
     verb.add_option("--monitor,--watch", watch, "monitor this long before the change is closed")
-        ->type_name("DURATION");
+        ->duration();
     verb.add_option(
             "--despite",
             migration.despite,

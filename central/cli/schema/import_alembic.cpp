@@ -155,7 +155,7 @@ void add_import_verb(Command& app, Context& context) {
         ->required()
         ->type_name("DIR");
     Option* to = verb->add_option(
-        "--dir,--to", options->to, "a new directory, or that of an earlier import"
+        "--dir,--to", options->to, "a new directory for the revisions, or that of an earlier import"
     );
     Option* checked = verb->add_option(
         "--verify,--check", options->check, "only verify the files in this directory"

@@ -436,7 +436,7 @@ void add_rekey_write_options(Command& verb, RekeyOptions& options) {
             ->excludes(in_place);
     add_rekey_promotion(verb, options)->excludes(contract);
     verb.add_option("--quiet", options.quiet, "how long the old columns must have been unused")
-        ->type_name("DURATION")
+        ->duration()
         ->needs(contract);
     verb.add_option(
             "--ignore",
@@ -502,7 +502,7 @@ void add_rekey_commands(Command& app, Context& context) {
             options->listen,
             "watch this long for reads of old columns, then report"
         )
-        ->type_name("DURATION");
+        ->duration();
     add("verify", "check rows, maps, keys, indexes and functions", "--json", &Rekey::verify);
     add_rekey_repair_options(
         add("repair",

@@ -143,7 +143,8 @@ void add_people_verbs(Command& app, Context& context) {
     family->require_subcommand();
     family->footer(
         "Passwords are asked for, or read from standard input. Examples:\n"
-        "  tapline-central people add anna --role approve\n  tapline-central people role anna "
+        "  tapline-central people add anna --role approve\n  tapline-central people password "
+        "anna\n  tapline-central people remove anna\n  tapline-central people role anna "
         "settle"
     );
     const auto flags = std::make_shared<PeopleFlags>();
