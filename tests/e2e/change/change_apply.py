@@ -35,6 +35,17 @@ class Apply(ChangeCase):
     def events(self):
         return [event["event"] for event in self.good("change", "report")["events"]]
 
+    def test_taplines_own_revisions_need_no_directory_after_one_of_the_bar(self):
+        self.commit_with_snapshot(aaaa=revision("aaaa", BASE, INDEX, DROP_INDEX))
+        self.good("environment", "dev", "--confirm", WORD)
+        self.good("downgrade", "-1", "--lineage", "tapline")
+        self.good("environment", "production")
+        self.expect(0, "closed", "--dir", self.files, "--to", "aaaa")
+        self.commit(bbbb=revision("bbbb", "aaaa", DROP_INDEX, INDEX))
+        self.expect(0, "closed")
+        self.assertEqual([each["at_head"] for each in self.good("current", "--dir", self.files)["lineages"]],
+                         [False, True])
+
     @begins_with(ChangeCase.is_backed_up)
     def test_statements_share_the_lock_limit_in_the_run(self):
         self.commit_with_snapshot(aaaa=revision("aaaa", BASE, INDEX + SLEEP_IF_ASKED * 2, DROP_INDEX))

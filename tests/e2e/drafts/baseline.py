@@ -7,6 +7,7 @@ import unittest
 from lab.drafts import DraftCase
 from lab.existing_bar import BASELINE
 from lab.long_run import only_long
+from lab.programs import must
 
 EVERY_KIND = pathlib.Path(__file__).parents[2] / "pg/schema/catalog/rich_schema.sql"
 
@@ -28,6 +29,13 @@ class Baseline(DraftCase):
         self.central("stamp", report["id"])
         self.central("upgrade")
         self.assertEqual(self.cluster.one("SELECT count(*) FROM tapline.receipt"), 0)
+
+    def test_after_a_stamp_an_upgrade_does_not_blame_alembic(self):
+        self.cluster.rows("CREATE TABLE mugs ()")
+        self.central("baseline")
+        self.central("revision", "-m", "lids", "--irreversible", "test", "--sql", "-", stdin="CREATE TABLE lids ();")
+        done = must("tapline-central", ["upgrade", "--dir", self.revisions], env={"DATABASE_URL": self.cluster.url()})
+        self.assertNotIn("Alembic", done.stderr)
 
     def test_another_owner_and_a_view_that_needs_rows_are_no_obstacle(self):
         self.cluster.rows("CREATE ROLE tenant SUPERUSER; SET ROLE tenant; CREATE TABLE mugs AS SELECT 1 AS ml;"

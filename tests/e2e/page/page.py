@@ -34,7 +34,7 @@ class Overview(PageCase):
         needs = site.get("/").needs()
         expected = {
             "silent": "pi-3 is silent. Critical Old Town.*20 h ago.*tapline-agent doctor",
-            "fork": "pi-44.*Critical Невский.*5 h ago.*tapline-central controllers forks",
+            "fork": "pi-44.*Critical Невский.*5 h ago.*tapline-central devices forks",
             "quarantine": "quarantine: 3 – The guest's card is not known.*Add the card",
             "backup": "Warning.*3 days ago.*tapline-central backup take",
             "keg_empty": "Tap 12 is empty.*Old Town.*Change the keg",

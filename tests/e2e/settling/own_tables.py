@@ -177,7 +177,7 @@ class OwnTables(unittest.TestCase):
         self.assertIn("8C5EFC0C", self.shell("tapline-central quarantine resolve 2 --guest 8C5EFC0C --reason treat"))
         self.shell("tapline-central quarantine retry --code settle_error/null_fact")
         self.assertEqual(self.cluster.rows(SOLD)[0][0], 3 * POURS - 1)
-        self.assertIn(f"{agent.name} also uses tap 1", self.shell("tapline-central controllers taps again --tap 1"))
+        self.assertIn(f"{agent.name} also uses tap 1", self.shell("tapline-central devices taps again --tap 1"))
 
     def test_the_web_page_shows_their_kegs_and_sales_as_a_role_of_its_own(self):
         self.connect_by_the_page()

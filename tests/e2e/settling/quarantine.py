@@ -57,9 +57,9 @@ class Quarantine(unittest.TestCase):
         shown = self.stage.verb("quarantine", "show", "1")
         self.assertEqual([(each["number"], each["guest"], each["amount"]) for each in shown["candidates"]],
                          [(1, "Guest 0 A", "112.50"), (2, "Guest 1 A", "112.50")])
-        self.assertIn(f"2. Guest 1 A ({self.guests[1]}) pays 112.50 for Beer 0", self.resolve(1, code=5))
+        self.assertIn("2. Guest 1 A pays 112.50 for Beer 0", self.resolve(1, code=5))
         self.assertIn("has 2 candidates", self.resolve(1, "--candidate", "3", code=2))
-        self.assertIn("6 guests have that name", self.resolve(1, "--guest", "guest", code=2))
+        self.assertIn("6 guests match", self.resolve(1, "--guest", "guest", code=2))
         self.assertIn("unknown_guest", self.resolve(1, "--guest", "nobody", code=5))
         self.resolve(1, "--guest", "", code=2)
         self.resolve(1, "--price", "9.999", code=2)
@@ -70,7 +70,7 @@ class Quarantine(unittest.TestCase):
         self.resolve(1, "--candidate", "1", code=3)
         self.resolve(2, "--guest", "guest 4", "--price", "10")
         self.assertIn("write-off", self.central("quarantine", "dismiss", "3", *WHY, code=3))
-        self.assertIn("250 ml were deducted from Beer 0", self.central("quarantine", "write-off", "3", *WHY))
+        self.assertIn("250 ml are deducted from Beer 0", self.central("quarantine", "write-off", "3", *WHY))
         self.assertEqual(self.charges(), [(self.guests[0], "112.50"), (self.guests[4], "2.50")])
         self.assertEqual(self.central("quarantine", "list"), "No pours are waiting.\n")
         self.central("reconcile")
@@ -91,7 +91,7 @@ class Quarantine(unittest.TestCase):
         self.hand_card_to(self.guests[1])
         self.assertEqual((self.resolve_at_terminal(b"\n"), self.charges()), (3, []))
         self.assertEqual(self.resolve_at_terminal(b"y\n"), 0)
-        self.assertRegex(self.resolve(2, "--card", CARD), "This charges 112.50 to Guest 0 A .* belongs to Guest 1 A")
+        self.assertRegex(self.resolve(2, "--card", CARD), "This charges 112.50 to Guest 0 A, .* belongs to Guest 1 A")
         self.assertEqual(self.charges(), [(self.guests[0], "112.50")] * 2)
 
     def test_a_shared_tap_number_and_a_wrong_clock_are_pointed_out(self):

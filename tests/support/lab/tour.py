@@ -73,6 +73,7 @@ class Tour(PageCase):
             "heads", "bases", "branches", "history -v", "show left", "lint left", "upgrade right --dry-run",
             "merge left right -m both --rev-id both", "snapshot --lineage app", "verify-migrations --lineage app",
             "upgrade right --lineage app", "fleet compat j0001", "downgrade 0001_m1_baseline --lineage app")))
+        pathlib.Path("tapline-project.toml").unlink(missing_ok=True)
         Project(self.stage.path("project"), [("first", None, "first", None, None, "    pass", "    pass")])
         pathlib.Path("rules.sql").write_text("-- Rules: mine\n-- Based On: bar_0001\n-- Needs: guests.last_name\n")
         self.run_central("import-alembic project --config project/alembic.ini --to imported --no-verify",

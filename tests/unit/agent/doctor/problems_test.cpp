@@ -14,7 +14,7 @@ TEST_CASE("Each code is in the catalogue once") {
 }
 
 TEST_CASE("A remedy quotes its subject, and an unknown code is a warning without a remedy") {
-    CHECK(problem_command("pending", "a; {}") == "tapline-central controllers approve 'a; {}'");
+    CHECK(problem_command("pending", "a; {}") == "tapline-central devices approve 'a; {}'");
     CHECK(problem_remedy("from_a_newer_agent").empty());
     CHECK(problem_severity("from_a_newer_agent") == ProblemSeverity::warning);
 }

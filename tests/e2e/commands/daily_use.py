@@ -1,0 +1,125 @@
+"""An operator's and a developer's ordinary day, with as few flags as the help promises."""
+# ctest: quick
+
+import contextlib
+import os
+import pathlib
+import pty
+import re
+import shlex
+import subprocess
+import unittest
+
+from lab.books_case import BooksCase
+from lab.programs import clean_environment, must, program, run_command
+
+NICKNAME = "-- tapline: upgrade\nALTER TABLE guests ADD nickname text;\n" \
+           "-- tapline: downgrade\nALTER TABLE guests DROP nickname;\n"
+
+
+class DailyUse(BooksCase):
+    def setUp(self):
+        super().setUp()
+        self.enterContext(contextlib.chdir(self.stage.directory))
+        pathlib.Path("database_url").write_text(self.stage.database_url + "\n")
+        pathlib.Path("daily.toml").write_text(f'[backup]\ndir = "{self.stage.path("backups")}"\n'
+                                              f'[change]\ndir = "{self.stage.path("changes")}"\n')
+        self.env = {"TAPLINE_CENTRAL_CONFIG": self.stage.path("daily.toml")}
+
+    def type(self, line, code=0, stdin=None):
+        done = run_command("tapline-central", shlex.split(line), env=self.env, stdin=stdin)
+        self.assertEqual(done.returncode, code, f"{line}: {done.stdout}{done.stderr}")
+        return done.stdout + done.stderr
+
+    def at_terminal(self, line, answer="", code=0):
+        keyboard, terminal = (self.enterContext(open(end, "r+b", buffering=0)) for end in pty.openpty())
+        keyboard.write(answer.encode() + b"\n")
+        done = subprocess.run([program("tapline-central"), *shlex.split(line)], stdin=terminal, stdout=terminal,
+                              stderr=terminal, timeout=60, check=False,
+                              env=clean_environment({**self.env, "TERM": "xterm", "NO_COLOR": ""}))
+        terminal.close()
+        screen = b""
+        with contextlib.suppress(OSError):
+            while chunk := keyboard.read(4096):
+                screen += chunk
+        self.assertEqual(done.returncode, code, screen)
+        return screen.decode()
+
+    def test_alembics_drill_needs_no_flags_in_any_folder_of_the_project(self):
+        self.type("init migrations")
+        self.type("revision -m nickname --rev-id nick --upgrade-sql -", stdin=NICKNAME)
+        with contextlib.chdir("migrations/app"):
+            self.assertIn("1 pending: nick", self.type("current"))
+            for line, version in (("upgrade", "nick"), ("downgrade -1", "0001_m1_baseline"), ("upgrade", "nick")):
+                self.type(line)
+                self.assertEqual(self.one("SELECT version_num FROM alembic_version"), version)
+        os.remove("tapline-project.toml")
+        forgotten = self.type("upgrade", code=3)
+        self.assertNotIn("stamp", forgotten)
+        self.type(re.search("`tapline-central (init .*?)`", forgotten)[1])
+        self.assertIn("nick (head)", self.type("upgrade"))
+        if os.geteuid() == 0:
+            os.chmod(".", 0o1777)
+            os.chown("tapline-project.toml", 54321, -1)
+            self.assertIn("ignores the revisions", self.type("heads"))
+
+    def test_status_leads_to_a_waiting_pour_and_hides_no_unread_part(self):
+        device = self.one("SELECT name FROM tapline.controller")
+        self.type("bars set Süd")
+        self.type("bars set Harbour")
+        self.type(f"devices bar SÜD {device} --since always")
+        self.assertEqual(self.one("SELECT bar FROM tapline.controller"), "Süd")
+        self.pour("0BADCA4D")
+        self.drain()
+        self.assertRegex(self.at_terminal("status", code=5), r"(?s)^\s*\x1b\[1;31m.*1 of 1 online.*1 pour waits")
+        advice = re.search("tapline-central (quarantine resolve .*)", self.type("quarantine show 1"))[1]
+        self.type(advice.replace("UID", shlex.quote(self.cards[0])) + " --volume 0500")
+        for bar, volume_ml in (("süd", 500), ("harbour", 0)):
+            self.assertEqual(self.central("status", "--bar", bar, code=1)["today"]["charged_ml"], volume_ml)
+            self.assertEqual(device in self.type(f"devices --bar {bar}"), volume_ml > 0)
+        self.assertRegex(self.type(f"devices show {device}"), r" and online.\n  Bar +Süd")
+        with contextlib.closing(self.stage.cluster.connect()) as migration:
+            migration.cursor().execute("BEGIN; LOCK tapline.backup")
+            self.assertRegex(self.type("status", code=1), "Last backup +couldn't be read")
+
+    def test_days_and_names_mean_the_same_everywhere(self):
+        self.pour(self.cards[0])
+        self.drain()
+        for line in ("pours list --day", "pours list --from", "takings --day", "reconcile --day"):
+            self.assertEqual(self.type(f"{line} 3.2.2026"), self.type(f"{line} 2026-02-03"))
+            self.type(f"{line} yesterday")
+            self.assertIn("ambiguous", self.type(f"{line} 03/02/2026", code=2))
+        self.assertIn("Guest 0", self.type("pours list --guest 'a, guest 0' --from 'yesterday 21:30'"))
+        self.assertIn(self.guests[0], self.type("reconcile --guest 'A, Guest 0'"))
+
+    def test_what_is_final_is_shown_first_and_needs_a_yes(self):
+        device = self.one("SELECT name FROM tapline.controller")
+        self.pour("0BADCA4D")
+        self.drain()
+        self.rows("UPDATE guests SET balance = 0 WHERE guest_id = %s", (self.guests[1],))
+        self.type("reconcile --accept-repair --reason test")
+        self.assertIn(self.guests[1], self.at_terminal("erase --guest 'A, Guest 1' --reason test", code=3))
+        self.assertNotIn(self.guests[1], self.run_central("erase", "--guest", "Guest 1", "--dry-run").stdout)
+        self.rows("INSERT INTO tapline.controller (name, status) VALUES ('spare', 'active')")
+        statuses = "SELECT array_agg(status ORDER BY name) FROM tapline.controller"
+        for line, state in (("quarantine write-off 1", "SELECT state FROM tapline.quarantine"),
+                            ("devices retire spare", statuses), (f"devices revoke {device}", statuses)):
+            before = self.one(state)
+            self.assertIn("would", self.type(f"{line} --reason test --dry-run"))
+            self.assertIn("would", self.at_terminal(f"{line} --reason test", "n", code=3))
+            self.assertEqual(self.one(state), before)
+            self.at_terminal(f"{line} --reason test --yes")
+            self.assertNotEqual(self.one(state), before)
+        must("tapline-agent", ["journal", "export", self.journal, "--all", "-o", "pours.jsonl"])
+        self.assertIn("is revoked", self.at_terminal("import pours.jsonl", code=3))
+
+    def test_new_rules_may_be_based_on_stored_ones(self):
+        self.rows("ALTER TABLE pours ADD glass text, ADD foam integer;"
+                  "INSERT INTO tapline.settling_rules (name, body) VALUES ('glass', %s)",
+                  ("-- Rules: glass\n-- Based On: bar_0001\n-- Added Column: glass\n",))
+        pathlib.Path("foam.sql").write_text("-- Rules: foam\n-- Based On: glass\n-- Added Column: foam\n")
+        self.assertIn("the rules foam settled", self.type("rules check foam.sql"))
+
+
+if __name__ == "__main__":
+    unittest.main()
