@@ -1,4 +1,5 @@
 // reconcile: money and beer against what made them, journals against their receipts.
+#include <cstdlib>
 #include <iostream>
 #include <memory>
 #include <optional>
@@ -114,15 +115,12 @@ reconcile::ReportRequest to_request(const ReconcileOptions& options) {
     return request;
 }
 
-/// Unlike other money, this option has always taken fractions of a cent.
+/// Unlike other money, this option has always taken any decimal number, such as 9.505.
 std::string read_past_price(const std::string& text) {
-    const auto point = text.find('.');
-    const auto cents_end =
-        point == std::string::npos ? text.size() : std::min(text.size(), point + 3);
-    if (text.find_first_not_of("0123456789", cents_end) != std::string::npos) {
-        return settle::money_text(parse_cents(text));
-    }
-    return settle::money_text(parse_cents(text.substr(0, cents_end))) + text.substr(cents_end);
+    char* end = nullptr;
+    const double price = std::strtod(text.c_str(), &end);
+    const bool is_number = !text.empty() && *end == '\0' && price >= 0 && price < 1e8;
+    return is_number ? text : settle::money_text(parse_cents(text));
 }
 
 void correct_prices(Context& context, const ReconcileOptions& options) {

@@ -50,17 +50,23 @@ bool is_iso_date(std::string_view text) {
         .ok();
 }
 
+/// Such as 03/02/2026 and 30.12.26, which PostgreSQL would read as a day of 2030.
+bool is_ambiguous_date(std::string_view text) {
+    const std::string date = split_at(with_iso_date(text), ' ').front();
+    const auto mark = date.find_first_of("./-");
+    return mark < 4 && std::ranges::count(date, date[mark]) == 2 &&
+           is_digits(date.substr(mark + 1, 1));
+}
+
 [[noreturn]] void throw_bad_day(std::string_view text) {
-    const bool is_ambiguous =
-        std::ranges::count(text, '/') == 2 || std::ranges::count(with_iso_date(text), '.') == 2;
     throw Error(
         ErrorKind::usage,
         "bad_day",
         fmt::format(
             "'{}' {}",
             printable(std::string(text), 40),
-            is_ambiguous ? "is ambiguous: the order of day, month and year isn't clear"
-                         : "isn't a valid day"
+            is_ambiguous_date(text) ? "is ambiguous: the order of day, month and year isn't clear"
+                                    : "isn't a valid day"
         ),
         "write it as 2026-11-20, 20.11.2026, today, yesterday or 'last friday'"
     );
@@ -92,6 +98,9 @@ TimeRange parse_day(pg::Session& session, std::string_view text) {
 }
 
 std::string with_calendar_date(pg::Session& session, std::string_view text) {
+    if (is_ambiguous_date(text)) {
+        throw_bad_day(text);
+    }
     std::string typed = with_iso_date(text);
     const std::string name = typed.substr(0, typed.find_first_of("0123456789"));
     // PostgreSQL ignores a weekday before a date.

@@ -151,6 +151,16 @@ std::vector<MispricedPour> find_mispriced(
         if (!price->from.empty()) {
             from = with_utc_offset(books.session(), price->from);
         }
+        if (books.session()
+                .query("SELECT $1::timestamptz > $2::timestamptz IS TRUE", from, until)[0]
+                .boolean(0)) {
+            throw Error(
+                ErrorKind::usage,
+                "bad_period",
+                "the price ends before it begins",
+                "--until must be later than --from"
+            );
+        }
     }
     const bool has_intervals = books.session().run(has_intervals_sql)[0].boolean(0);
     std::string sql(has_intervals ? with_intervals_sql : without_intervals_sql);

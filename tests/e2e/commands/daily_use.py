@@ -89,6 +89,9 @@ class DailyUse(BooksCase):
             self.assertEqual(self.type(f"{line} 3.2.2026"), self.type(f"{line} 2026-02-03"))
             self.type(f"{line} yesterday")
             self.assertIn("ambiguous", self.type(f"{line} 03/02/2026", code=2))
+        past_price = "reconcile --correct --beverage 'Beer 0' --price 9,50 --until 3.2.2026 --from"
+        self.assertIn("ambiguous", self.type(f"{past_price} 30.12.25", code=2))
+        self.assertIn("ends before", self.type(f"{past_price} 4.2.2026", code=2))
         self.assertIn("Guest 0", self.type("pours list --guest 'a, guest 0' --from 'yesterday 21:30'"))
         self.assertIn(self.guests[0], self.type("reconcile --guest 'A, Guest 0'"))
 
