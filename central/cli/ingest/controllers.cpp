@@ -433,7 +433,14 @@ void add_token_commands(Command& controllers, Context& context) {
 
     verb = add_verb(*family, context, "revoke", "let no more devices enrol with a token");
     verb->add_option("id", flags->token_id, "the id that `token list` shows")->required();
-    verb->callback([&context, flags] { revoke_token(context, flags->token_id); });
+    flags->add_to(*verb);
+    verb->callback([&context, flags] {
+        if (flags->allows(context, [] {
+                return "SD cards with this token could never enrol.\n";
+            })) {
+            revoke_token(context, flags->token_id);
+        }
+    });
 }
 
 }  // namespace
@@ -459,12 +466,10 @@ void add_controllers_verbs(Command& app, Context& context) {
         *add("enroll", "add a Pi: print its token, and the command to run on it", enroll), *flags
     );
     Command* verb = add("revoke", "revoke a device's access", revoke_controller);
-    add_reason_option(*verb, flags->reason);
-    flags->add_to(*verb);
+    flags->add_to(*verb, add_reason_option(*verb, flags->reason));
 
     verb = add("retire", "retire a device permanently", retire);
-    add_reason_option(*verb, flags->reason);
-    flags->add_to(*verb);
+    flags->add_to(*verb, add_reason_option(*verb, flags->reason));
     verb->add_option(
             "--journal", flags->journal, "retire only this journal, after its SD card was replaced"
     )

@@ -3,11 +3,13 @@
 
 #include <fmt/format.h>
 
+#include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/fleet/forks.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
 #include "common/json_mapping.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::fleet {
 
@@ -21,7 +23,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-struct ForkFlags {
+struct ForkFlags : Confirmation {
     bool all = false;
     std::string journal;
     std::vector<std::int64_t> sides;
@@ -147,6 +149,20 @@ void print_forks(Context& context, const ForkFlags& flags) {
 void grant_epoch(const Context& context, const ForkFlags& flags) {
     pg::Session session(context.connect_options());
     const auto journal = fleet::find_journal_id(session, flags.journal);
+    const auto effect = [&] {
+        std::string text;
+        for (const auto& fork : fleet::list_forks(session, false)) {
+            for (const auto& side : fork.sides) {
+                const char* fate =
+                    has_item(flags.sides, side.id) ? "would be charged:\n" : "would be refused:\n";
+                text += fork.journal_id == journal ? fate + side_text(side) : "";
+            }
+        }
+        return text;
+    };
+    if (!flags.allows(context, effect)) {
+        return;
+    }
     const auto decided =
         fleet::decide_fork(session, journal, flags.sides, flags.reason, revision::who());
     print(
@@ -211,7 +227,7 @@ void add_forks_verbs(Command& family, Context& context) {
     verb->add_option("--side", flags->sides, "a side's number from `devices forks`; repeatable")
         ->required()
         ->type_name("N");
-    add_reason_option(*verb, flags->reason);
+    flags->add_to(*verb, add_reason_option(*verb, flags->reason));
     verb->footer(
         "Each side that you choose continues in its own epoch (a separate part of the journal's "
         "history). The other sides are refused; they keep their pours, and "
@@ -222,13 +238,13 @@ void add_forks_verbs(Command& family, Context& context) {
     const auto moved = std::make_shared<ForkFlags>();
     verb = add_verb(family, context, "move", "assign a journal to another device");
     add_journal(*verb, *moved);
-    verb->add_option(
-            "--device,--to", moved->to, "the device that has the journal's SD card now"
-    )
+    verb->add_option("--device,--to", moved->to, "the device that has the journal's SD card now")
         ->required()
         ->type_name("NAME");
     add_reason_option(*verb, moved->reason);
-    verb->footer("Example:\n  tapline-central devices move cb2b33fe --device bar-4 --reason 'new Pi'");
+    verb->footer(
+        "Example:\n  tapline-central devices move cb2b33fe --device bar-4 --reason 'new Pi'"
+    );
     verb->callback([&context, moved] { move(context, *moved); });
 }
 

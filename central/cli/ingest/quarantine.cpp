@@ -55,7 +55,7 @@ struct QuarantineOptions : Confirmation {
 settle::OperatorWord word_of(const Context& context, const QuarantineOptions& options) {
     settle::OperatorWord word;
     word.who = operator_name();
-    word.reason = printable(options.reason, 1'000);
+    word.reason = options.dry_run ? "preview" : printable(options.reason, 1'000);
     word.price_from_journal = context.settings().price_from_journal;
     word.guess_uncertain = context.settings().guess_uncertain;
     return word;
@@ -273,7 +273,10 @@ void leave_uncharged(Context& context, const QuarantineOptions& options, bool is
                             : settle::dismiss_quarantined(session, options.id, word);
     };
     options.require(context, [&] {
-        return QuarantinePrinter(session, {}).result_text(decide(true), true) + "This is final.\n";
+        const QuarantinePrinter printer(session, word);
+        const std::string effect = printer.result_text(decide(true), true);
+        return printer.list_text({settle::find_quarantined(session, options.id)}) + effect +
+               "This is final.\n";
     });
     print_results(context, session, {decide(options.dry_run)}, options.dry_run);
 }
@@ -336,7 +339,7 @@ void add_pour_value_options(Command& command, QuarantineOptions& options) {
         ->in_range(std::int64_t{0}, max_volume_ml);
     command.add_option("--keg", options.instead.keg_id, "the keg's key in its table")
         ->type_name("KEY");
-    add_reason_option(command, options.reason);
+    options.add_to(command, add_reason_option(command, options.reason));
 }
 
 void add_resolve_command(Command& family, Context& context) {
@@ -380,7 +383,6 @@ void add_resolve_command(Command& family, Context& context) {
         options->instead.separate,
         "charge in full: what staff booked by hand was other beer"
     );
-    options->add_to(*verb);
     verb->callback([&context, options] { resolve(context, *options); });
 }
 
@@ -396,7 +398,6 @@ void add_write_off_commands(Command& family, Context& context) {
         "  tapline-central quarantine write-off 18 --volume 0 --reason 'only water flowed'"
     );
     add_pour_value_options(*verb, *options);
-    options->add_to(*verb);
     verb->callback([&context, options] { leave_uncharged(context, *options, true); });
 
     const auto dismissed = std::make_shared<QuarantineOptions>();
@@ -408,8 +409,7 @@ void add_write_off_commands(Command& family, Context& context) {
         "Example:\n  tapline-central quarantine dismiss 17 --reason 'cleaning water'"
     );
     verb->add_option("id", dismissed->id, "a pour's id from `quarantine list`")->required();
-    add_reason_option(*verb, dismissed->reason);
-    dismissed->add_to(*verb);
+    dismissed->add_to(*verb, add_reason_option(*verb, dismissed->reason));
     verb->callback([&context, dismissed] { leave_uncharged(context, *dismissed, false); });
 }
 

@@ -10,6 +10,7 @@
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/change_charges.hpp"
 #include "central/cli/ingest/reconcile_output.hpp"
+#include "central/cli/support/confirm.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/settling_rules/choose.hpp"
@@ -17,6 +18,7 @@
 #include "central/ingest/pours/names.hpp"
 #include "central/ingest/reconcile/accept.hpp"
 #include "central/ingest/reconcile/correct.hpp"
+#include "central/ingest/settle/core/decide.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/plan/record_sync.hpp"
 #include "central/schema/revision/ledger.hpp"
@@ -35,7 +37,7 @@ namespace {
 
 using reconcile::Scope;
 
-struct ReconcileOptions {
+struct ReconcileOptions : Confirmation {
     std::string guest;
     std::string keg;
     std::string journal;
@@ -129,7 +131,7 @@ void correct_prices(Context& context, const ReconcileOptions& options) {
     const auto price =
         options.price.per_liter.empty() ? std::nullopt : std::optional(options.price);
     const auto pours = reconcile::find_mispriced(books, parse_id_filter(options.guest), price);
-    const bool book = !pours.empty() && !options.reason.empty();
+    const bool book = !pours.empty() && !options.reason.empty() && !options.dry_run;
     if (book) {
         reconcile::book_differences(
             books, pours, revision::who(), printable(options.reason, 1'000)
@@ -163,7 +165,7 @@ void correct_change(Context& context, const ReconcileOptions& options) {
     const auto charges =
         change::find_change_charges(session, record, parse_id_filter(options.guest));
     const auto& pours = charges.correctable;
-    const bool book = !pours.empty() && !options.reason.empty();
+    const bool book = !pours.empty() && !options.reason.empty() && !options.dry_run;
     std::string text = change_charges_text(record.id(), charges, options.request.limit);
     if (book) {
         reconcile::book_differences(
@@ -180,6 +182,13 @@ void correct_change(Context& context, const ReconcileOptions& options) {
 void accept_repairs(const Context& context, const ReconcileOptions& options) {
     pg::Session session(context.connect_options());
     const auto request = to_request(options);
+    const auto effect = [&] {
+        return reconcile_text(reconcile::build_report(session, request), request) +
+               "These differences would never be reported again.\n";
+    };
+    if (!options.allows(context, effect)) {
+        return;
+    }
     const auto accepted =
         reconcile::accept_differences(session, request, {revision::who(), options.reason});
     auto json = reconcile_json(accepted.before, request);
@@ -216,6 +225,42 @@ void choose_days(
             "This is the day in UTC. For the page's day, add --zone {}.\n", page_zone
         );
     }
+}
+
+void add_repair_options(Command* verb, const std::shared_ptr<ReconcileOptions>& options) {
+    verb->add_flag(
+        "--correct", options->correct, "find pours not charged at the price in effect when poured"
+    );
+    verb->add_option(
+            "--change",
+            options->change_id,
+            "with --correct: find pours at the prices of this rolled-back change"
+    )
+        ->type_name("ID");
+    verb->add_option("--changes", options->changes_directory, "the directory of the change records")
+        ->type_name("DIR");
+    verb->add_flag(
+        "--accept-repair,--accept", options->accept, "accept the differences of a deliberate repair"
+    );
+    verb->add_option(
+            "--reason",
+            options->reason,
+            "with --correct or --accept-repair: book it with this reason"
+    )
+        ->type_name("WHY");
+    verb->add_option("--beverage", options->price.beverage, "the beverage that --price applies to")
+        ->type_name("NAME");
+    verb->add_option_function(
+            "--price",
+            [options](const std::string& text) {
+                options->price.per_liter = read_past_price(text);
+            },
+            "the price per litre for pours that are older than the price history"
+    )
+        ->type_name("MONEY");
+    verb->add_option("--from", options->price.from, "when that price took effect")
+        ->type_name("TIME");
+    verb->add_option("--until", options->price.until, "when that price ended")->type_name("TIME");
 }
 
 void reconcile_all(Context& context, ReconcileOptions options) {
@@ -289,39 +334,7 @@ void add_reconcile_verb(Command& app, Context& context) {
     )
         ->in_range(1, 100000)
         ->type_name("N");
-    verb->add_flag(
-        "--correct", options->correct, "find pours not charged at the price in effect when poured"
-    );
-    verb->add_option(
-            "--change",
-            options->change_id,
-            "with --correct: find pours at the prices of this rolled-back change"
-    )
-        ->type_name("ID");
-    verb->add_option("--changes", options->changes_directory, "the directory of the change records")
-        ->type_name("DIR");
-    verb->add_flag(
-        "--accept-repair,--accept", options->accept, "accept the differences of a deliberate repair"
-    );
-    verb->add_option(
-            "--reason",
-            options->reason,
-            "with --correct or --accept-repair: book it with this reason"
-    )
-        ->type_name("WHY");
-    verb->add_option("--beverage", options->price.beverage, "the beverage that --price applies to")
-        ->type_name("NAME");
-    verb->add_option_function(
-            "--price",
-            [options](const std::string& text) {
-                options->price.per_liter = read_past_price(text);
-            },
-            "the price per litre for pours that are older than the price history"
-    )
-        ->type_name("MONEY");
-    verb->add_option("--from", options->price.from, "when that price took effect")
-        ->type_name("TIME");
-    verb->add_option("--until", options->price.until, "when that price ended")->type_name("TIME");
+    add_repair_options(verb, options);
     verb->footer(
         "Examples:\n"
         "  tapline-central reconcile\n"
@@ -332,6 +345,7 @@ void add_reconcile_verb(Command& app, Context& context) {
         "  tapline-central reconcile --accept-repair --keg all --reason 'the kegs were weighed'\n"
         "By default every guest, keg and journal is checked. docs/reconcile.md explains the terms."
     );
+    options->add_to(*verb);
     add_common_options(*verb, context);
     verb->callback([&context, options] { reconcile_all(context, *options); });
 }

@@ -28,8 +28,14 @@ std::optional<bool> ask_yes_or_no(std::string_view prompt) {
     return std::nullopt;
 }
 
-void Confirmation::add_to(Command& command) {
-    command.add_flag("--dry-run", dry_run, "only show the effect");
+void Confirmation::add_to(Command& command, Option* reason) {
+    command.add_flag("--dry-run", dry_run, "only show the effect")
+        ->check([reason](const std::string& value) {
+            if (reason != nullptr && value == "true") {
+                reason->required(false);
+            }
+            return "";
+        });
     command.add_flag("-y,--yes", yes, "don't ask at the terminal");
 }
 

@@ -19,7 +19,8 @@ struct Confirmation {
     bool yes = false;
     bool dry_run = false;
 
-    void add_to(Command& command);
+    /// A dry run does without the required option `reason`.
+    void add_to(Command& command, Option* reason = nullptr);
     [[nodiscard]] bool asks(const Context& context) const;
     /// If asks(), prints the effect, and throws Error{refused, "not_confirmed"} unless the answer
     /// is yes.

@@ -67,12 +67,12 @@ Command* add_verb(
     return verb;
 }
 
-void add_reason_option(Command& verb, std::string& reason) {
+Option* add_reason_option(Command& verb, std::string& reason) {
     const auto not_blank = [](const std::string& text) {
         const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
         return blank ? std::string("give a reason for the record") : std::string{};
     };
-    verb.add_option("--reason", reason, "the reason to record")
+    return verb.add_option("--reason", reason, "the reason to record")
         ->type_name("WHY")
         ->required()
         ->check(not_blank);

@@ -48,7 +48,7 @@ Command* add_verb(
 );
 
 /// A required --reason. It can't be blank, because somebody may read the record in a year.
-void add_reason_option(Command& verb, std::string& reason);
+Option* add_reason_option(Command& verb, std::string& reason);
 
 /// --confirm, for require_word().
 void add_confirm_option(Command& verb, std::string& word);

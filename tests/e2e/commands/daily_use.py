@@ -100,7 +100,7 @@ class DailyUse(BooksCase):
         self.pour("0BADCA4D")
         self.drain()
         self.rows("UPDATE guests SET balance = 0 WHERE guest_id = %s", (self.guests[1],))
-        self.type("reconcile --accept-repair --reason test")
+        self.assertIn("never be reported", self.at_terminal("reconcile --accept-repair --reason test", "y"))
         self.assertIn(self.guests[1], self.at_terminal("erase --guest 'A, Guest 1' --reason test", code=3))
         self.assertNotIn(self.guests[1], self.run_central("erase", "--guest", "Guest 1", "--dry-run").stdout)
         self.rows("INSERT INTO tapline.controller (name, status) VALUES ('spare', 'active')")
@@ -108,7 +108,7 @@ class DailyUse(BooksCase):
         for line, state in (("quarantine write-off 1", "SELECT state FROM tapline.quarantine"),
                             ("devices retire spare", statuses), (f"devices revoke {device}", statuses)):
             before = self.one(state)
-            self.assertIn("would", self.type(f"{line} --reason test --dry-run"))
+            self.assertIn("would", self.type(f"{line} --dry-run"))
             self.assertIn("would", self.at_terminal(f"{line} --reason test", "n", code=3))
             self.assertEqual(self.one(state), before)
             self.at_terminal(f"{line} --reason test --yes")
