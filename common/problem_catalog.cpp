@@ -403,7 +403,8 @@ constexpr auto rows = std::to_array<ProblemType>({
     // Only central's doctor finds these.
     {"no_central",
      critical,
-     "Start the service. If it does run, repeat `tapline-central grants --gateway-role ROLE`, and "
+     "Run `systemctl start tapline-central`. If it does run, repeat `tapline-central grants "
+     "--gateway-role ROLE`, and "
      "read its log:",
      "journalctl -u tapline-central"},
     {"database_host",

@@ -8,10 +8,15 @@
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/problems_output.hpp"
 #include "central/cli/ingest/rollout_output.hpp"
+#include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/settle/core/decide.hpp"
 #include "central/ops/health/server_problems.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/lineages/known_heads.hpp"
+#include "central/schema/revision/own_tables.hpp"
 #include "central/service/start_checks.hpp"
 #include "central/web/data/alerts.hpp"
 #include "central/web/data/read.hpp"
@@ -24,10 +29,12 @@ namespace tapline::cli {
 
 namespace {
 
-constexpr std::size_t problems_per_screen = 4;
+/// With the figures above them and a prompt below, these fill a screen of 24 lines.
+constexpr std::size_t max_problem_lines = 15;
 
 struct StatusOptions {
     std::optional<std::string> bar;
+    std::string directory;
     int watch_s = 0;
     bool all = false;
 };
@@ -57,6 +64,30 @@ void keep_only_bar(page::DashboardData& data, const std::string& name) {
     std::erase_if(data.takings, [&](const auto& day) { return day.first != name; });
 }
 
+/// The applied revisions, and how many are pending. Throws if central can't serve the database.
+std::string schema_summary(pg::Session& session, const std::string& directory) {
+    static_cast<void>(servable_revisions(session));
+    revision::LineageOptions files;
+    files.directory = revision::LineageSelection{"", directory}.root();
+    files.both = true;
+    std::vector<std::string> parts;
+    for (const auto& each :
+         revision::without_foreign_app(revision::load_lineages(files), session)) {
+        auto heads = revision::Ledger(session).heads(each.name);
+        const bool is_known = revision::heads_with_files(each.lineage, heads) == heads;
+        const std::size_t pending = each.lineage.revisions().size() -
+                                    revision::applied_with_files(each.lineage, heads).size();
+        for (std::string& id : heads) {
+            const bool is_random = id.find_first_not_of("0123456789abcdef") == std::string::npos;
+            id = is_known && is_random ? '"' + each.lineage.at(id).message + '"' : id;
+        }
+        parts.push_back(
+            joined(heads) + (is_known && pending > 0 ? fmt::format(" ({} pending)", pending) : "")
+        );
+    }
+    return joined(parts);
+}
+
 StatusReport read_status(
     const Context& context, const StatusOptions& options, health::IdleTapFinder& idle_taps
 ) {
@@ -67,7 +98,12 @@ StatusReport read_status(
         return session;
     };
     pg::Session session = connect();
-    std::string revisions = servable_revisions(session);
+    health::State schema;
+    std::string revisions;
+    health::read_part(session, schema, "schema", [&] {
+        revisions = schema_summary(session, options.directory);
+    });
+    level::require(session, level::Feature::page, "status");
     pg::Session second = connect();
     const change::Settings& settings = context.settings().change;
     StatusReport report{
@@ -75,6 +111,7 @@ StatusReport read_status(
         {},
         std::move(revisions)};
     page::DashboardData& data = report.data;
+    data.unread.merge(schema.unread);
     if (options.bar) {
         keep_only_bar(data, options.bar->empty() ? "" : fleet::get_bar(session, *options.bar).name);
     }
@@ -107,10 +144,9 @@ StatusReport read_status(
     return report;
 }
 
-std::string status_problems_text(const StatusReport& report, bool shows_all) {
+std::string status_problems_text(const StatusReport& report, std::size_t most) {
     const auto& ranked = report.findings.alerts;
-    const auto featured =
-        page::choose_featured(ranked, shows_all ? ranked.size() : problems_per_screen);
+    const auto featured = page::choose_featured(ranked, most);
     std::vector<health::Problem> shown;
     for (std::size_t i = 0; i < ranked.size(); ++i) {
         if (featured[i]) {
@@ -122,7 +158,7 @@ std::string status_problems_text(const StatusReport& report, bool shows_all) {
         hidden += count;
     }
     const std::string more =
-        fmt::format("and {} more{}\n", hidden, shows_all ? "" : "; --all lists them");
+        fmt::format("and {} more{}\n", hidden, most == SIZE_MAX ? "" : "; --all lists them");
     return problems_text(shown, report.data.now) + (hidden > 0 ? more : "");
 }
 
@@ -160,12 +196,17 @@ std::string status_text(const StatusReport& report, const StatusOptions& options
             ml / 1'000,
             ml % 1'000 / 100
         ));
-    add("Schema", "", report.revisions);
+    add("Schema", "schema", report.revisions);
     add("Rollout",
         "rollout",
         data.rollout ? split_at(rollout_heading(data.rollout->overview), '\n').front() : "none");
     add("Last backup", "safety", time_with_age(data.backup, data.now));
-    return text + status_problems_text(report, options.all);
+    std::size_t most = options.all ? SIZE_MAX : max_problem_lines;
+    std::string problems = status_problems_text(report, most);
+    while (!options.all && most > 1 && split_at(problems, '\n').size() > max_problem_lines + 1) {
+        problems = status_problems_text(report, --most);
+    }
+    return text + problems;
 }
 
 nlohmann::ordered_json status_json(const StatusReport& report, int exit_code) {
@@ -244,6 +285,7 @@ void add_status_command(Command& app, Context& context) {
         "problem."
     );
     add_bar_filter(command, options->bar);
+    add_dir_option(command, options->directory, Revisions::postgres);
     command.add_flag("--all", options->all, "list every problem");
     command
         .add_option(

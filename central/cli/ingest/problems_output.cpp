@@ -34,7 +34,10 @@ nlohmann::ordered_json problems_json(const std::vector<health::Problem>& problem
 std::string problems_text(std::vector<health::Problem> problems, health::When now) {
     page::rank_problems(problems);
     std::map<std::string, std::string> by_remedy;
-    for (const health::Problem& problem : problems) {
+    for (health::Problem& problem : problems) {
+        if (problem.kind == "quarantine") {
+            std::ranges::replace(problem.detail, '_', ' ');
+        }
         const ProblemSeverity severity = health::severity_of(problem);
         const std::string label(severity_name(severity));
         const std::int64_t age_s = now.utc_s - problem.since.utc_s;

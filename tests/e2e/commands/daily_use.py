@@ -50,6 +50,7 @@ class DailyUse(BooksCase):
         self.type("revision -m nickname --rev-id nick --upgrade-sql -", stdin=NICKNAME)
         with contextlib.chdir("migrations/app"):
             self.assertIn("1 pending: nick", self.type("current"))
+            self.assertIn("(1 pending)", self.type("status", code=1))
             for line, version in (("upgrade", "nick"), ("downgrade -1", "0001_m1_baseline"), ("upgrade", "nick")):
                 self.type(line)
                 self.assertEqual(self.one("SELECT version_num FROM alembic_version"), version)
@@ -79,7 +80,7 @@ class DailyUse(BooksCase):
             self.assertEqual(device in self.type(f"devices --bar {bar}"), volume_ml > 0)
         self.assertRegex(self.type(f"devices show {device}"), r" and online.\n  Bar +Süd")
         with contextlib.closing(self.stage.cluster.connect()) as migration:
-            migration.cursor().execute("BEGIN; LOCK tapline.backup")
+            migration.cursor().execute("BEGIN; LOCK tapline.backup, alembic_version")
             self.assertRegex(self.type("status", code=1), "Last backup +couldn't be read")
 
     def test_days_and_names_mean_the_same_everywhere(self):
