@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -60,7 +61,11 @@ std::string report_text(std::vector<Check> checks, bool shows_passed) {
     };
     std::string text;
     std::string subject;
+    std::set<std::string> skipped;
     for (const Check& check : checks) {
+        if (check.verdict == Verdict::skip) {
+            skipped.insert(check.id);
+        }
         if (check.verdict > Verdict::skip || shows_passed) {
             if (std::exchange(subject, check.subject) != check.subject) {
                 text += (subject.empty() ? "this machine" : subject) + '\n';
@@ -69,14 +74,11 @@ std::string report_text(std::vector<Check> checks, bool shows_passed) {
         }
     }
     if (!shows_passed) {
-        text += fmt::format(
-            "{} passed, {} skipped; --verbose lists them.\n",
-            counted(count(Verdict::ok), "check"),
-            count(Verdict::skip)
-        );
+        text += skipped.empty() ? "" : wrapped(joined(skipped), "Skipped: ");
+        text += counted(count(Verdict::ok), "check") + " passed; --verbose lists all.\n";
     }
-    const bool is_unsure = exit_code_of(checks) == 0 && count(Verdict::unknown) > 0;
-    return (is_unsure ? "No problem was found, but some checks have no result.\n"
+    const bool is_unsure = exit_code_of(checks) == 0 && count(Verdict::ok) < std::ssize(checks);
+    return (is_unsure ? "No problem was found, but not every check could run.\n"
                       : verdict_line(count(Verdict::fail), count(Verdict::warn))) +
            terminal_text(text) + unchecked_text(checks);
 }

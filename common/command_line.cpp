@@ -287,7 +287,8 @@ bool CommandLine::run(int argc, char** argv) {
     }
     for (const Option& option : command->options_) {
         const auto overrides = [&option](const std::string& word) {
-            return has_item(option.info_.names, word.substr(0, word.find('='))) || word == "--help";
+            return has_item(option.info_.names, word.substr(0, word.find('='))) ||
+                   word == "--help" || word == "-h";
         };
         const bool is_missing = option.fallback_ && std::ranges::none_of(words, overrides);
         if (const std::string value = is_missing ? option.fallback_() : ""; !value.empty()) {

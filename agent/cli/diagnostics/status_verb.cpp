@@ -171,7 +171,9 @@ void print_line(const JournalStatus& line) {
 void print_summary(const JournalSummary& summary) {
     for (const auto& problem : summary.urgent) {
         const bool first = &problem == &summary.urgent.front();
-        print_field("trouble", fmt::format("{} [{}]", problem.measured, problem.id));
+        print_field(
+            "trouble", problem.measured + (problem.id == "status" ? "" : " [" + problem.id + "]")
+        );
         print_field("what to do", first ? summary.what_to_do : problem.what_to_do);
     }
     if (summary.urgent.empty()) {

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -149,6 +150,10 @@ std::string devices_table(FleetListing& listing) {
     for (const fleet::FleetLine& one : listing.lines) {
         ++journals[one.controller];
     }
+    std::set<std::string> silent;
+    for (const fleet::SilentController& one : listing.silence.controllers) {
+        silent.insert(one.name);
+    }
     const auto or_dash = [](const std::string& text) {
         return text.empty() ? "-" : printable(text);
     };
@@ -158,7 +163,7 @@ std::string devices_table(FleetListing& listing) {
         text += table.row(
             one.controller,
             or_dash(listing.bar_of_device[one.controller]),
-            one.status,
+            silent.contains(one.controller) ? "silent" : one.status,
             or_dash(own == revisions.end() ? one.revision : own->second),
             one.journal_id.empty() ? "-" : std::to_string(one.waiting),
             one.last_seen ? age_of(*one.last_seen, listing.state.now) : "never",

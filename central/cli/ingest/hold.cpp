@@ -16,6 +16,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/quantity.hpp"
+#include "common/system/terminal.hpp"
 
 namespace tapline::cli {
 
@@ -84,7 +85,7 @@ std::string keepers_text(const std::vector<hold::Keeper>& keepers) {
             : one.told    ? "notified"
                           : "not notified yet",
             counted(one.depth, "pour waits", "pours wait"),
-            one.buffer_seconds ? fmt::format("for {} h", *one.buffer_seconds / 3'600) : "unknown"
+            one.buffer_seconds ? "for " + span_text(*one.buffer_seconds) : "unknown"
         );
     }
     return text;

@@ -259,7 +259,7 @@ void add_pours_show(Command& family, Context& context) {
         context,
         "show",
         "explain a charge: its device, time, guest, keg, price and corrections",
-        "Example:\n  tapline-central pours show 3F9A1C07"
+        "Example:\n  tapline-central pours show ID"
     );
     command.add_option("id", options->id, pour_id_help)->required();
     add_pours_zone_option(command, options->zone);
@@ -297,7 +297,7 @@ void add_pours_void(Command& family, Context& context) {
         context,
         "void",
         "refund a pour and put its volume back into the keg",
-        "Example:\n  tapline-central pours void 3F9A1C07 --reason 'the meter counted gas'\n"
+        "Example:\n  tapline-central pours void ID --reason 'the meter counted gas'\n"
         "To refund beer that did leave the keg, use `pours amend --amount 0`."
     );
     add_pour_correction_options(command, context, options);
@@ -312,8 +312,8 @@ void add_pours_amend(Command& family, Context& context) {
         "amend",
         "change a pour's guest, keg, volume or amount",
         "Examples:\n"
-        "  tapline-central pours amend 3F9A1C07 --guest Petrov --reason 'cards were mixed up'\n"
-        "  tapline-central pours amend 3F9A1C07 --volume 300 --dry-run\n"
+        "  tapline-central pours amend ID --guest Petrov --reason 'cards were mixed up'\n"
+        "  tapline-central pours amend ID --volume 300 --dry-run\n"
         "Another volume or keg changes the amount too, unless you give --amount."
     );
     add_nonblank_option(command, "--guest", request.guest, "the key or name of the guest who pays")
@@ -364,7 +364,7 @@ void add_pours_commands(Command& app, Context& context) {
     family.footer(
         "Examples:\n"
         "  tapline-central pours list --card 8c5efc0c --day 'last friday'\n"
-        "  tapline-central pours void 3F9A1C07 --reason 'the meter counted gas'"
+        "  tapline-central pours void ID --reason 'the meter counted gas'"
     );
     family.require_subcommand();
     add_pours_list(family, context);

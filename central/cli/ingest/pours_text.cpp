@@ -305,7 +305,7 @@ std::string effect_text(pg::Session& session, const pours::Effect& effect) {
     for (const pours::BalanceEffect& guest : effect.balances) {
         text += fmt::format(
             "  Guest {} {} {}{}.\n",
-            label(guest.guest_id, guest.name),
+            label(guest.name.empty() ? guest.guest_id : guest.name, ""),
             guest.change_cents > 0 ? "gets back" : "pays",
             money_text(std::abs(guest.change_cents)),
             guest.balance_cents ? "; the balance becomes " + money_text(*guest.balance_cents) : ""

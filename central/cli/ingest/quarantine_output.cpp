@@ -34,7 +34,8 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
     {"card_without_guest", "name the payer with `resolve --guest GUEST`, or `write-off` the pour"},
     {"card_", "name the card with `resolve --card UID`"},
     {"unknown_card",
-     "add the card and `retry`, name a known one with `resolve --card UID`, or `write-off` the "
+     "a charge needs a known card. Add this one and `retry`, name the guest's own with `resolve "
+     "--card UID`, or `write-off` the "
      "pour"},
     {"unknown_guest", "name the payer with `resolve --guest GUEST`"},
     {"unknown_keg", "name the keg with `resolve --keg KEY`"},
@@ -278,7 +279,7 @@ std::string QuarantinePrinter::details_text(const settle::QuarantineItem& item) 
     add("Card", pour.card);
     add("Volume", pour.volume_ml.empty() ? "" : pour.volume_ml + " ml");
     add("Amount", estimated_amount_text(charge).value_or(""));
-    add("Arrived", local(item.created_at));
+    add("Arrived", waits ? local(item.created_at) : "");
     for (const auto& past : settle::decisions_on(session_, item.id)) {
         std::string action = past.action;
         std::ranges::replace(action, '_', '-');

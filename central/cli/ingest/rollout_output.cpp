@@ -90,7 +90,7 @@ std::string rollout_journal_note(const rollout::JournalState& journal) {
 std::string rollout_next_step(const rollout::Overview& overview, const JournalsByReason& groups) {
     using rollout::Progress;
     if (overview.progress == Progress::none) {
-        return "Next: tapline-central rollout start --dir DIR --device NAME\n";
+        return "Next: tapline-central rollout start --device NAME\n";
     }
     const bool is_rollback = overview.plan.rollouts.front().is_rollback;
     if (const auto failed = groups.find(rollout::Reason::failed); failed != groups.end()) {

@@ -23,25 +23,16 @@ constexpr std::size_t max_named_devices = 50;
 
 using KnownDevices = std::optional<std::vector<fleet::DeviceTrust>>;
 
-/// These commands run under sudo, which drops DATABASE_URL. The packaged service's directory has
-/// its database's URL beside it.
+/// The stored database knows only the devices of the certificates that belong to these settings.
 std::optional<pg::Session> connect_for_guard(const Context& context, const std::string& directory) {
-    Context named = context;
-    if (!context.find_database(context.settings())) {
-        std::error_code missing;
-        const auto url =
-            std::filesystem::equivalent(directory, default_tls_directory, missing)
-                ? read_file_if_exists(
-                      std::filesystem::path(default_tls_directory).replace_filename("database_url")
-                  )
-                : std::nullopt;
-        if (!url || trimmed(*url).empty()) {
-            return std::nullopt;
-        }
-        named.kept_settings = context.settings();
-        named.kept_settings->database_url = trimmed(*url);
+    std::error_code missing;
+    const bool is_served =
+        std::filesystem::equivalent(directory, context.beside_config("tls"), missing) ||
+        std::filesystem::equivalent(directory, context.settings().tls.directory, missing);
+    if (context.find_database(context.settings()) || (is_served && context.stored_database())) {
+        return pg::Session(context.connect_options());
     }
-    return pg::Session(named.connect_options());
+    return std::nullopt;
 }
 
 KnownDevices find_known_devices(const Context& context, const std::string& directory) {

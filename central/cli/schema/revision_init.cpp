@@ -40,7 +40,9 @@ void init(const Context& context, const InitOptions& options) {
     if (options.is_existing) {
         static_cast<void>(revision::load_with_journal({"", directory}));
         print(
-            context, {{"directory", directory}, {"written", written}}, remember_directory(directory)
+            context,
+            {{"directory", directory}, {"written", written}},
+            remember_directory(directory, true)
         );
         return;
     }

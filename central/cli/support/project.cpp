@@ -64,7 +64,7 @@ fs::path read_project(const fs::path& folder) {
                 (folder / project_file).string(),
                 printable(directory)
             ),
-            "correct or delete that file"
+            "in that folder, run `tapline-central init --existing DIR`"
         );
     }
     return fs::proximate(folder / directory);
@@ -94,8 +94,13 @@ bool has_user_revisions(const fs::path& folder) {
 
 void note_revisions_nearby() {
     std::vector<fs::path> candidates = first_entries(".");
+    for (const fs::path& folder : first_entries(".")) {
+        candidates.push_back(folder / "migrations");
+    }
     for (const fs::path& folder : enclosing_folders()) {
-        candidates.insert(candidates.end(), {folder / "migrations", folder});
+        candidates.insert(
+            candidates.end(), {folder / "migrations", folder / "db/migrations", folder}
+        );
     }
     for (const fs::path& root : candidates) {
         if (has_user_revisions(root / "app") ||
@@ -142,13 +147,17 @@ Option* add_dir_option(
         ->fallback([wanted] { return project_directory(wanted); });
 }
 
-std::string remember_directory(const std::string& directory) {
+std::string remember_directory(const std::string& directory, bool replaces) {
     const fs::path relative = fs::relative(directory);
     const bool is_below = *relative.begin() != ".." && fs::current_path().has_relative_path();
     const fs::path folder = is_below ? "." : directory;
     const std::string file = (folder / project_file).lexically_normal();
     try {
-        if (!fs::exists(file)) {
+        std::error_code kept;  // Then the write fails, and says why.
+        if (replaces) {
+            fs::remove(file, kept);
+        }
+        if (replaces || !fs::exists(file)) {
             // A JSON string is a TOML string.
             const nlohmann::json value = is_below ? relative.string() : ".";
             revision::write_new_file(
@@ -157,10 +166,15 @@ std::string remember_directory(const std::string& directory) {
         }
         if (const fs::path known = read_project(folder); !fs::equivalent(known, directory)) {
             return fmt::format(
-                "not remembered: {} names {}; edit it, or give --dir\n", file, known.string()
+                "not remembered: {} names {}; `init --existing` changes that\n",
+                file,
+                known.string()
             );
         }
     } catch (const Error& error) {
+        if (replaces) {
+            throw;
+        }
         // The revisions are written already, and work with --dir.
         return fmt::format("not remembered: {}\n", error.what());
     }

@@ -24,7 +24,8 @@ Option* add_dir_option(
 );
 
 /// Writes the file into the working directory, or into `directory` if that is elsewhere. An
-/// existing file is kept. Returns a line that tells the outcome.
-[[nodiscard]] std::string remember_directory(const std::string& directory);
+/// existing file is kept and a failure is only reported, unless `replaces` is set. Returns a line
+/// that tells the outcome.
+[[nodiscard]] std::string remember_directory(const std::string& directory, bool replaces = false);
 
 }  // namespace tapline::cli

@@ -162,7 +162,8 @@ std::vector<Account> require_reconciled(const reconcile::Books& books) {
                 "the period can't be closed: `reconcile` finds {}",
                 counted(differences, "difference")
             ),
-            "run `tapline-central reconcile`, and repair what it lists or accept it with --accept"
+            "run `tapline-central reconcile`, and repair what it lists or accept it with "
+            "--accept-repair"
         );
     }
     return accounts;

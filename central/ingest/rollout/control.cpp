@@ -58,7 +58,7 @@ const Rollout& newest_rollout(const Plan& plan) {
             ErrorKind::refused,
             "no_rollout",
             "no rollout has been started",
-            "start one: `tapline-central rollout start --dir DIR --device NAME`"
+            "start one: `tapline-central rollout start --device NAME`"
         );
     }
     return plan.rollouts.front();

@@ -43,7 +43,7 @@ std::string must_read(const std::filesystem::path& path) {
             "tls_files",
             fmt::format("there is no file {}", path.string()),
             "`tapline-central tls init --name HOST` creates the certificates; if they exist "
-            "elsewhere, name their directory with --dir or --tls. See docs/trust.md"
+            "elsewhere, name their directory with --tls. See docs/trust.md"
         );
     }
     return std::move(*text);

@@ -459,7 +459,11 @@ Planned make_plan(
         throw Error(
             ErrorKind::refused,
             "nothing_to_do",
-            fmt::format("the database {} has no pending revision", database.name),
+            fmt::format(
+                "the database {} has {} already",
+                database.name,
+                request.target == "heads" ? "every revision" : request.target
+            ),
             "nothing was planned"
         );
     }

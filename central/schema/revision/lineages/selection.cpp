@@ -34,8 +34,11 @@ fs::path lineage_directory(const std::string& directory, LineageName name) {
         throw Error(
             ErrorKind::usage,
             "no_directory",
-            fmt::format("there is no directory {}", (has_folders ? folder : root).string()),
-            "create it, or name the directory of the revision files with --dir DIR"
+            directory == default_source_directory && !has_folders
+                ? std::string("there is no directory of revision files here")
+                : fmt::format("there is no directory {}", (has_folders ? folder : root).string()),
+            "run `tapline-central init migrations`, or name the directory of the revision files "
+            "with --dir DIR"
         );
     }
     return root;
