@@ -67,9 +67,13 @@ class JournalVerbs(unittest.TestCase):
                          [line["id"] for line in fresh])
         with self.subTest("also in a file that takes its place"):
             sql(self.journal, "VACUUM INTO ?", (self.journal + ".copy",))
+            # It must not open the new file with the old one's WAL.
+            follow.send_signal(signal.SIGSTOP)
+            os.waitpid(follow.pid, os.WUNTRACED)
             os.replace(self.journal + ".copy", self.journal)
             for suffix in ("-wal", "-shm"):
                 os.remove(self.journal + suffix)
+            follow.send_signal(signal.SIGCONT)
             (line,) = self.pour(1)
             self.assertEqual(json.loads(follow.stdout.readline())["columns"]["client_tx_id"], line["id"])
 
