@@ -300,6 +300,10 @@ class ImportAlembic(ImportCase):
         self.assertEqual([each["outcome"] for each in result["steps"]], ["equal"] * 8)
         self.assertEqual([each["depends_on"] for each in result["revisions"]], [[], [], ["bars"], []])
 
+    def test_a_withheld_variable_leads_to_url_variable(self):
+        Project(self.project, STEPS[:1], env_py='import os; os.environ["POSTGRES_URL"]\n' + ENV_PY)
+        self.assertIn("--url-variable", self.run_import("--no-verify", code=3)["error"]["hint"])
+
     def test_a_project_that_is_none_is_refused(self):
         os.mkdir(self.project)
         self.assertEqual(self.run_import(code=2)["error"]["kind"], "no_alembic_project")
