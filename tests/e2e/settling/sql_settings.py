@@ -145,7 +145,7 @@ class Settling(unittest.TestCase):
         self.assertEqual(self.central("sql-settings", "switch"), switched)
         if not LONG:
             self.sql("ALTER TABLE prepaid_cards ADD note text")  # `serve` then chooses its rules at once
-        wait_until(lambda: tap.pour(at=WINTER) or self.sales()[-1] == LOCAL_SALE, 30, "serve follows the switch")
+        wait_until(lambda: tap.pour(at=WINTER) and self.sales()[-1] == LOCAL_SALE, 30, "serve follows the switch")
         self.assertEqual({noon for noon, in self.sql("SELECT noon FROM seen")}, {UTC_NOON, LOCAL_NOON})
         self.sql(blocks("sql-settings.md", "sql")[-1] * 2)
         self.assertEqual({sale[0] for sale in self.sales()}, {"18:30"})
