@@ -213,7 +213,9 @@ Pour PourSource::good() {
     const auto card =
         static_cast<std::size_t>(between(0, static_cast<std::int64_t>(bar_.cards.size()) - 1));
     const std::int64_t drawn_ml = between(20, 800);
-    const bool zero_row = release_.zero_rows && between(1, 50) == 1;
+    // Whoever asks for a few pours expects beer to be charged, whatever the seed.
+    const bool is_early = ++pours_ <= 10;
+    const bool zero_row = release_.zero_rows && between(1, 50) == 1 && !is_early;
     const std::int64_t volume_ml = zero_row ? 0 : drawn_ml;
     const std::int64_t duration_ms = volume_ml * 25 + between(200, 900);
     const std::int64_t end_us = now_us() - bar_.days_ago * 86'400'000'000;

@@ -46,6 +46,7 @@ class PourSource {
     const Release& release_;
     Bar bar_;
     std::mt19937_64 random_;
+    std::int64_t pours_ = 0;
 };
 
 /// The columns that `pour` is stored with: the release's own, and for a planted row those it needs
