@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """The locks of tests/support/setup.sh, between real shells."""
+import contextlib
 import pathlib
 import signal
 import subprocess
@@ -34,6 +35,14 @@ class BuildLock(unittest.TestCase):
     def tell(self, shell, command, says="done"):
         print(f"{command}; echo done", file=shell.stdin, flush=True)
         self.assertIn(says, shell.stdout.readline())
+
+    def end(self, shell, number):
+        """bash overlooks a signal that arrives just before it waits for a child, until the next one comes."""
+        for _ in range(30):
+            shell.send_signal(number)
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                return shell.wait(1)
+        self.fail("the shell ignores the signal")
 
     def assert_goes_on(self, shell):
         self.assertEqual(shell.stdout.readline(), "done\n")
@@ -73,8 +82,7 @@ class BuildLock(unittest.TestCase):
         for number in (signal.SIGTERM, signal.SIGKILL):
             with self.subTest(number.name):
                 first = self.start(f"{TESTS}; sh -c 'echo working; read line'", says="working")
-                first.send_signal(number)
-                first.wait(30)
+                self.end(first, number)
                 second = self.start(TESTS, says="waiting")
                 first.stdin.close()
                 self.assert_goes_on(second)
