@@ -121,12 +121,8 @@ StatusReport read_status(
         settings.backup_age_h,
         options.all || context.json ? SIZE_MAX : page::max_alerts_per_kind
     );
-    // The page can't have this problem, because a central serves it.
-    if (data.centrals && health::running_centrals(data).empty()) {
-        findings.alerts.insert(
-            findings.alerts.begin(),
-            {.kind = "central_silent", .subject = "service", .code = "no_central"}
-        );
+    if (const auto problem = health::no_central_problem(data)) {
+        findings.alerts.insert(findings.alerts.begin(), *problem);
         ++findings.severities[ProblemSeverity::critical];
     }
     for (const page::BarState& state : findings.bars) {

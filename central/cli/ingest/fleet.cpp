@@ -20,6 +20,7 @@
 #include "central/ingest/hold/hold.hpp"
 #include "central/ingest/rollout/overview.hpp"
 #include "central/ops/health/read.hpp"
+#include "central/ops/health/server_problems.hpp"
 #include "central/schema/preflight/blockers.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
 #include "common/command_line.hpp"
@@ -294,7 +295,10 @@ void list_fleet(const Context& context, const std::optional<std::string>& only_b
         );
     }
     const health::State& state = listing.state;
-    const auto problems = health::find_problems(state, context.settings().change.backup_age_h);
+    auto problems = health::find_problems(state, context.settings().change.backup_age_h);
+    if (const auto problem = health::no_central_problem(state)) {
+        problems.insert(problems.begin(), *problem);
+    }
     Json json{
         {"fleet", lines},
         {"journal_revisions", terms.known},

@@ -90,8 +90,8 @@ class StateChecks {
         }
         if (!running.empty() || state_.unread.contains("centrals")) {
             check_part("centrals", joined(running, "; "));
-        } else if (state_.centrals) {
-            report_.add_finding("centrals", "no_central", "No central reports to this database.");
+        } else if (const auto problem = health::no_central_problem(state_)) {
+            report_.add_finding("centrals", problem->code, "No central reports to this database.");
         } else {
             report_.add(
                 {"centrals",

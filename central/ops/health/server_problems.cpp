@@ -212,4 +212,11 @@ void add_server_problems(const State& state, std::vector<Problem>& problems) {
     }
 }
 
+std::optional<Problem> no_central_problem(const State& state) {
+    if (!state.centrals || state.unread.contains("centrals") || !running_centrals(state).empty()) {
+        return std::nullopt;
+    }
+    return Problem{.kind = "central_silent", .subject = "service", .code = "no_central"};
+}
+
 }  // namespace tapline::health

@@ -10,6 +10,9 @@ void add_server_problems(const State& state, std::vector<Problem>& problems);
 
 [[nodiscard]] std::vector<Central> running_centrals(const State& state);
 
+/// For commands. find_problems() leaves it out, because a central that asks is running.
+[[nodiscard]] std::optional<Problem> no_central_problem(const State& state);
+
 void add_disk_problem(const std::string& host, const Disk& disk, std::vector<Problem>& problems);
 void add_clock_problem(
     const std::string& host, std::int64_t offset_ms, std::vector<Problem>& problems

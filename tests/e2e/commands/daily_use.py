@@ -82,6 +82,9 @@ class DailyUse(BooksCase):
         with contextlib.closing(self.stage.cluster.connect()) as migration:
             migration.cursor().execute("BEGIN; LOCK tapline.backup, alembic_version")
             self.assertRegex(self.type("status", code=1), "Last backup +couldn't be read")
+        self.stage.central.stop()
+        for line, code in (("status", 5), ("devices", 0)):
+            self.assertIn("central service has stopped", self.type(line, code))
 
     def test_days_and_names_mean_the_same_everywhere(self):
         self.pour(self.cards[0])
