@@ -228,6 +228,8 @@ void retire(const Context& context, const ControllerFlags& flags) {
         retire_journal(context, flags);
         return;
     }
+    pg::Session session(context.connect_options());
+    fleet::retire(session, flags.name, flags.reason, revision::who(), /*dry_run=*/true);
     if (!confirm_removal(
             context,
             flags,
@@ -235,7 +237,6 @@ void retire(const Context& context, const ControllerFlags& flags) {
         )) {
         return;
     }
-    pg::Session session(context.connect_options());
     fleet::retire(session, flags.name, flags.reason, revision::who());
     print(
         context,
@@ -435,7 +436,11 @@ void add_token_commands(Command& controllers, Context& context) {
     verb->add_option("id", flags->token_id, "the id that `token list` shows")->required();
     flags->add_to(*verb);
     verb->callback([&context, flags] {
-        if (flags->allows(context, [] {
+        if (flags->allows(context, [&] {
+                pg::Session session(context.connect_options());
+                fleet::revoke_image_token(
+                    session, flags->token_id, revision::who(), /*dry_run=*/true
+                );
                 return "SD cards with this token could never enrol.\n";
             })) {
             revoke_token(context, flags->token_id);

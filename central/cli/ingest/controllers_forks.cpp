@@ -150,6 +150,7 @@ void grant_epoch(const Context& context, const ForkFlags& flags) {
     pg::Session session(context.connect_options());
     const auto journal = fleet::find_journal_id(session, flags.journal);
     const auto effect = [&] {
+        fleet::check_fork(session, journal, flags.sides);
         std::string text;
         for (const auto& fork : fleet::list_forks(session, false)) {
             for (const auto& side : fork.sides) {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
+#include <tuple>
 
 #include <fmt/format.h>
 
@@ -172,16 +174,11 @@ std::string find_journal_id(pg::Session& session, const std::string& prefix) {
     );
 }
 
-Decided decide_fork(
-    pg::Session& session,
-    const std::string& journal_id,
-    std::vector<std::int64_t> sides,
-    const std::string& reason,
-    const std::string& who
+namespace {
+
+auto lock_fork(
+    pg::Session& session, const std::string& journal_id, const std::vector<std::int64_t>& sides
 ) {
-    std::sort(sides.begin(), sides.end());
-    sides.erase(std::unique(sides.begin(), sides.end()), sides.end());
-    pg::Transaction transaction(session);
     session.set_local_timeouts(fork_lock_timeout, fork_statement_timeout);
     const auto [controller, contested, has_closed_epoch] = lock_journal(session, journal_id);
     if (!contested && !has_closed_epoch) {
@@ -196,7 +193,7 @@ Decided decide_fork(
     }
     const std::string list = fmt::format("{{{}}}", joined(sides, ","));
     const auto known = session.query(known_sides_sql, journal_id, controller, list);
-    if (sides.empty() || known[0].integer(0) != static_cast<std::int64_t>(sides.size())) {
+    if (sides.empty() || known[0].integer(0) != std::ssize(std::set(sides.begin(), sides.end()))) {
         throw Error(
             ErrorKind::usage,
             "unknown_side",
@@ -204,6 +201,29 @@ Decided decide_fork(
             "`tapline-central devices forks` shows the side numbers"
         );
     }
+    return std::tuple(controller, contested, list);
+}
+
+}  // namespace
+
+void check_fork(
+    pg::Session& session, const std::string& journal_id, const std::vector<std::int64_t>& sides
+) {
+    const pg::Transaction rolled_back(session);
+    lock_fork(session, journal_id, sides);
+}
+
+Decided decide_fork(
+    pg::Session& session,
+    const std::string& journal_id,
+    std::vector<std::int64_t> sides,
+    const std::string& reason,
+    const std::string& who
+) {
+    std::sort(sides.begin(), sides.end());
+    sides.erase(std::unique(sides.begin(), sides.end()), sides.end());
+    pg::Transaction transaction(session);
+    const auto [controller, contested, list] = lock_fork(session, journal_id, sides);
     Decided decided;
     decided.chosen = session.query(choose_sql, journal_id, list, who, reason).affected();
     if (contested) {

@@ -72,6 +72,11 @@ struct Decided {
     const std::string& who
 );
 
+/// Throws what decide_fork() would, and changes nothing.
+void check_fork(
+    pg::Session& session, const std::string& journal_id, const std::vector<std::int64_t>& sides
+);
+
 /// From now on the journal belongs to another controller; its old device gets `not_yours`. Returns
 /// the old one. Error{usage, "unknown_controller"}; Error{refused, "not_enrolled" |
 /// "already_there"}.

@@ -117,6 +117,10 @@ class DailyUse(BooksCase):
             self.assertEqual(self.one(state), before)
             self.at_terminal(f"{line} --reason test --yes")
             self.assertNotEqual(self.one(state), before)
+        self.assertIn("retired already", self.type("devices retire spare --dry-run", code=3))
+        self.assertIn("no image token", self.type("devices token revoke 00000000 --dry-run", code=2))
+        journal = self.one("SELECT journal_id::text FROM tapline.journal")
+        self.assertIn("no open fork", self.type(f"devices forks grant {journal} --side 1 --dry-run", code=3))
         must("tapline-agent", ["journal", "export", self.journal, "--all", "-o", "pours.jsonl"])
         self.assertIn("is revoked", self.at_terminal("import pours.jsonl", code=3))
 

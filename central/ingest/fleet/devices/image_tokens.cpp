@@ -89,7 +89,9 @@ std::vector<std::string> usable_tokens_before(pg::Session& session, UtcTime time
     ));
 }
 
-void revoke_image_token(pg::Session& session, const std::string& id, const std::string& who) {
+void revoke_image_token(
+    pg::Session& session, const std::string& id, const std::string& who, bool dry_run
+) {
     require_image_tokens(session);
     pg::Transaction transaction(session, "SET LOCAL synchronous_commit = on");
     if (session.query(revoke_image_token_sql, id, who).affected() == 0) {
@@ -101,7 +103,9 @@ void revoke_image_token(pg::Session& session, const std::string& id, const std::
             "`tapline-central devices token list` shows the ids"
         );
     }
-    transaction.commit();
+    if (!dry_run) {
+        transaction.commit();
+    }
 }
 
 std::vector<std::string> pending_image_devices(pg::Session& session) {

@@ -44,7 +44,9 @@ struct NewImageToken {
 [[nodiscard]] std::vector<std::string> usable_tokens_before(pg::Session& session, UtcTime time);
 
 /// Devices that have used the token keep their status. Throws Error{usage, "unknown_token"}.
-void revoke_image_token(pg::Session& session, const std::string& id, const std::string& who);
+void revoke_image_token(
+    pg::Session& session, const std::string& id, const std::string& who, bool dry_run = false
+);
 
 /// The names of the devices that wait for approval and whose token isn't revoked.
 [[nodiscard]] std::vector<std::string> pending_image_devices(pg::Session& session);

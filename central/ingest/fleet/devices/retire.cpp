@@ -20,7 +20,11 @@ constexpr std::string_view retire_journal_sql =
 }  // namespace
 
 void retire(
-    pg::Session& session, const std::string& name, const std::string& reason, const std::string& who
+    pg::Session& session,
+    const std::string& name,
+    const std::string& reason,
+    const std::string& who,
+    bool dry_run
 ) {
     pg::Transaction transaction(session);
     const std::string status = lock_controller(session, name);
@@ -36,7 +40,9 @@ void retire(
     session.query(set_status_sql, name, "retired", why, who);
     session.query(cancel_all_codes_sql, name);
     session.query(insert_event.sql, name, "retired", who, why);
-    transaction.commit();
+    if (!dry_run) {
+        transaction.commit();
+    }
 }
 
 void retire_journal(

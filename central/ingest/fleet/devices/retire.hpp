@@ -11,7 +11,11 @@ namespace tapline::fleet {
 /// `retired_controller` and are acked. For good: its name can't be enrolled again.
 /// Error{usage, "unknown_controller"}; Error{refused, "revoked" | "retired"}.
 void retire(
-    pg::Session& session, const std::string& name, const std::string& reason, const std::string& who
+    pg::Session& session,
+    const std::string& name,
+    const std::string& reason,
+    const std::string& who,
+    bool dry_run = false
 );
 
 /// One journal of a controller whose card was replaced: no contract waits for it any more, unless
