@@ -3,6 +3,7 @@
 #include <iostream>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -125,6 +126,11 @@ std::string read_past_price(const std::string& text) {
     return is_number ? text : settle::money_text(parse_cents(text));
 }
 
+const char* unbooked_text(const ReconcileOptions& options) {
+    return options.dry_run ? "nothing was booked, because this is a dry run\n"
+                           : "nothing was booked; add --reason 'WHY' to book these corrections\n";
+}
+
 void correct_prices(Context& context, const ReconcileOptions& options) {
     pg::Session session(context.connect_options());
     const reconcile::Books books(session);
@@ -133,6 +139,9 @@ void correct_prices(Context& context, const ReconcileOptions& options) {
     const auto pours = reconcile::find_mispriced(books, parse_id_filter(options.guest), price);
     const bool book = !pours.empty() && !options.reason.empty() && !options.dry_run;
     if (book) {
+        options.require(context, [&] {
+            return mispriced_pours_text(pours, options.request.limit);
+        });
         reconcile::book_differences(
             books, pours, revision::who(), printable(options.reason, 1'000)
         );
@@ -147,8 +156,7 @@ void correct_prices(Context& context, const ReconcileOptions& options) {
                 ? "booked: `tapline-central pours show` lists each pour's correction\n"
                 : "booked: each guest has a `correction` row in the table transactions\n";
         std::cout << mispriced_pours_text(pours, options.request.limit)
-                  << (book ? booked
-                           : "nothing was booked; add --reason 'WHY' to book these corrections\n");
+                  << (book ? booked : unbooked_text(options));
     }
     context.exit_code = pours.empty() || book ? 0 : 1;
 }
@@ -168,12 +176,13 @@ void correct_change(Context& context, const ReconcileOptions& options) {
     const bool book = !pours.empty() && !options.reason.empty() && !options.dry_run;
     std::string text = change_charges_text(record.id(), charges, options.request.limit);
     if (book) {
+        options.require(context, [&] { return std::exchange(text, ""); });
         reconcile::book_differences(
             reconcile::Books(session), pours, revision::who(), printable(options.reason, 1'000)
         );
         text += fmt::format("booked {}\n", counted(pours.size(), "correction"));
     } else if (!pours.empty()) {
-        text += "nothing was booked; add --reason 'WHY' to book these corrections\n";
+        text += unbooked_text(options);
     }
     print(context, change_charges_json(charges, book), text);
     context.exit_code = pours.empty() || book ? 0 : 1;

@@ -96,6 +96,9 @@ class DailyUse(BooksCase):
         past_price = "reconcile --correct --beverage 'Beer 0' --price 9,50 --until 3.2.2026 --from"
         self.assertIn("ambiguous", self.type(f"{past_price} 30.12.25", code=2))
         self.assertIn("ends before", self.type(f"{past_price} 4.2.2026", code=2))
+        correction = past_price.replace("3.2.2026", "1.1.2100") + " 4.2.2026 --reason test"
+        self.assertIn("Go ahead?", self.at_terminal(correction, "n", code=3))
+        self.assertEqual(self.one("SELECT count(*) FROM tapline.correction"), 0)
         self.assertIn("Guest 0", self.type("pours list --guest 'a, guest 0' --from 'yesterday 21:30'"))
         self.assertIn(self.guests[0], self.type("reconcile --guest 'A, Guest 0'"))
 
