@@ -11,11 +11,11 @@
 
 #include "central/schema/revision/lineages/embedded_files.hpp"
 #include "central/schema/revision/lineages/journal_lineage.hpp"
-#include "central/schema/revision/lineages/revision_file.hpp"
 #include "common/config.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/system/files.hpp"
+#include "common/system/secret_file.hpp"
 #include "common/system/shell.hpp"
 
 namespace tapline::cli {
@@ -153,16 +153,10 @@ std::string remember_directory(const std::string& directory, bool replaces) {
     const fs::path folder = is_below ? "." : directory;
     const std::string file = (folder / project_file).lexically_normal();
     try {
-        std::error_code kept;  // Then the write fails, and says why.
-        if (replaces) {
-            fs::remove(file, kept);
-        }
         if (replaces || !fs::exists(file)) {
             // A JSON string is a TOML string.
             const nlohmann::json value = is_below ? relative.string() : ".";
-            revision::write_new_file(
-                folder, project_file, "migrations = " + json_text(value) + '\n'
-            );
+            replace_file(folder / project_file, "migrations = " + json_text(value) + '\n');
         }
         if (const fs::path known = read_project(folder); !fs::equivalent(known, directory)) {
             return fmt::format(
