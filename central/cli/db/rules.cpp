@@ -45,6 +45,14 @@ void list_rules(Context& context) {
     const auto* obstacle = std::get_if<std::string>(&fit);
     text += obstacle == nullptr ? "* marks the rules that settle pours\n"
                                 : fmt::format("pours can't be settled: {}\n", *obstacle);
+    if (used != nullptr) {
+        for (const auto& [name, expression] : (*used)->added_columns) {
+            text += fmt::format("they fill the added column {}\n", name);
+        }
+        for (const std::string& name : (*used)->missing_columns) {
+            text += fmt::format("warning: a column rule fills {}, which doesn't exist\n", name);
+        }
+    }
     const auto unfilled = used != nullptr ? (*used)->unfilled_columns : std::vector<std::string>();
     if (!unfilled.empty()) {
         text += bar::partial_fit_text(unfilled) + '\n';

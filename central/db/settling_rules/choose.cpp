@@ -156,7 +156,8 @@ std::string mark_for(pg::Session& session, const Rules& rules, const std::string
 
 struct RuleCandidates {
     std::vector<const Rules*> newest_first;
-    std::set<std::string> legacy;  ///< the names of those that keep UTC
+    std::set<std::string> legacy;                      ///< the names of those that keep UTC
+    std::map<std::string, std::string> added_columns;  ///< of the column rules
 
     [[nodiscard]] Rules with_own_settings(Rules rules) const {
         rules.keeps_utc = legacy.contains(rules.name);
@@ -173,8 +174,10 @@ RuleCandidates read_candidates(pg::Session& session) {
     const auto& built_in = ours[0].boolean(0) ? built_in_rules() : built_in_rules_without_prices();
     std::vector<const Rules*> newest_first;
     std::vector<StoredRules> stored;
+    std::map<std::string, std::string> added_columns;
     if (ours[0].boolean(1)) {
         stored = pg::decode_all<StoredRules>(session.run(stored_sql));
+        added_columns = take_column_rules(stored);
         for (const Rules& rules : stored_rules(stored, built_in)) {
             newest_first.insert(newest_first.begin(), &rules);
         }
@@ -182,7 +185,7 @@ RuleCandidates read_candidates(pg::Session& session) {
     for (const Rules& rules : built_in) {
         newest_first.push_back(&rules);
     }
-    return {std::move(newest_first), find_legacy_rules(session, stored)};
+    return {std::move(newest_first), find_legacy_rules(session, stored), std::move(added_columns)};
 }
 
 /// Runs `fits` or `rounds price`. The built-in ones only read the catalog.
@@ -303,6 +306,15 @@ const Rules* adapt_to_database(
     const Schema& schema
 ) {
     Rules rules = adapted(candidates.with_own_settings(general), schema);
+    // Pours must still settle without such a column. Its values stay in tapline.pour_value.
+    auto columns = candidates.added_columns;
+    for (const auto& [name, expression] : candidates.added_columns) {
+        if (!schema.columns.contains(pour_insert(rules).table.text() + "." + name)) {
+            rules.missing_columns.push_back(name);
+            columns.erase(name);
+        }
+    }
+    add_columns(rules, columns);
     if (!rules.rounds_price.empty()) {
         const pg::Result answer = ask_once(session, candidates, rules, rules.rounds_price);
         if (answer.rows() != 1 || answer.columns() != 1) {
@@ -316,7 +328,9 @@ const Rules* adapt_to_database(
     rules.charge_records_denied =
         !rules.has_charge_records && level::has(session, level::Feature::periods);
     std::string variant = fmt::format(
-        "{};{};{};{};{};{};{};{};{}",
+        "{};{};{};{};{};{};{};{};{};{};{}",
+        rules.copy_added.name,
+        joined(rules.missing_columns),
         rules.keeps_utc,
         rules.price_is_rounded,
         rules.has_rollout_tables,
@@ -340,6 +354,9 @@ const Rules* adapt_to_database(
 }
 
 void warn_of_limits(const Rules& rules) {
+    for (const std::string& column : rules.missing_columns) {
+        spdlog::warn("settle: a column rule fills {}, but the pours have no such column", column);
+    }
     if (rules.charge_records_denied) {
         spdlog::warn(
             "settle: this role lacks privileges on the tables of corrections and gaps, so a pour "

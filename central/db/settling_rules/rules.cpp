@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/added_columns.hpp"
+#include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/schema_mark.hpp"
 #include "central/db/sql/text.hpp"
 #include "common/error.hpp"
@@ -322,6 +323,36 @@ void throw_invalid_rules(std::string_view file, const std::string& what) {
         fmt::format("the settling rules in {}: {}", file, what),
         "`tapline-central rules show bar_0001` has an example of each section"
     );
+}
+
+bool is_column_rule(std::string_view body) {
+    return base_name(body).empty() && body.find(section_mark) == std::string_view::npos &&
+           !header_value(body, "-- Added Column:").empty();
+}
+
+std::map<std::string, std::string> take_column_rules(std::vector<StoredRules>& stored) {
+    std::map<std::string, std::string> columns;
+    for (const auto& [name, body] : stored) {
+        if (is_column_rule(body)) {
+            auto newer = read_header(body, name, {}).added_columns;
+            newer.merge(columns);
+            columns = std::move(newer);
+        }
+    }
+    std::erase_if(stored, [](const StoredRules& rules) { return is_column_rule(rules.body); });
+    return columns;
+}
+
+void add_columns(Rules& rules, const std::map<std::string, std::string>& columns) {
+    if (columns.empty()) {
+        return;
+    }
+    for (const auto& [name, expression] : columns) {
+        if (!has_item(pour_insert(rules).columns, name)) {
+            rules.added_columns[name] = expression;
+        }
+    }
+    rules.copy_added = make_statement("Added Column", resolve_added_columns(rules, rules.name));
 }
 
 std::string base_name(std::string_view body) {

@@ -106,6 +106,7 @@ struct Rules {
     bool keeps_utc = false;  ///< instead of the database's settings (settings.hpp)
     /// "pours.kind": NOT NULL columns that `book` leaves out, so only pending rows can be filled.
     std::vector<std::string> unfilled_columns;
+    std::vector<std::string> missing_columns;  ///< that a column rule names
     std::vector<std::string> denied_sections;  ///< switched off only for lack of a privilege
     std::vector<std::string> denied_operator_sections;  ///< the same, of those that people use
     std::vector<Right> operator_rights;  ///< what the page's role needs in addition to `rights`
@@ -161,6 +162,16 @@ struct StoredRules {
 [[nodiscard]] const std::vector<Rules>& stored_rules(
     const std::vector<StoredRules>& stored, const std::vector<Rules>& built_in
 );
+
+/// A column rule has only `Added Column` lines. It adds them to whichever rules are in use.
+[[nodiscard]] bool is_column_rule(std::string_view body);
+
+/// Removes the column rules from `stored`, and returns their Rules::added_columns. Throws as above.
+[[nodiscard]] std::map<std::string, std::string> take_column_rules(std::vector<StoredRules>& stored
+);
+
+/// Makes `rules` fill these columns too, except those that their `book` writes. Throws as above.
+void add_columns(Rules& rules, const std::map<std::string, std::string>& columns);
 
 /// Returns the name in the file's `Based On` line, or "".
 [[nodiscard]] std::string base_name(std::string_view body);

@@ -42,7 +42,7 @@ bool may_be_charged(const SettleRow& row, const Facts& facts) {
 /// The bar's own rules and triggers may read or lock anything, so they only run in turn.
 bool inserts_are_independent(pg::Session& session, const bar::Rules& rules) {
     return !bar::built_in_text(rules.name).empty() && rules.unfilled_columns.empty() &&
-           !session.exec(find_pour_triggers)[0].boolean(0);
+           rules.copy_added.empty() && !session.exec(find_pour_triggers)[0].boolean(0);
 }
 
 /// Of two rows with one id, the order of the inserts decides which is charged.

@@ -139,7 +139,14 @@ std::vector<std::string> problems_of(const Catalog& catalog, const std::string& 
     std::vector<std::string> problems;
     try {
         const bar::RulesFile file{"this text", body};
-        const bar::Rules rules = bar::read_rules({&file, 1}, bases_of(body)).front();
+        bar::Rules rules = bar::built_in_rules().back();
+        const bool is_column_rule = bar::is_column_rule(body);
+        if (is_column_rule) {
+            std::vector<bar::StoredRules> alone{{"this text", body}};
+            bar::add_columns(rules, bar::take_column_rules(alone));
+        } else {
+            rules = bar::read_rules({&file, 1}, bases_of(body)).front();
+        }
         for (const bar::SqlStatement* text : bar::sections_of(rules)) {
             const Tree tree = Tree::parse(text->sql);
             if (tree.problem()) {
@@ -147,6 +154,9 @@ std::vector<std::string> problems_of(const Catalog& catalog, const std::string& 
                     fmt::format("section `{}`: {}", text->section, tree.problem()->message)
                 );
             }
+        }
+        if (is_column_rule) {
+            return problems;  // follow_settling_rules() knows its table.
         }
         check_needs(catalog, rules, problems);
         if (rules.book.sql != unknown_book && !Tree::parse(rules.book.sql).problem()) {
@@ -181,28 +191,6 @@ void store_rules(std::vector<bar::StoredRules>& stored, Node node) {
     }
 }
 
-/// Returns nothing for rules that can't be read; judge_settling_rules() reports broken ones.
-std::optional<bar::Rules> newest_rules(const std::vector<bar::StoredRules>& stored) {
-    if (stored.empty()) {
-        return std::nullopt;
-    }
-    std::vector<bar::RulesFile> files;
-    files.reserve(stored.size());
-    for (const bar::StoredRules& rules : stored) {
-        files.push_back({rules.name, rules.body});
-    }
-    try {
-        bar::Rules newest = bar::read_rules(files, bar::built_in_rules()).back();
-        bar::require_pour_insert(newest);
-        return newest;
-    } catch (const Error& error) {
-        if (error.code() != "bad_rules") {
-            throw;
-        }
-        return std::nullopt;
-    }
-}
-
 std::vector<std::string> columns_left_unfilled(
     const bar::Rules& previous, const bar::Rules& next, const Catalog& catalog
 ) {
@@ -220,7 +208,60 @@ std::vector<std::string> columns_left_unfilled(
     return columns;
 }
 
+Finding unfilled_finding(const revision::Revision& revision, int line, const std::string& column) {
+    Finding finding;
+    finding.file = revision.file;
+    finding.line = line;
+    finding.direction = revision::Direction::upgrade;
+    finding.hazard = Hazard::settling_rules_broken;
+    finding.severity = Severity::warn;
+    finding.object = column;
+    return finding;
+}
+
+/// Settling skips a column rule whose column was renamed, dropped or misspelt.
+Report find_missing_columns(
+    std::vector<bar::StoredRules> stored,
+    const bar::Rules& rules,
+    const revision::Revision& revision,
+    const Catalog& after
+) {
+    const std::string name = bar::pour_insert(rules).table.text();
+    const Relation* table = known_table(after, name);
+    Report report;
+    for (const auto& [column, expression] : bar::take_column_rules(stored)) {
+        if (table != nullptr && table->column(column) == nullptr &&
+            lower_case(revision.upgrade.raw).find(lower_case(column)) != std::string::npos) {
+            Finding& finding = report.findings.emplace_back(
+                unfilled_finding(revision, revision.upgrade.line, joined({name, column}, "."))
+            );
+            finding.message = fmt::format(
+                "a column rule fills {}, which doesn't exist after this revision", finding.object
+            );
+            finding.safe_way = "give the rule the column's name, or delete it";
+        }
+    }
+    return report;
+}
+
 }  // namespace
+
+std::optional<bar::Rules> newest_rules(std::vector<bar::StoredRules> stored) {
+    try {
+        const auto columns = bar::take_column_rules(stored);
+        const auto& built_in = bar::built_in_rules();
+        bar::Rules newest =
+            (stored.empty() ? built_in : bar::stored_rules(stored, built_in)).back();
+        bar::require_pour_insert(newest);
+        bar::add_columns(newest, columns);
+        return newest;
+    } catch (const Error& error) {
+        if (error.code() != "bad_rules") {
+            throw;
+        }
+        return std::nullopt;
+    }
+}
 
 Report follow_settling_rules(
     std::vector<bar::StoredRules>& stored, const revision::Revision& revision, const Catalog& after
@@ -239,7 +280,7 @@ Report follow_settling_rules(
             }
         }
     }
-    if (line == 0) {
+    if (stored.empty() && before.empty()) {
         return {};
     }
     const auto previous = newest_rules(before);
@@ -247,17 +288,11 @@ Report follow_settling_rules(
     if (!previous || !next) {
         return {};
     }
-    Report report;
+    Report report = find_missing_columns(stored, *next, revision, after);
     for (const std::string& column : columns_left_unfilled(*previous, *next, after)) {
-        Finding& finding = report.findings.emplace_back();
-        finding.file = revision.file;
-        finding.line = line;
-        finding.direction = revision::Direction::upgrade;
-        finding.hazard = Hazard::settling_rules_broken;
-        finding.severity = Severity::warn;
-        finding.object = column;
+        Finding& finding = report.findings.emplace_back(unfilled_finding(revision, line, column));
         finding.message = fmt::format("the rules {} no longer fill {}", next->name, column);
-        if (next->name != previous->name) {
+        if (next->name != previous->name && bar::built_in_text(next->name).empty()) {
             finding.message += fmt::format("; `-- Based On: {}` would keep it", previous->name);
         }
         finding.safe_way = "inherit or repeat its `Added Column` line, unless you are retiring it";

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "central/schema/lint/files.hpp"
+#include "central/schema/lint/settling_rules.hpp"
 #include "central/schema/preflight/changed_revisions.hpp"
 #include "central/schema/revision/lineages/journal_lineage.hpp"
 #include "central/schema/revision/lineages/plan_set.hpp"
@@ -159,6 +160,7 @@ class TargetLinter {
     std::vector<Target> targets_;
     revision::IdSet applied_;
     lint::Catalog catalog_;
+    std::vector<bar::StoredRules> rules_;
     LintResult result_;
 };
 
@@ -352,8 +354,10 @@ void TargetLinter::lint_revisions(const Target& target) {
                 revision::Revision with_path = revision;
                 with_path.file = entry.mapped();
                 result_.report.append(lint::lint_revision(catalog_, with_path));
+                result_.report.append(lint::follow_settling_rules(rules_, with_path, catalog_));
                 result_.files.push_back(with_path.file);
             } else if (options_.schema.empty()) {
+                std::ignore = lint::follow_settling_rules(rules_, revision, {});
                 lint::apply(catalog_, revision.upgrade, revision.file);
                 catalog_.mark_in_use();
             }
@@ -381,6 +385,7 @@ LintResult TargetLinter::run() {
         if (previous != nullptr && previous != target.source) {
             catalog_ = initial;
             applied_.clear();
+            rules_.clear();
         }
         previous = target.source;
         lint_revisions(target);
