@@ -13,6 +13,7 @@
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/log.hpp"
 #include "common/revision/digest.hpp"
+#include "common/revision/tap_statements.hpp"
 #include "common/revision/user_revisions.hpp"
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
@@ -198,7 +199,9 @@ OrderRunner::Pause OrderRunner::upgrade(
     const auto parsed = parse_fetched(*input.file);
     record_.unproven = step->id;
     record_step();
-    journal::apply_user_revision(file_, parsed, migrate_options());
+    auto options = migrate_options();
+    options.shipped_sql = revision::attached_tap_statements(input.file->text);
+    journal::apply_user_revision(file_, parsed, options);
     test_stop_at("order.migrated");
     set_state(AttemptState::running, "probation");
     return no_pause;

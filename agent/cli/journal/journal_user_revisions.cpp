@@ -18,6 +18,7 @@
 #include "common/revision/errors.hpp"
 #include "common/revision/name.hpp"
 #include "common/revision/plan.hpp"
+#include "common/revision/tap_statements.hpp"
 #include "common/revision/user_revisions.hpp"
 
 namespace tapline::cli {
@@ -158,6 +159,9 @@ int migrate_user_revisions(const MigrateArguments& arguments, revision::Directio
     journal::UserMigrateOptions options;
     options.migrate = migrate_options(arguments);
     options.migrate.writer_statements = writer_statements(arguments.writer_sql);
+    if (!arguments.directory.empty()) {
+        options.shipped_sql = revision::read_tap_statements(arguments.directory);
+    }
     nlohmann::json adoption;
     if (direction == revision::Direction::upgrade) {
         // A mistyped target must fail before the adoption changes the file.

@@ -15,6 +15,7 @@
 #include "agent/cli/support/writer_sql.hpp"
 #include "agent/journal/check.hpp"
 #include "agent/journal/revisions/verify.hpp"
+#include "common/revision/tap_statements.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {
@@ -71,7 +72,9 @@ int run_verify(const VerifyArguments& arguments) {
         // This refuses damage or a foreign -wal before SQLite opens the file itself.
         static_cast<void>(journal::current(*file));
     }
-    auto results = journal::verify_user_revisions(chain.revisions(), file, statements);
+    auto results = journal::verify_user_revisions(
+        chain.revisions(), file, statements, revision::read_tap_statements(arguments.directory)
+    );
     const bool passed = results.empty() || !results.back().failure;
     auto list = nlohmann::json::array();
     for (journal::VerifiedRevision& result : results) {

@@ -99,6 +99,7 @@ RunContext Migrator::context_of(const Migration& migration) {
         [this] { return database_.integer("SELECT acked_through FROM tapline_journal"); },
         options_.migrate.deadline.has_value()};
     if (migration.kind == Migration::Kind::upgrade) {
+        add_shipped_statements(context.registered, options_.shipped_sql);
         return context;
     }
     // A tap that can't pour will never show that it has stopped using a column.

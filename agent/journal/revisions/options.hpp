@@ -19,6 +19,8 @@ struct UserMigrateOptions {
     /// How long to wait for the acknowledgement of values that are in the way. A busy tap nearly
     /// always has a pour in flight.
     std::chrono::milliseconds ack_wait = std::chrono::seconds(5);
+    /// The tap's statements from the migrations directory.
+    std::string shipped_sql{};
 };
 
 }  // namespace tapline::journal

@@ -59,14 +59,15 @@ constexpr int search_time_factor = 300;
     );
 }
 
-/// Whether INSERTs are registered, and no registered statement binds the column.
+/// Whether the device has registered INSERTs, and no registered statement binds the column.
 bool inserts_omit(const std::vector<WriterStatement>& registered, const std::string& column) {
     bool omitted = false;
     for (const auto& statement : registered) {
         if (statement.positional || has_item(statement.columns, column)) {
             return false;
         }
-        omitted = omitted || statement.kind == WriterStatement::Kind::insert;
+        omitted =
+            omitted || (!statement.shipped && statement.kind == WriterStatement::Kind::insert);
     }
     return omitted;
 }

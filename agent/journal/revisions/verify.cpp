@@ -155,6 +155,16 @@ std::vector<VerifiedRevision> verify_chain(
                                                       : "couldn't be tested in time",
                 printable(probe.name)
             ));
+            // A mistyped statement would protect nothing, and nobody would know.
+            if (probe.statement->shipped) {
+                results.back().failure = Error(
+                    ErrorKind::refused,
+                    "statement_fails",
+                    results.back().notes.back(),
+                    "Correct the statement, or write the revision that adds its columns."
+                );
+                results.back().notes.pop_back();
+            }
         }
     }
     return results;
@@ -165,9 +175,11 @@ std::vector<VerifiedRevision> verify_chain(
 std::vector<VerifiedRevision> verify_user_revisions(
     const std::vector<revision::Revision>& chain,
     const std::optional<std::filesystem::path>& file,
-    const std::vector<std::string>& writer_statements
+    const std::vector<std::string>& writer_statements,
+    std::string_view shipped_sql
 ) {
-    const auto registered = read_statements(writer_statements);
+    auto registered = read_statements(writer_statements);
+    add_shipped_statements(registered, shipped_sql);
     if (!file) {
         auto invented = Database::scratch();
         invented.exec("PRAGMA legacy_alter_table=ON");

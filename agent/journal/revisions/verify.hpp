@@ -27,7 +27,8 @@ struct VerifiedRevision {
 [[nodiscard]] std::vector<VerifiedRevision> verify_user_revisions(
     const std::vector<revision::Revision>& chain,
     const std::optional<std::filesystem::path>& file,
-    const std::vector<std::string>& writer_statements
+    const std::vector<std::string>& writer_statements,
+    std::string_view shipped_sql = {}
 );
 
 }  // namespace tapline::journal

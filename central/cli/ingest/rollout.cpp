@@ -27,6 +27,7 @@
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
 #include "common/quantity.hpp"
+#include "common/revision/tap_statements.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::rollout {
@@ -77,7 +78,7 @@ void start_rollout(pg::Session& session, const RolloutOptions& options) {
     require_rollout_stage(options.stage);
     JournalCheck check = check_journal_revisions(options.directory, options.writer_sql);
     const auto ids = revision::ids_of(check.revisions);
-    rollout::Publication publication{std::move(check.revisions)};
+    auto publication = publication_of(options.directory, std::move(check.revisions));
     if (!ids.empty()) {
         publication.count = revision::resolve_user_target(
             ids, 0, options.revision.empty() ? "head" : options.revision
@@ -94,11 +95,6 @@ void start_rollout(pg::Session& session, const RolloutOptions& options) {
         );
     }
     publication.assume_applied = options.assume_applied;
-    for (auto& loaded :
-         revision::load_lineages({.directory = options.directory, .only = {}, .both = true})) {
-        const bool is_app = loaded.name == revision::LineageName::app;
-        (is_app ? publication.app : publication.tapline) = std::move(loaded.lineage);
-    }
     if (check.untested && access::is_production(session)) {
         throw Error(*check.untested);
     }
@@ -228,6 +224,20 @@ constexpr const char* rollout_examples = R"(Examples:
 See docs/rollouts.md.)";
 
 }  // namespace
+
+rollout::Publication publication_of(
+    const std::string& directory, revision::UserRevisions revisions
+) {
+    const std::size_t count = revisions.files.size();
+    rollout::Publication publication{std::move(revisions), count};
+    publication.tap_statements = revision::read_tap_statements(directory);
+    for (auto& loaded :
+         revision::load_lineages({.directory = directory, .only = {}, .both = true})) {
+        const bool is_app = loaded.name == revision::LineageName::app;
+        (is_app ? publication.app : publication.tapline) = std::move(loaded.lineage);
+    }
+    return publication;
+}
 
 void add_rollout_commands(Command& app, Context& context) {
     const auto options = std::make_shared<RolloutOptions>();

@@ -2,8 +2,14 @@
 #pragma once
 
 #include "central/cli/support/context.hpp"
+#include "central/ingest/rollout/publish.hpp"
 
 namespace tapline::cli {
+
+/// All of these revisions, with the directory's other files.
+[[nodiscard]] rollout::Publication publication_of(
+    const std::string& directory, revision::UserRevisions revisions
+);
 
 void add_rollout_commands(Command& app, Context& context);
 

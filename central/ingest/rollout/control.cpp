@@ -298,8 +298,8 @@ void refuse_removals(
                 "pouring",
                 first_few(names, 20)
             ),
-            "first deploy a program that doesn't use it, also to offline devices, and update their "
-            "writer_statements; then repeat this command with --taps-updated"
+            "first deploy a program that doesn't use it, also to offline devices; then repeat this "
+            "command with --taps-updated"
         );
     }
 }

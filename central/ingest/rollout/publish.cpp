@@ -11,6 +11,7 @@
 #include "central/ingest/rollout/store.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
+#include "common/revision/tap_statements.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::rollout {
@@ -25,8 +26,10 @@ VALUES ($1, $2, $3, $4, $5, $6, $7, $8::text[])
 
 /// nullopt if the lineage's files can't tell.
 std::optional<bool> is_applied(
-    const revision::Lineage& lineage, const std::vector<std::string>& heads, const std::string& id
+    const Publication& publication, const std::vector<std::string>& heads, const std::string& id
 ) {
+    const auto& lineage =
+        publication.tapline.find(id) != nullptr ? publication.tapline : publication.app;
     if (has_item(heads, id)) {
         return true;
     }
@@ -37,6 +40,15 @@ std::optional<bool> is_applied(
     return lineage.with_ancestors(heads).contains(id);
 }
 
+std::vector<std::string> heads_beside(
+    pg::Session& session, const Publication& publication, const std::string& id
+) {
+    return pg::first_column(session.run(
+        publication.tapline.find(id) != nullptr ? "SELECT version_num FROM tapline.alembic_version"
+                                                : "SELECT unnest(tapline.app_heads())"
+    ));
+}
+
 void require_central_revision(
     pg::Session& session,
     const Plan& plan,
@@ -44,23 +56,10 @@ void require_central_revision(
     const revision::Revision& file
 ) {
     const std::string& required = file.requires_central;
-    if (required.empty()) {
+    if (required.empty() || has_central_revision(session, plan, publication, required)) {
         return;
     }
-    const bool is_ours = publication.tapline.find(required) != nullptr;
-    const auto heads = pg::first_column(session.run(
-        is_ours ? "SELECT version_num FROM tapline.alembic_version"
-                : "SELECT unnest(tapline.app_heads())"
-    ));
-    const auto applied =
-        is_applied(is_ours ? publication.tapline : publication.app, heads, required);
-    const bool checked_before =
-        std::any_of(plan.chain.begin(), plan.chain.end(), [&](const PublishedRevision& published) {
-            return published.requires_central == required && published.central_ready;
-        });
-    if (applied.value_or(checked_before || has_item(publication.assume_applied, required))) {
-        return;
-    }
+    const auto heads = heads_beside(session, publication, required);
     throw Error(
         ErrorKind::refused,
         "central_not_ready",
@@ -70,7 +69,7 @@ void require_central_revision(
             required,
             heads.empty() ? "no revision" : joined(heads)
         ),
-        applied.has_value()
+        is_applied(publication, heads, required).has_value()
             ? "apply it first: `tapline-central upgrade --dir DIR`, or in production `change apply`"
             : fmt::format(
                   "apply it first; if the bar's own Alembic is already past it, add "
@@ -99,6 +98,39 @@ std::optional<std::string> heads_without(const revision::Lineage& app, const std
 void withdraw_above(
     pg::Session& session, const Plan& plan, std::size_t kept, const std::string& who
 ) {
+    require_replaceable(session, plan, kept);
+    session.query(
+        "DELETE FROM tapline.user_revision WHERE ordinal > $1", static_cast<std::int64_t>(kept)
+    );
+    for (std::size_t i = kept; i < plan.chain.size(); ++i) {
+        log_event(session, "withdrawn", plan.chain[i].id, who, "digest " + plan.chain[i].digest);
+    }
+}
+
+}  // namespace
+
+bool has_central_revision(
+    pg::Session& session, const Plan& plan, const Publication& publication, const std::string& id
+) {
+    const bool checked_before =
+        std::ranges::any_of(plan.chain, [&](const PublishedRevision& published) {
+            return published.requires_central == id && published.central_ready;
+        });
+    return is_applied(publication, heads_beside(session, publication, id), id)
+        .value_or(checked_before || has_item(publication.assume_applied, id));
+}
+
+std::size_t count_unchanged(const Plan& plan, const Publication& publication) {
+    const auto& files = publication.revisions.lineage.revisions();
+    std::size_t count = 0;
+    while (count < std::min(plan.chain.size(), publication.count) &&
+           plan.chain[count].digest == revision::digest(files[count])) {
+        ++count;
+    }
+    return count;
+}
+
+void require_replaceable(pg::Session& session, const Plan& plan, std::size_t kept) {
     require_minimum(plan, kept);
     if (const auto devices = devices_above(session, plan, kept); !devices.empty()) {
         throw Error(
@@ -118,15 +150,7 @@ void withdraw_above(
             )
         );
     }
-    session.query(
-        "DELETE FROM tapline.user_revision WHERE ordinal > $1", static_cast<std::int64_t>(kept)
-    );
-    for (std::size_t i = kept; i < plan.chain.size(); ++i) {
-        log_event(session, "withdrawn", plan.chain[i].id, who, "digest " + plan.chain[i].digest);
-    }
 }
-
-}  // namespace
 
 std::size_t publish(
     pg::Session& session, const Plan& plan, const Publication& publication, const std::string& who
@@ -138,8 +162,16 @@ std::size_t publish(
         require_central_revision(session, plan, publication, file);
         const std::string digest = revision::digest(file);
         chain_digest = revision::chain_digest(chain_digest, digest);
+        const std::string body = revision::attach_tap_statements(
+            publication.revisions.files.at(i).bytes, publication.tap_statements
+        );
+        // Agents refuse a file that the statements have made too large.
+        std::ignore = revision::parse_user_revision({file.file, body});
         if (i < kept) {
             if (plan.chain[i].digest == digest) {
+                session.query(
+                    "UPDATE tapline.user_revision SET body = $2 WHERE revision = $1", file.id, body
+                );
                 continue;
             }
             kept = i;
@@ -151,7 +183,7 @@ std::size_t publish(
             static_cast<std::int64_t>(i + 1),
             digest,
             chain_digest,
-            publication.revisions.files.at(i).bytes,
+            body,
             file.irreversible.has_value(),
             file.requires_central,
             heads_without(publication.app, file.requires_central)

@@ -20,7 +20,20 @@ struct Publication {
     revision::Lineage tapline{};
     /// The operator vouches for these where the files can't tell, as with the bar's own Alembic.
     std::vector<std::string> assume_applied{};
+    std::string tap_statements{};
 };
+
+/// Whether PostgreSQL has this revision, as far as the files, earlier rollouts or the operator
+/// tell.
+[[nodiscard]] bool has_central_revision(
+    pg::Session& session, const Plan& plan, const Publication& publication, const std::string& id
+);
+
+/// How many of the published revisions equal the first `count` files.
+[[nodiscard]] std::size_t count_unchanged(const Plan& plan, const Publication& publication);
+
+/// Throws as publish() if the published revisions above this ordinal can't be replaced.
+void require_replaceable(pg::Session& session, const Plan& plan, std::size_t kept);
 
 /// Runs in the caller's transaction, under lock_rollouts(). A changed file replaces the published
 /// one and all after it. Returns how many published revisions were kept. Throws Error{refused} with

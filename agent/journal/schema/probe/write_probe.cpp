@@ -467,7 +467,8 @@ void require_probes(Database& database, const ProbeInput& input, const ProbeName
             require_no_regression(
                 {.name = probe.result.name, .outcome = ProbeOutcome::passed},
                 probe.result,
-                "Correct the revision, or change the tap's program and its writer_statements first."
+                "Correct the revision, or change the tap's program and its statements first "
+                "(tap/statements.sql or writer_statements)."
             );
         }
     }

@@ -6,6 +6,7 @@
 
 #include "agent/journal/schema/sql/extras.hpp"
 #include "common/log.hpp"
+#include "common/revision/tap_statements.hpp"
 #include "common/revision/tokens.hpp"
 #include "common/strings.hpp"
 
@@ -270,6 +271,14 @@ std::vector<WriterStatement> read_statements(const std::vector<std::string>& tex
         unlocked = unlocked && reads;
     }
     return statements;
+}
+
+void add_shipped_statements(std::vector<WriterStatement>& statements, std::string_view sql) {
+    for (WriterStatement& statement : read_statements(split_statements(sql))) {
+        statement.shipped = true;
+        statement.name += fmt::format(" of {}", revision::tap_statements_file);
+        statements.push_back(std::move(statement));
+    }
 }
 
 std::vector<std::string> split_statements(std::string_view text) {

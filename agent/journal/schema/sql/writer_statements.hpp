@@ -27,6 +27,7 @@ struct WriterStatement {
     bool may_repeat = false;     ///< an INSERT that expects a pour that is there already
     /// For each parameter the column that it is for, "limit", or "" where the text doesn't tell.
     std::vector<std::string> columns;
+    bool shipped = false;  ///< with a revision, so this device may run another program
 };
 
 /// An INSERT, UPDATE or SELECT on pours. Throws usage/"writer_sql" for anything else.
@@ -35,6 +36,9 @@ struct WriterStatement {
 /// At most max_writer_statements. Among them BEGIN and COMMIT may stand where the program sends
 /// them. Throws as read_statement.
 [[nodiscard]] std::vector<WriterStatement> read_statements(const std::vector<std::string>& texts);
+
+/// Appends those of the migrations directory. Throws as read_statement.
+void add_shipped_statements(std::vector<WriterStatement>& statements, std::string_view sql);
 
 /// The text of a file, cut at its semicolons.
 [[nodiscard]] std::vector<std::string> split_statements(std::string_view text);

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/revision/tap_statements.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::revision {
@@ -65,6 +66,7 @@ std::vector<std::string> ignored_sql_files(const fs::path& root) {
             files.push_back(fs::relative(entry->path(), root, unreadable).string());
         }
     }
+    std::erase(files, tap_statements_file);
     std::sort(files.begin(), files.end());
     return files;
 }
