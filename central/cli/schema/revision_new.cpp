@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/schema/draft_report.hpp"
+#include "central/cli/schema/revision_column.hpp"
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/autogenerate/autogenerate.hpp"
@@ -38,10 +39,12 @@ struct NewOptions : RevisionOptions {
     std::string from;
     std::string requires_central;
     std::string requires_journal;
+    bool has_message = false;
     bool splice = false;
     bool autogenerate = false;
     bool accept_proposals = false;
     bool no_renames = false;
+    ColumnRequest column;
 };
 
 using SharedNewOptions = std::shared_ptr<NewOptions>;
@@ -248,7 +251,11 @@ Command* add_new_verb(
     const SharedNewOptions& options
 ) {
     Command* verb = add_revision_verb(app, context, name, help, *options);
-    verb->add_option("-m,--message", options->message, "a short description of the revision");
+    const auto take_message = [options](const std::string& text) {
+        options->message = text;
+        options->has_message = true;
+    };
+    verb->add_option_function("-m,--message", take_message, "a short description of the revision");
     verb->add_option("--branch-label", options->labels, "a name for the branch; may be repeated")
         ->type_name("LABEL")
         ->one_value_per_use();
@@ -286,10 +293,68 @@ void add_draft_options(Command& command, NewOptions& options) {
     );
 }
 
+void add_column_options(Command& command, ColumnRequest& column) {
+    Option* add = command
+                      .add_option_function(
+                          "--add-column",
+                          [&column](const std::string& text) { column.add = text; },
+                          "add a value of a pour to both databases"
+                      )
+                      ->type_name("NAME:TYPE");
+    Option* drop = command
+                       .add_option_function(
+                           "--drop-column",
+                           [&column](const std::string& text) { column.drop = text; },
+                           "retire such a value in both databases"
+                       )
+                       ->type_name("NAME")
+                       ->excludes(add);
+    for (const char* other :
+         {"--lineage",
+          "--rev-id",
+          "--branch-label",
+          "--head",
+          "--depends-on",
+          "--phase",
+          "--upgrade-sql",
+          "--downgrade-sql",
+          "--irreversible",
+          "--requires-journal",
+          "--autogenerate",
+          "--from-schema",
+          "--rename"}) {
+        add->excludes(other);
+        drop->excludes(other);
+    }
+}
+
+void write_new_revision(const Context& context, NewOptions& options) {
+    if (ColumnRequest& column = options.column; column.add || column.drop) {
+        column.directory = options.directory;
+        column.message = options.message;
+        column.alembic_revision = options.requires_central;
+        write_column_revisions(context, column);
+        return;
+    }
+    if (!options.has_message) {
+        throw Error(
+            ErrorKind::usage,
+            "usage",
+            "--message is required",
+            "see `tapline-central revision --help`"
+        );
+    }
+    const Destination destination = revision::find_destination(options);
+    if (options.autogenerate || !options.from.empty()) {
+        draft_and_write(context, options, destination);
+    } else {
+        write(context, destination, draft(options, destination));
+    }
+}
+
 void add_revision_verb_itself(Command& app, Context& context) {
     const auto options = std::make_shared<NewOptions>();
     Command* verb = add_new_verb(app, context, "revision", "write a new revision file", options);
-    verb->require_option("--message");
     options->targets = {"head"};
     verb->add_option("--head", options->targets, "the parent revision: an id, label@head, base")
         ->type_name("HEAD")
@@ -328,23 +393,18 @@ void add_revision_verb_itself(Command& app, Context& context) {
     )
         ->type_name("ID");
     add_draft_options(*verb, *options);
+    add_column_options(*verb, options->column);
     add_database_options(*verb, context);
     verb->footer(
         "Examples:\n  tapline-central revision -m \"add a tip column\"\n"
+        "  tapline-central revision --add-column glass:text\n"
         "  tapline-central revision -m \"what I tried\" --autogenerate\n"
         "  tapline-central revision -m \"the new schema\" --from-schema schema.sql\n"
         "  tapline-central revision -m \"visits begin\" --head base --branch-label visits\n"
         "  tapline-central revision -m \"tips\" --upgrade-sql tips.sql --dir DIR\n"
         "  tapline-central revision -m \"add glass\" --lineage journal --dir DIR"
     );
-    verb->callback([&context, options] {
-        const Destination destination = revision::find_destination(*options);
-        if (options->autogenerate || !options->from.empty()) {
-            draft_and_write(context, *options, destination);
-        } else {
-            write(context, destination, draft(*options, destination));
-        }
-    });
+    verb->callback([&context, options] { write_new_revision(context, *options); });
 }
 
 void add_merge_verb(Command& app, Context& context) {

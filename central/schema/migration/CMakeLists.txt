@@ -1,3 +1,4 @@
 tapline_library(tapline_migration SMALL
     SOURCES version_mismatch.cpp scope.cpp migrate.cpp stamp.cpp drift.cpp verify.cpp init.cpp
+        column_revisions.cpp
     LINK tapline_preflight)

@@ -34,6 +34,8 @@ void print_findings(const lint::Report& report, std::ostream& log) {
     }
 }
 
+}  // namespace
+
 std::vector<bar::StoredRules> stored_rules_at(
     const revision::LineageSet& set, const revision::AppliedHeads& applied
 ) {
@@ -48,8 +50,6 @@ std::vector<bar::StoredRules> stored_rules_at(
     }
     return stored;
 }
-
-}  // namespace
 
 lint::Catalog catalog_at(const revision::LineageSet& set, const revision::AppliedHeads& applied) {
     std::vector<const revision::Revision*> revisions;

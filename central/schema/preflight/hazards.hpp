@@ -8,6 +8,7 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include "central/db/pg/session.hpp"
+#include "central/db/settling_rules/rules.hpp"
 #include "central/schema/lint/catalog.hpp"
 #include "central/schema/lint/lint.hpp"
 #include "central/schema/revision/lineages/lineage_set.hpp"
@@ -53,6 +54,11 @@ void refuse_row_losses(
 
 /// What lint knows of a database where these are applied.
 [[nodiscard]] lint::Catalog catalog_at(
+    const revision::LineageSet& set, const revision::AppliedHeads& applied
+);
+
+/// The settling rules that these revisions have stored.
+[[nodiscard]] std::vector<bar::StoredRules> stored_rules_at(
     const revision::LineageSet& set, const revision::AppliedHeads& applied
 );
 

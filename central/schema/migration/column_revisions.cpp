@@ -1,0 +1,244 @@
+#include "central/schema/migration/column_revisions.hpp"
+
+#include <map>
+
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/analysis.hpp"
+#include "central/db/sql/text.hpp"
+#include "central/schema/lint/settling_rules.hpp"
+#include "central/schema/preflight/hazards.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/revision/syntax.hpp"
+#include "common/revision/tokens.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::migration {
+
+namespace {
+
+/// PostgreSQL would shorten a longer name.
+constexpr std::size_t max_column_name_bytes = 63;
+
+constexpr std::string_view delete_rules_sql =
+    "DELETE FROM tapline.settling_rules WHERE name = {};\n";
+
+[[noreturn]] void refuse_column(const std::string& what, const std::string& hint) {
+    throw Error(ErrorKind::usage, "bad_column", what, hint);
+}
+
+void check_column_name(const std::string& name) {
+    constexpr std::string_view system_columns[] = {
+        "xmin", "xmax", "cmin", "cmax", "ctid", "tableoid"};
+    if (!revision::is_plain_name(name) || has_item(system_columns, name) ||
+        name.size() > max_column_name_bytes || sql::quote(name) != name) {
+        refuse_column(
+            fmt::format("'{}' can't be the column's name", printable(name)),
+            "use up to 63 small letters, digits and _, and no keyword or system column"
+        );
+    }
+}
+
+const char* journal_type(const std::string& type) {
+    const std::map<std::string_view, const char*> types{
+        {"text", "TEXT"},
+        {"integer", "INTEGER"},
+        {"int", "INTEGER"},
+        {"bigint", "INTEGER"},
+        {"boolean", "INTEGER"},
+        {"real", "REAL"},
+        {"numeric", "NUMERIC"},
+        {"timestamptz", "TEXT"}};
+    if (!types.contains(type)) {
+        refuse_column(
+            type.empty() ? "the column needs a type"
+                         : fmt::format("'{}' isn't one of the offered types", printable(type)),
+            "write NAME:TYPE with text, integer, bigint, boolean, real, numeric or timestamptz; "
+            "for another type, edit the files afterwards"
+        );
+    }
+    return types.at(type);
+}
+
+/// The statement that has added the column to the journals, or "" if they don't have it.
+std::string adding_statement(const revision::Lineage& journal, const std::string& name) {
+    std::string found;
+    for (const revision::Revision& file : journal.revisions()) {
+        for (const revision::Statement& statement : file.upgrade.statements) {
+            std::vector<std::string> words;
+            for (const auto& token : revision::tokenize(statement.text, file.dialect)) {
+                if (!token.is_trivia() && !revision::is_word(token, "COLUMN")) {
+                    words.push_back(lower_case(trimmed(token.text, "\"`[]")));
+                }
+            }
+            if (words.size() > 4 && words[0] == "alter" && words[2] == "pours" &&
+                words[4] == name) {
+                found = words[3] == "add" ? statement.text : "";
+            }
+        }
+    }
+    return found;
+}
+
+std::string insert_rules_sql(const bar::StoredRules& rules) {
+    return fmt::format(
+        "INSERT INTO tapline.settling_rules (name, body) VALUES ({}, $rules${}$rules$);\n",
+        quote_sql(rules.name, '\''),
+        rules.body
+    );
+}
+
+bar::StoredRules column_rule(const std::string& name) {
+    return {"column_" + name, fmt::format("\n-- Rules: column_{0}\n-- Added Column: {0}\n", name)};
+}
+
+/// What the files say about the table of pours.
+struct PourTable {
+    std::vector<bar::StoredRules> stored;
+    sql::Name name;
+    std::optional<lint::Column> column{};
+};
+
+PourTable find_pour_table(const revision::Lineage& app, const std::string& column) {
+    const revision::LineageSet set{{revision::LineageName::app, app}};
+    const revision::AppliedHeads heads{app.real_heads()};
+    const auto stored = preflight::stored_rules_at(set, heads);
+    PourTable table{
+        stored,
+        bar::pour_insert(lint::newest_rules(stored).value_or(bar::built_in_rules().back())).table};
+    const lint::Catalog catalog = preflight::catalog_at(set, heads);
+    const lint::Relation* relation =
+        catalog.relation(table.name.schema == "public" ? table.name.name : table.name.text());
+    if (relation == nullptr && !app.empty()) {
+        refuse_column(
+            "no revision creates the table " + table.name.text(),
+            "if your pours are in another table, write the two revisions yourself "
+            "(docs/added-values.md)"
+        );
+    }
+    if (relation != nullptr && relation->column(column) != nullptr) {
+        table.column = *relation->column(column);
+    }
+    return table;
+}
+
+/// Ends the filling of the column, whichever kind of rules does it.
+void retire_rules(
+    const PourTable& table, const std::string& name, revision::NewRevision& contract
+) {
+    std::vector<bar::StoredRules> remaining;
+    for (const bar::StoredRules& rules : table.stored) {
+        std::vector alone{rules};
+        const auto columns = bar::take_column_rules(alone);
+        if (!columns.contains(name)) {
+            remaining.push_back(rules);
+        } else if (columns.size() > 1) {
+            refuse_column(
+                fmt::format("the rule {} fills other columns too", rules.name),
+                "first give each column a rule of its own, in a revision"
+            );
+        } else {
+            contract.sql += fmt::format(delete_rules_sql, quote_sql(rules.name, '\''));
+            contract.downgrade_sql += insert_rules_sql(rules);
+        }
+    }
+    if (const auto rules = lint::newest_rules(remaining);
+        rules && rules->added_columns.contains(name)) {
+        const std::string successor = "without_" + name;
+        contract.sql += insert_rules_sql(
+            {successor,
+             fmt::format(
+                 "\n-- Rules: {}\n-- Based On: {}\n-- No Longer Needs: {}.{}\n",
+                 successor,
+                 rules->name,
+                 table.name.text(),
+                 name
+             )}
+        );
+        contract.downgrade_sql += fmt::format(delete_rules_sql, quote_sql(successor, '\''));
+    }
+}
+
+}  // namespace
+
+ColumnRevisions add_column(
+    const revision::Lineage& app, const revision::Lineage& journal, const std::string& name_and_type
+) {
+    const std::size_t colon = name_and_type.find(':');
+    const std::string name = name_and_type.substr(0, colon);
+    const std::string type =
+        colon == std::string::npos ? "" : lower_case(name_and_type.substr(colon + 1));
+    check_column_name(name);
+    const PourTable table = find_pour_table(app, name);
+    if (table.column || !adding_statement(journal, name).empty()) {
+        refuse_column(
+            fmt::format(
+                "{} already have a column {}",
+                table.column ? "PostgreSQL's pours" : "the journals",
+                name
+            ),
+            "choose another name, or write the missing revision yourself (docs/added-values.md)"
+        );
+    }
+    const bar::StoredRules rule = column_rule(name);
+    ColumnRevisions pair;
+    pair.journal.message = "record " + name;
+    pair.journal.sql = fmt::format("ALTER TABLE pours ADD COLUMN {} {};", name, journal_type(type));
+    pair.journal.downgrade_sql = fmt::format("ALTER TABLE pours DROP COLUMN {};", name);
+    pair.app.message = "store " + name;
+    pair.app.sql =
+        fmt::format("ALTER TABLE {} ADD COLUMN {} {};\n", sql::quote(table.name), name, type) +
+        insert_rules_sql(rule);
+    pair.app.downgrade_sql =
+        fmt::format(delete_rules_sql, quote_sql(rule.name, '\'')) +
+        fmt::format("ALTER TABLE {} DROP COLUMN {};\n", sql::quote(table.name), name);
+    return pair;
+}
+
+ColumnRevisions drop_column(
+    const revision::Lineage& app, const revision::Lineage& journal, const std::string& name
+) {
+    check_column_name(name);
+    PourTable table = find_pour_table(app, name);
+    const std::string addition = adding_statement(journal, name);
+    if (addition.empty() || (!table.column && !app.empty())) {
+        refuse_column(
+            fmt::format(
+                "{} have no added column {}",
+                addition.empty() ? "the journals" : "PostgreSQL's pours",
+                name
+            ),
+            "`tapline-central history` lists the revisions; a column of only one database needs an "
+            "ordinary revision"
+        );
+    }
+    ColumnRevisions pair;
+    pair.journal.message = "drop " + name;
+    pair.journal.sql = fmt::format("ALTER TABLE pours DROP COLUMN {};", name);
+    pair.journal.downgrade_sql = addition + ";";
+    pair.app.message = "retire " + name;
+    pair.app.phase = revision::Phase::contract;
+    if (table.column) {
+        pair.app.downgrade_sql = fmt::format(
+            "ALTER TABLE {} ADD COLUMN {} {};\n",
+            sql::quote(table.name),
+            name,
+            to_string(table.column->type)
+        );
+    } else {
+        table.stored = {column_rule(name)};
+        pair.app.downgrade_sql = fmt::format("-- First add the column {} again.\n", name);
+    }
+    retire_rules(table, name, pair.app);
+    pair.app.sql += fmt::format(
+        "-- tapline: allow data_loss: {1} is retired\n"
+        "-- tapline: allow breaks_clients: no program may read {1} any more\n"
+        "ALTER TABLE {0} DROP COLUMN {1};\n",
+        sql::quote(table.name),
+        name
+    );
+    return pair;
+}
+
+}  // namespace tapline::migration
