@@ -181,7 +181,8 @@ UserRevisions load_user_revisions(std::vector<SourceFile> files) {
             "multiple_heads",
             "journal revisions must form one chain, but there are several heads: " +
                 list_with_files(chain.lineage, chain.lineage.heads()),
-            "take the branch that no device has applied, and set 'Revises' in its first file to "
+            "run `tapline-central merge heads`; or take the branch that no device has applied, and "
+            "set 'Revises' in its first file to "
             "the other branch's head"
         );
     }

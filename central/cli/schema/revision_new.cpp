@@ -1,5 +1,6 @@
 // revision and merge: they write a new revision file and change no database.
 #include <algorithm>
+#include <iostream>
 #include <memory>
 
 #include <fmt/format.h>
@@ -10,6 +11,8 @@
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/autogenerate/autogenerate.hpp"
+#include "central/schema/revision/lineages/journal_lineage.hpp"
+#include "central/schema/revision/lineages/journal_merge.hpp"
 #include "central/schema/revision/lineages/revision_file.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
@@ -220,7 +223,36 @@ void draft_and_write(
     print(context, draft_json(result, std::move(list)), draft_text(result, destination.directory));
 }
 
+/// Returns whether nothing else is left to merge.
+bool merge_journal(const Context& context, const NewOptions& options) {
+    const bool only_journal = revision::selects_only_journal(options);
+    if (options.show_steps || options.directory.empty() || !revision::selects_journal(options) ||
+        (!only_journal && !has_item(options.targets, "heads"))) {
+        return false;
+    }
+    std::vector<std::string> files;
+    for (const auto& moved : revision::chain_journal_branches(options.directory, options.targets)) {
+        files.push_back(std::filesystem::path(options.directory) / "journal" / moved.file);
+        std::cerr << fmt::format(
+            "{0} now follows {1}. If devices already have {2}, restore that file and name its "
+            "branch first: merge --lineage journal {2} {1}\n",
+            moved.file,
+            moved.revises.front(),
+            moved.id
+        );
+    }
+    if (files.empty() ||
+        (!only_journal && revision::find_destination(options).lineage.heads().size() > 1)) {
+        return false;
+    }
+    print(context, {{"files", files}}, joined(files, "\n") + "\n");
+    return true;
+}
+
 void merge(const Context& context, NewOptions& options) {
+    if (merge_journal(context, options)) {
+        return;
+    }
     const Destination destination = revision::find_destination(options);
     if (options.show_steps) {
         const std::vector<std::string> revises =

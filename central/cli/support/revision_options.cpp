@@ -87,7 +87,15 @@ Command* add_revision_verb(
     Command& app, Context& context, const char* name, const char* help, RevisionOptions& options
 ) {
     constexpr std::string_view journal_commands[] = {
-        "revision", "edit", "history", "heads", "bases", "branches", "show", "verify-migrations"};
+        "revision",
+        "merge",
+        "edit",
+        "history",
+        "heads",
+        "bases",
+        "branches",
+        "show",
+        "verify-migrations"};
     Command* verb = app.add_subcommand(name, help);
     verb->add_option(
         "--lineage", options.lineage, "only this lineage: app, tapline or (for files) journal"

@@ -143,9 +143,9 @@ void require_replaceable(pg::Session& session, const Plan& plan, std::size_t kep
                 first_few(devices, 5)
             ),
             fmt::format(
-                "to replace it, run `tapline-central rollout rollback {} --wait` and repeat this "
-                "command; "
-                "or restore its file and put the change into a new revision",
+                "restore its file and put the change into a new revision (after a merge of "
+                "branches, name it first in `merge --lineage journal`); or take it off the devices "
+                "with `tapline-central rollout rollback {} --wait`, and repeat this command",
                 display_name(plan.id_at(kept))
             )
         );

@@ -4,6 +4,7 @@ tapline_library(tapline_central_revision
         rules_table.cpp scratch_run.cpp script.cpp step.cpp step_pieces.cpp user_sql.cpp version_state.cpp
         lineages/destination.cpp lineages/journal_lineage.cpp lineages/lineage_set.cpp lineages/plan_set.cpp
         lineages/revision_file.cpp lineages/selection.cpp
+        lineages/journal_merge.cpp
     LINK tapline_revision tapline_access tapline_compat tapline_pg nlohmann_json::nlohmann_json tapline_sql)
 tapline_embed_sql(tapline_central_revision tapline::revision::embedded_app
     ${CMAKE_SOURCE_DIR}/migrations/postgres/app)

@@ -1,0 +1,65 @@
+#include "central/schema/revision/lineages/journal_merge.hpp"
+
+#include <algorithm>
+
+#include "common/revision/directory.hpp"
+#include "common/revision/resolve.hpp"
+#include "common/revision/syntax.hpp"
+#include "common/revision/user_revisions.hpp"
+#include "common/strings.hpp"
+#include "common/system/files.hpp"
+#include "common/system/secret_file.hpp"
+
+namespace tapline::revision {
+
+namespace {
+
+void set_parent(const std::filesystem::path& file, const std::string& parent) {
+    auto lines = split_at(normalise({file.native()}, read_file(file)), '\n');
+    for (std::string& line : lines) {
+        if (lower_case(trimmed(line.substr(0, line.find(':')), "- \t")) == "revises") {
+            line = "-- Revises: " + parent;
+            break;
+        }
+    }
+    replace_file(file, joined(lines, "\n"));
+}
+
+}  // namespace
+
+std::vector<Revision> chain_journal_branches(
+    const std::filesystem::path& root, const std::vector<std::string>& order
+) {
+    const std::filesystem::path folder = root / user_lineage_name;
+    std::vector<Revision> revisions;
+    for (const SourceFile& file : read_directory(folder)) {
+        revisions.push_back(parse_user_revision(file));
+    }
+    const Lineage branched(std::move(revisions));
+    std::vector<std::string> heads;
+    for (const std::string& name : order) {
+        std::vector<std::string> ids = resolve(branched, name);
+        std::ranges::stable_sort(ids, {}, [&](const std::string& id) {
+            return branched.at(id).create_date;
+        });
+        heads.insert(heads.end(), ids.begin(), ids.end());
+    }
+    std::vector<Revision> moved;
+    std::vector<std::string> chain;
+    for (const std::string& head : heads) {
+        for (const std::string& id : branched.in_order(branched.with_ancestors({head}))) {
+            if (has_item(chain, id)) {
+                continue;
+            }
+            if (!chain.empty() && !has_item(branched.at(id).revises, chain.back())) {
+                moved.push_back(branched.at(id));
+                moved.back().revises = {chain.back()};
+                set_parent(folder / moved.back().file, chain.back());
+            }
+            chain.push_back(id);
+        }
+    }
+    return moved;
+}
+
+}  // namespace tapline::revision
