@@ -13,6 +13,7 @@
 #include "central/cli/ingest/retention.hpp"
 #include "central/cli/ingest/rollout.hpp"
 #include "central/cli/ingest/takings.hpp"
+#include "central/cli/ops/deploy.hpp"
 #include "central/cli/ops/rebuild.hpp"
 #include "central/cli/ops/setup.hpp"
 #include "central/cli/ops/uninstall.hpp"
@@ -63,8 +64,8 @@ Commands to change the schema:
   current      show the applied and the pending revisions
   upgrade      apply revisions to a development database
   downgrade    revert them; `downgrade -1` reverts your last one
-  change       migrate production: `change apply`, `change undo`
-  rollout      bring journal revisions to the Pis
+  deploy       take PostgreSQL and the Pis to your newest revisions
+  change       review, approve and undo the migrations of production
 
 `help COMMAND` explains a command, and `help --all` lists all of them.
 )";
@@ -94,7 +95,8 @@ constexpr VerbGroup verb_groups[] = {
      "ensure-version sql-settings uninstall "},
     {"Commands to write revisions", " init revision merge edit lint snapshot verify-migrations "},
     {"Commands to inspect the schema", " current history heads bases branches show check diff "},
-    {"Commands to migrate and back up", " upgrade downgrade change rekey backup rebuild audit "},
+    {"Commands to migrate and back up",
+     " deploy upgrade downgrade change rekey backup rebuild audit "},
 };
 
 /// Declaring all commands takes milliseconds, so this stops once it has the wanted one.
@@ -129,6 +131,7 @@ void add_commands(Command& app, Context& context, std::string_view wanted) {
         add_rollout_commands,
         add_backup_verbs,
         add_rebuild_command,
+        add_deploy_command,
         add_change_verbs,
         add_rekey_commands,
         add_audit_verbs,

@@ -147,13 +147,8 @@ rollout::Overview wait_for_rollout(pg::Session& session, std::chrono::seconds ti
     std::chrono::milliseconds interval(100);
     std::string shown;
     while (true) {
-        pg::Transaction snapshot(session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
-        auto overview = rollout::read_overview(session).value_or(rollout::Overview{});
-        snapshot.rollback();
-        const bool active = overview.progress == rollout::Progress::running ||
-                            (overview.progress == rollout::Progress::waiting &&
-                             has_journal_with(overview, rollout::Reason::waiting));
-        if (!active || steady_clock::now() >= deadline) {
+        auto overview = read_rollout(session);
+        if (!is_advancing(overview) || steady_clock::now() >= deadline) {
             return overview;
         }
         if (std::string line = rollout_progress_line(overview); line != shown) {
@@ -237,6 +232,17 @@ rollout::Publication publication_of(
         (is_app ? publication.app : publication.tapline) = std::move(loaded.lineage);
     }
     return publication;
+}
+
+rollout::Overview read_rollout(pg::Session& session) {
+    const pg::Transaction snapshot(session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
+    return rollout::read_overview(session).value_or(rollout::Overview{});
+}
+
+bool is_advancing(const rollout::Overview& overview) {
+    return overview.progress == rollout::Progress::running ||
+           (overview.progress == rollout::Progress::waiting &&
+            has_journal_with(overview, rollout::Reason::waiting));
 }
 
 void add_rollout_commands(Command& app, Context& context) {

@@ -180,6 +180,17 @@ std::string rollout_text(const rollout::Overview& overview) {
     return text + rollout_next_step(overview, groups);
 }
 
+std::string rollout_device_text(const rollout::JournalStatus& status) {
+    const bool has_note =
+        status.reason == rollout::Reason::waiting || status.reason == rollout::Reason::failed;
+    return fmt::format(
+        "{}: {}{}",
+        status.journal.device,
+        rollout_reason_text(status.reason),
+        has_note ? " (" + status.journal.attempt.message + ")" : ""
+    );
+}
+
 std::string rollout_progress_line(const rollout::Overview& overview) {
     std::vector<std::string> parts;
     for (const auto& [reason, journals] : group_by_rollout_reason(overview)) {

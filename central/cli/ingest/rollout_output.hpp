@@ -14,6 +14,9 @@ namespace tapline::cli {
 /// Whole lines with the state alone.
 [[nodiscard]] std::string rollout_heading(const rollout::Overview& overview);
 
+/// "tap-1: migrating"
+[[nodiscard]] std::string rollout_device_text(const rollout::JournalStatus& status);
+
 /// One line with the number of journals for each reason.
 [[nodiscard]] std::string rollout_progress_line(const rollout::Overview& overview);
 [[nodiscard]] nlohmann::ordered_json rollout_json(const rollout::Overview& overview);

@@ -1,4 +1,5 @@
-// change apply: every stage of a change in one command.
+#include "central/cli/ops/change_apply.hpp"
+
 #include <iostream>
 #include <memory>
 
@@ -12,12 +13,6 @@
 namespace tapline::cli {
 
 namespace {
-
-struct ApplyOptions {
-    ChangeOptions common;
-    change::PlanRequest plan;
-    MigrationFlags run;
-};
 
 struct ApplyReport {
     const char* outcome = "";
@@ -85,7 +80,33 @@ ApplyReport describe_result(const change::ApplyResult& result, const change::Cha
     return {"closed", 0, run_result_text(found, site, "")};
 }
 
-void apply_and_report(Context& context, const ApplyOptions& options) {
+/// Repeating the command is always right, also if it was killed just after it closed the change.
+void run_apply(Context& context, const ApplyOptions& options) {
+    try {
+        std::ignore = apply_and_report(context, options);
+    } catch (const Error& error) {
+        if (error.code() != "nothing_to_do") {
+            throw;
+        }
+        print(
+            context,
+            {{"change", nullptr}, {"outcome", "nothing_to_do"}},
+            fmt::format(
+                "nothing to do: {}{}\n",
+                error.what(),
+                options.plan.files.empty()
+                    ? ". Only tapline's were looked at; --dir names revisions of your own"
+                    : ""
+            )
+        );
+    }
+}
+
+}  // namespace
+
+change::ApplyResult apply_and_report(
+    Context& context, const ApplyOptions& options, const std::function<void()>& on_confirmed
+) {
     change::ChangeContext site = options.common.site(context);
     site.settings.directory = options.common.changes(context);
     change::ApplyRequest request;
@@ -99,8 +120,9 @@ void apply_and_report(Context& context, const ApplyOptions& options) {
         // The prompt goes to stderr, and nobody may be asked without seeing this.
         std::cerr << '\n' << summary << '\n';
         confirm_run(planned, request.run, site.connect, options.common.confirm);
+        on_confirmed();
     };
-    const change::ApplyResult result = change::apply_change(site, request);
+    change::ApplyResult result = change::apply_change(site, request);
     const change::Change& found = result.change;
     const ApplyReport report = describe_result(result, site);
     const bool failed_on_copy = result.outcome == change::ApplyOutcome::rehearsal_failed;
@@ -122,31 +144,22 @@ void apply_and_report(Context& context, const ApplyOptions& options) {
          {"record", (std::filesystem::path(site.settings.directory) / found.id).string()}},
         report.text
     );
+    return result;
 }
 
-/// Repeating the command is always right, also if it was killed just after it closed the change.
-void run_apply(Context& context, const ApplyOptions& options) {
-    try {
-        apply_and_report(context, options);
-    } catch (const Error& error) {
-        if (error.code() != "nothing_to_do") {
-            throw;
-        }
-        print(
-            context,
-            {{"change", nullptr}, {"outcome", "nothing_to_do"}},
-            fmt::format(
-                "nothing to do: {}{}\n",
-                error.what(),
-                options.plan.files.empty()
-                    ? ". Only tapline's were looked at; --dir names revisions of your own"
-                    : ""
-            )
-        );
-    }
+void ApplyOptions::add_to(Command& verb) {
+    common.add_to(verb, false);
+    run.add_to(verb);
+    BackupOptions& backups = common.backups;
+    verb.add_option("--backups", backups.directory, "the backup directory")->type_name("DIR");
+    verb.add_option(
+            "--scratch-url",
+            backups.scratch_url,
+            "another server on which to verify backups and rehearse"
+    )
+        ->type_name("URL");
+    add_confirm_option(verb, common.confirm);
 }
-
-}  // namespace
 
 void add_change_apply(Command& family, Context& context) {
     const auto options = std::make_shared<ApplyOptions>();
@@ -154,18 +167,8 @@ void add_change_apply(Command& family, Context& context) {
     Command* verb = add_verb(
         family, context, "apply", "plan, back up, rehearse, confirm, run and verify a change"
     );
-    options->common.add_to(*verb, false);
     add_plan_options(*verb, options->plan);
-    options->run.add_to(*verb);
-    BackupOptions& backups = options->common.backups;
-    verb->add_option("--backups", backups.directory, "the backup directory")->type_name("DIR");
-    verb->add_option(
-            "--scratch-url",
-            backups.scratch_url,
-            "another server on which to verify backups and rehearse"
-    )
-        ->type_name("URL");
-    add_confirm_option(*verb, options->common.confirm);
+    options->add_to(*verb);
     verb->footer(
         "Repeat the command to continue after approvals, a failure or an interruption.\n"
         "Examples:\n"

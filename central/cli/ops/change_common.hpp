@@ -47,6 +47,14 @@ struct ChangeOptions {
 /// --hold and --spread
 void add_hold_options(Command& verb, change::HoldTimes& times);
 
+/// Does and prints what `change undo` does.
+void undo_change(
+    const Context& context,
+    const ChangeOptions& options,
+    const std::vector<std::string>& lose,
+    const change::HoldTimes& hold
+);
+
 /// Into the family `change`.
 void add_change_apply(Command& family, Context& context);
 void add_change_plan(Command& family, Context& context);

@@ -79,7 +79,7 @@ void run_plan(const Context& context, const PlanOptions& options) {
 }  // namespace
 
 void add_plan_options(Command& verb, change::PlanRequest& request) {
-    verb.add_option("--title", request.title, "a short description of the change");
+    add_title_and_window_options(verb, request);
     verb.add_option("--to", request.target, "the target: an id, a branch label or heads")
         ->type_name("REVISION");
     add_dir_option(verb, request.files, Revisions::postgres, "--dir,--revisions");
@@ -92,6 +92,10 @@ void add_plan_options(Command& verb, change::PlanRequest& request) {
     verb.add_option("--stamp", request.stamp, "first stamp the database with this revision");
     verb.add_option("--accept", request.accept, "a schema difference to accept, with the reason")
         ->type_name("OBJECT=REASON");
+}
+
+void add_title_and_window_options(Command& verb, change::PlanRequest& request) {
+    verb.add_option("--title", request.title, "a short description of the change");
     verb.add_option("--from", request.from, "start of the maintenance window; default zone: UTC")
         ->type_name("TIME");
     verb.add_option("--until", request.until, "end of the maintenance window")->type_name("TIME");

@@ -8,4 +8,6 @@ namespace tapline::cli {
 
 void add_plan_options(Command& verb, change::PlanRequest& request);
 
+void add_title_and_window_options(Command& verb, change::PlanRequest& request);
+
 }  // namespace tapline::cli

@@ -333,7 +333,7 @@ void confirm_undo(
     require_word(database, confirm, summary);
 }
 
-void undo_change(const Context& context, RecoverOptions options) {
+void run_undo(const Context& context, RecoverOptions options) {
     const std::string directory = options.common.changes(context);
     auto lock = options.common.lock(context, "undo");
     pg::Session session(context.connect_options());
@@ -416,10 +416,23 @@ void add_undo_command(Command& family, Context& context) {
         "Example:\n"
         "  tapline-central change undo"
     );
-    verb->callback([&context, options] { undo_change(context, *options); });
+    verb->callback([&context, options] { run_undo(context, *options); });
 }
 
 }  // namespace
+
+void undo_change(
+    const Context& context,
+    const ChangeOptions& options,
+    const std::vector<std::string>& lose,
+    const change::HoldTimes& hold
+) {
+    RecoverOptions request;
+    request.common = options;
+    request.lose = lose;
+    request.hold = hold;
+    run_undo(context, request);
+}
 
 void add_change_recover(Command& family, Context& context) {
     add_undo_command(family, context);

@@ -1,4 +1,6 @@
 // upgrade, downgrade, stamp, ensure-version: Alembic's words, on both lineages.
+#include "central/cli/schema/revision_verbs.hpp"
+
 #include <algorithm>
 #include <future>
 #include <iostream>
@@ -55,24 +57,6 @@ void warn_of_outdated_roles(pg::Session& session) {
     }
 }
 
-/// The revisions are already committed, so a failure here is only a warning.
-void update_settling_roles(const Context& context, pg::Session& used, bool migrated) {
-    try {
-        // A revision may have changed the database's search_path, which only a new session sees.
-        std::optional<pg::Session> fresh;
-        pg::Session& session = migrated ? fresh.emplace(context.connect_options()) : used;
-        for (const std::string& role : access::grant_rights_of_rules(session)) {
-            std::cerr << fmt::format("granted {} what the settling rules now need\n", role);
-        }
-    } catch (const Error& error) {
-        std::cerr << fmt::format(
-            "warning: pours may not settle until the database's owner repeats `tapline-central "
-            "grants --gateway-role ROLE`: {}\n",
-            error.what()
-        );
-    }
-}
-
 /// --current says where a database would be; it must not steer what runs on a real one.
 void check_current(const RevisionOptions& options) {
     if (options.current && !options.show_steps) {
@@ -123,38 +107,6 @@ void preview_migration(Context& context, const RevisionOptions& options, Directi
     run.stop = &stop_requested();
     const auto json = migration::dry_run(scope, set, request, run, std::cerr);
     print(context, json, preflight::dry_run_text(json));
-}
-
-void migrate(Context& context, const RevisionOptions& options, Direction direction) {
-    check_current(options);
-    if (options.sql || options.show_steps || options.dry_run) {
-        preview_migration(context, options, direction);
-        return;
-    }
-    const migration::Request request{direction, options.targets.front(), options.discard_rows};
-    // Connecting takes about as long as reading a thousand files.
-    auto connecting = std::async(std::launch::async, [&] {
-        revision::RunOptions run = run_options(context);
-        run.stop = &stop_requested();
-        const migration::Scope scope{{options.lineage, options.directory}, run.connect};
-        return std::make_unique<migration::Migration>(scope, request, run, std::cerr);
-    });
-    LineageSet set = options.load();
-    revision::refuse_range(request.target);
-    const auto job = connecting.get();
-    if (options.directory.empty() && options.lineage.empty()) {
-        set = revision::without_foreign_app(std::move(set), job->session());
-    }
-    const revision::RunReport report = job->run(std::move(set));
-    print(context, report_json(report), report_text(job->lineages(), report));
-    update_settling_roles(context, job->session(), !report.steps.empty());
-    const auto needs_grants = [](const revision::StepDone& step) {
-        return step.id == "t0014_periods" || step.id == "t0017_pour_values" ||
-               step.id == "t0018_fleet" || step.id == "t0019_server" || step.id == "t0021_bar_days";
-    };
-    if (direction == Direction::upgrade && std::ranges::any_of(report.steps, needs_grants)) {
-        warn_of_outdated_roles(job->session());
-    }
 }
 
 void add_migrate_verb(Command& app, Context& context, Direction direction) {
@@ -317,6 +269,55 @@ void add_ensure_version_verb(Command& app, Context& context) {
 }
 
 }  // namespace
+
+void update_settling_roles(const Context& context, pg::Session& used, bool migrated) {
+    try {
+        // A revision may have changed the database's search_path, which only a new session sees.
+        std::optional<pg::Session> fresh;
+        pg::Session& session = migrated ? fresh.emplace(context.connect_options()) : used;
+        for (const std::string& role : access::grant_rights_of_rules(session)) {
+            std::cerr << fmt::format("granted {} what the settling rules now need\n", role);
+        }
+    } catch (const Error& error) {
+        std::cerr << fmt::format(
+            "warning: pours may not settle until the database's owner repeats `tapline-central "
+            "grants --gateway-role ROLE`: {}\n",
+            error.what()
+        );
+    }
+}
+
+void migrate(Context& context, const RevisionOptions& options, Direction direction) {
+    check_current(options);
+    if (options.sql || options.show_steps || options.dry_run) {
+        preview_migration(context, options, direction);
+        return;
+    }
+    const migration::Request request{direction, options.targets.front(), options.discard_rows};
+    // Connecting takes about as long as reading a thousand files.
+    auto connecting = std::async(std::launch::async, [&] {
+        revision::RunOptions run = run_options(context);
+        run.stop = &stop_requested();
+        const migration::Scope scope{{options.lineage, options.directory}, run.connect};
+        return std::make_unique<migration::Migration>(scope, request, run, std::cerr);
+    });
+    LineageSet set = options.load();
+    revision::refuse_range(request.target);
+    const auto job = connecting.get();
+    if (options.directory.empty() && options.lineage.empty()) {
+        set = revision::without_foreign_app(std::move(set), job->session());
+    }
+    const revision::RunReport report = job->run(std::move(set));
+    print(context, report_json(report), report_text(job->lineages(), report));
+    update_settling_roles(context, job->session(), !report.steps.empty());
+    const auto needs_grants = [](const revision::StepDone& step) {
+        return step.id == "t0014_periods" || step.id == "t0017_pour_values" ||
+               step.id == "t0018_fleet" || step.id == "t0019_server" || step.id == "t0021_bar_days";
+    };
+    if (direction == Direction::upgrade && std::ranges::any_of(report.steps, needs_grants)) {
+        warn_of_outdated_roles(job->session());
+    }
+}
 
 void add_revision_verbs(Command& app, Context& context) {
     add_migrate_verb(app, context, Direction::upgrade);

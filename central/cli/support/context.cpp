@@ -235,6 +235,7 @@ Settings read_settings(const std::string& path, bool required) {
     settings.gateway = read_gateway(file);
     settings.exclude = file.texts("schema.exclude");
     pg::check_exclude_patterns(settings.exclude);
+    settings.deploy_stages = file.texts("deploy.stages");
     settings.backup = read_backup(file);
     settings.change = read_change(file);
     settings.page = read_page(file);

@@ -62,6 +62,7 @@ struct Settings {
     std::int64_t journals_per_s = 50;  ///< fleet.journals_per_s; 0: no limit
     gateway::ServerLimits gateway;     ///< the table [gateway]
     std::vector<std::string> exclude;  ///< schema.exclude
+    std::vector<std::string> deploy_stages;
     BackupSettings backup;
     change::Settings change;
     page::Settings page;

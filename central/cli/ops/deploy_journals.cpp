@@ -1,0 +1,306 @@
+#include "central/cli/ops/deploy_journals.hpp"
+
+#include <algorithm>
+#include <iostream>
+#include <thread>
+
+#include <fmt/format.h>
+
+#include "central/cli/ingest/rollout.hpp"
+#include "central/cli/ingest/rollout_output.hpp"
+#include "central/cli/support/fleet_text.hpp"
+#include "central/cli/support/interrupt.hpp"
+#include "central/db/compat/blockers.hpp"
+#include "central/ops/deploy/store.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "common/error.hpp"
+#include "common/quantity.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+constexpr std::size_t max_shown_devices = 10;
+
+class FleetWatch {
+  public:
+    explicit FleetWatch(const Deployment& deployment)
+        : session(deployment.connect()),
+          overview(read_rollout(session)),
+          deadline_(
+              std::chrono::steady_clock::now() +
+              read_duration(deployment.options.timeout, {}, std::chrono::days(7))
+          ) {
+        std::ignore = changed_devices();
+    }
+
+    /// Polls while the condition holds, until the timeout, a pause or Ctrl-C.
+    void wait_while(const std::function<bool()>& condition) {
+        std::chrono::milliseconds interval(100);
+        while (true) {
+            overview = read_rollout(session);
+            if (const auto lines = changed_devices(); !lines.empty()) {
+                std::cout << first_few(lines, max_shown_devices, "\n") << std::endl;
+            }
+            if (!condition() || overview.pause || stop_requested() ||
+                std::chrono::steady_clock::now() >= deadline_) {
+                return;
+            }
+            std::this_thread::sleep_for(interval);
+            interval = std::min(interval * 5 / 4, std::chrono::milliseconds(2'000));
+        }
+    }
+
+    void wait_for_migrations() {
+        wait_while([this] { return is_advancing(overview); });
+    }
+
+    [[nodiscard]] bool has(rollout::Reason reason) const {
+        return std::ranges::count(overview.journals, reason, &rollout::JournalStatus::reason) > 0;
+    }
+
+    [[nodiscard]] DeployStop stop() const {
+        std::cout << rollout_text(overview);
+        if (has(rollout::Reason::failed)) {
+            return {"device_failed", "A device couldn't migrate, so no other one will.", 1};
+        }
+        if (overview.pause) {
+            return {"paused", "The rollout is paused."};
+        }
+        if (has(rollout::Reason::bar_open)) {
+            return {
+                "closing_time",
+                "The devices above migrate when their bar has closed, unless you lift that with "
+                "`rollout start`."};
+        }
+        return {
+            "devices",
+            "The devices above haven't migrated yet. They keep their pours. Retire one that won't "
+            "return, with `tapline-central devices retire`."};
+    }
+
+    /// The newest rollout, if it leads to this revision.
+    [[nodiscard]] std::optional<rollout::Rollout> rollout_to(const std::string& target) const {
+        const auto& rollouts = overview.plan.rollouts;
+        const bool fits =
+            !rollouts.empty() && !rollouts.front().is_rollback && rollouts.front().target == target;
+        return fits ? std::optional(rollouts.front()) : std::nullopt;
+    }
+
+    pg::Session session;
+    rollout::Overview overview;
+
+  private:
+    std::vector<std::string> changed_devices() {
+        std::vector<std::string> lines;
+        std::set<std::pair<std::string, rollout::Reason>> seen;
+        for (const rollout::JournalStatus& status : overview.journals) {
+            const auto key = *seen.emplace(status.journal.device, status.reason).first;
+            if (!shown_.contains(key) && status.reason != rollout::Reason::not_in_stage &&
+                status.reason != rollout::Reason::queued) {
+                lines.push_back("  " + rollout_device_text(status));
+            }
+        }
+        shown_ = std::move(seen);
+        return lines;
+    }
+
+    std::chrono::steady_clock::time_point deadline_;
+    std::set<std::pair<std::string, rollout::Reason>> shown_;
+};
+
+/// The stage's devices that can still show something.
+std::set<std::string> devices_in_stage(const FleetWatch& watch, const rollout::Rollout& current) {
+    std::set<std::string> devices;
+    for (const rollout::JournalStatus& status : watch.overview.journals) {
+        if (current.includes(status.journal.device)) {
+            devices.insert(status.journal.device);
+        }
+    }
+    return devices;
+}
+
+/// The agent can't see the tap's own errors, so only a pour shows that the tap still works.
+DeployResult await_pours(FleetWatch& watch, const rollout::Rollout& current) {
+    std::vector<std::string> idle;
+    watch.wait_while([&] {
+        const auto before =
+            std::exchange(idle, deploy::devices_without_pours(watch.session, current));
+        if (deploy::is_proven(devices_in_stage(watch, current).size(), idle.size())) {
+            idle.clear();
+        } else if (before.empty()) {
+            std::cout << "  waiting for a pour at " << first_few(idle, max_shown_devices)
+                      << std::endl;
+        }
+        return !idle.empty() && watch.overview.progress == rollout::Progress::stage_done;
+    });
+    if (watch.overview.pause) {
+        return watch.stop();
+    }
+    if (idle.empty()) {
+        return std::nullopt;
+    }
+    return DeployStop{
+        "pours",
+        fmt::format(
+            "No pour has settled at {} since the migration. Pour a beer there, or add --widen to "
+            "go on without one.",
+            first_few(idle, max_shown_devices)
+        )};
+}
+
+/// Somebody may have rolled it back, and then it must not be started again.
+rollout::Rollout require_rollout(const FleetWatch& watch, const std::string& target) {
+    const auto current = watch.rollout_to(target);
+    if (!current) {
+        throw Error(
+            ErrorKind::refused,
+            "changed_meanwhile",
+            fmt::format("somebody has ended the rollout of {}", target),
+            "`tapline-central rollout log` shows who"
+        );
+    }
+    return *current;
+}
+
+}  // namespace
+
+DeployResult stop_if_paused(const Deployment& deployment) {
+    const FleetWatch watch(deployment);
+    const rollout::Plan& plan = watch.overview.plan;
+    const std::size_t unchanged = rollout::count_unchanged(plan, deployment.files);
+    // Correcting a revision's file ends its rollout.
+    const bool is_paused = std::ranges::any_of(plan.rollouts, [&](const rollout::Rollout& each) {
+        return each.pause && (each.is_rollback || plan.ordinal_of(each.target) <= unchanged);
+    });
+    return is_paused ? watch.stop() : DeployResult();
+}
+
+void restrict_to_closing_time(const Deployment& deployment) {
+    FleetWatch watch(deployment);
+    const auto current = watch.rollout_to(watch.overview.target);
+    if (current && !current->when_closed && !current->pause &&
+        watch.overview.progress != rollout::Progress::done) {
+        rollout::extend(
+            watch.session,
+            {.when_closed = true, .taps_updated = deployment.options.taps_updated},
+            revision::who()
+        );
+    }
+}
+
+DeployResult roll_out_in_stages(const Deployment& deployment, const deploy::Step& step) {
+    const DeployOptions& options = deployment.options;
+    rollout::Publication files = deployment.files;
+    files.count = files.revisions.lineage.position(step.target) + 1;
+    FleetWatch watch(deployment);
+    bool is_started = watch.rollout_to(step.target) &&
+                      rollout::count_unchanged(watch.overview.plan, files) == files.count;
+    // Each round adds devices.
+    while (true) {
+        std::set<std::string> devices;
+        if (is_started) {
+            watch.wait_for_migrations();
+            const rollout::Rollout current = require_rollout(watch, step.target);
+            const rollout::Progress progress = watch.overview.progress;
+            const bool waits_for_absent = !current.all_devices && !options.widen;
+            if (watch.overview.pause || progress == rollout::Progress::running ||
+                (progress == rollout::Progress::waiting && waits_for_absent)) {
+                return watch.stop();
+            }
+            if (current.all_devices) {
+                return std::nullopt;
+            }
+            if (auto stop = options.widen ? std::nullopt : await_pours(watch, current)) {
+                return stop;
+            }
+            devices = devices_in_stage(watch, require_rollout(watch, step.target));
+        }
+        auto stage = deploy::next_stage(
+            deployment.stages, deploy::read_candidates(watch.session, files.count), devices
+        );
+        if (!stage && !options.widen) {
+            return DeployStop{
+                "devices",
+                "No device of the first stage is online with an agent that takes rollouts. "
+                "`tapline-central devices` lists them; --widen goes on without that stage."};
+        }
+        stage = stage.value_or(rollout::Stage{.all_devices = true});
+        stage->when_closed = options.when_closed;
+        stage->taps_updated = options.taps_updated;
+        if (std::exchange(is_started, true)) {
+            rollout::extend(watch.session, *stage, revision::who());
+        } else {
+            rollout::start(watch.session, files, *stage, revision::who());
+        }
+        std::cout << fmt::format(
+                         "rolling out {} to {}",
+                         step.target,
+                         stage->all_devices ? "all devices"
+                                            : first_few(stage->devices, max_shown_devices)
+                     )
+                  << std::endl;
+    }
+}
+
+DeployResult roll_back_journals(const Deployment& deployment, const deploy::Step& step) {
+    FleetWatch watch(deployment);
+    const rollout::Plan plan = watch.overview.plan;
+    const std::size_t ordinal = plan.ordinal_of(step.target).value_or(0);
+    if (plan.rollouts.empty() || !plan.rollouts.front().is_rollback ||
+        plan.ordinal_of(plan.rollouts.front().target) > ordinal) {
+        rollout::roll_back(
+            watch.session, step.target, revision::who(), deployment.options.taps_updated
+        );
+    }
+    std::cout << "rolling the journals back to " << rollout::display_name(step.target) << std::endl;
+    watch.wait_for_migrations();
+    return rollout::devices_above(watch.session, plan, ordinal).empty() ? DeployResult()
+                                                                        : watch.stop();
+}
+
+DeployResult await_contract(const Deployment& deployment, const deploy::Step& step) {
+    FleetWatch watch(deployment);
+    std::vector<compat::Blocker> blockers;
+    watch.wait_while([&] {
+        blockers = compat::blockers(watch.session, step.target);
+        // The next hello of such a device says that its old pours have arrived.
+        const bool only_sending =
+            std::ranges::count(blockers, compat::Reason::holds_old, &compat::Blocker::reason) ==
+            std::ssize(blockers);
+        return !blockers.empty() && (only_sending || is_advancing(watch.overview));
+    });
+    const std::string subject = step.removed.empty()
+                                    ? "The contract"
+                                    : "Alembic's revision that removes " + joined(step.removed);
+    if (blockers.empty()) {
+        std::cout << fmt::format("Every journal has {}. {} may run.\n", step.target, subject);
+        return std::nullopt;
+    }
+    if (watch.overview.pause) {
+        return watch.stop();
+    }
+    std::cout << blockers_text(blockers);
+    return DeployStop{
+        watch.has(rollout::Reason::bar_open) ? "closing_time" : "devices",
+        subject + " must wait for the devices above, or until you retire them."};
+}
+
+DeployResult await_all_devices(const Deployment& deployment) {
+    FleetWatch watch(deployment);
+    watch.wait_for_migrations();
+    const bool is_done =
+        std::ranges::all_of(watch.overview.journals, [](const rollout::JournalStatus& status) {
+            return status.reason == rollout::Reason::at_target ||
+                   status.reason == rollout::Reason::skipped;
+        });
+    if (is_done && watch.has(rollout::Reason::skipped)) {
+        std::cout << rollout_text(watch.overview);
+        return DeployStop{
+            "skipped", "The deployment is done, except on the skipped devices above.", 0};
+    }
+    return is_done ? DeployResult() : watch.stop();
+}
+
+}  // namespace tapline::cli

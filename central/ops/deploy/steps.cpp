@@ -1,0 +1,170 @@
+#include "central/ops/deploy/steps.hpp"
+
+#include <algorithm>
+
+#include "central/ingest/rollout/removals.hpp"
+#include "common/error.hpp"
+
+namespace tapline::deploy {
+
+namespace {
+
+class StepPlanner {
+  public:
+    StepPlanner(const rollout::Publication& files, State state)
+        : files_(files), journal_(files.revisions.lineage), state_(std::move(state)) {}
+
+    std::vector<Step> plan() {
+        add_own_schema();
+        while (add_app(false) || add_journals() || add_app(true) || add_alembic()) {
+        }
+        if (state_.released < files_.count ||
+            (state_.manages_app && !pending(files_.app).empty())) {
+            throw Error(
+                ErrorKind::usage,
+                "requirement_cycle",
+                "the remaining revisions wait for each other, or for one that has no file",
+                "check their headers Requires Central and Requires Journal"
+            );
+        }
+        add_alembic_gate();
+        return std::move(steps_);
+    }
+
+  private:
+    [[nodiscard]] std::vector<std::string> pending(const revision::Lineage& lineage) const {
+        std::vector<std::string> ids;
+        for (const revision::Revision& file : lineage.revisions()) {
+            if (!state_.applied.contains(file.id)) {
+                ids.push_back(file.id);
+            }
+        }
+        return ids;
+    }
+
+    void add_postgresql(const std::string& target, const std::vector<std::string>& ids) {
+        Step step{StepKind::postgresql, target, ids};
+        // An empty database has no clients that a contract could break.
+        for (const std::string& id : state_.applied.empty() ? std::vector<std::string>() : ids) {
+            const revision::Revision& file = *find_file(files_, step, id);
+            step.is_contract = step.is_contract || file.phase == revision::Phase::contract;
+            if (journal_.find(file.requires_journal) != nullptr) {
+                steps_.push_back({StepKind::fleet, file.requires_journal});
+            }
+        }
+        state_.applied.insert(ids.begin(), ids.end());
+        steps_.push_back(std::move(step));
+    }
+
+    /// It is a change of its own, so that undoing a column doesn't downgrade tapline.
+    void add_own_schema() {
+        std::vector<std::string> ids = pending(files_.tapline);
+        if (state_.applied.empty() && state_.manages_app) {
+            const auto app = pending(files_.app);
+            ids.insert(ids.begin(), app.begin(), app.end());
+            add_postgresql("heads", ids);
+        } else if (!ids.empty()) {
+            add_postgresql(ids.back(), ids);
+        }
+    }
+
+    bool add_app(bool with_contracts) {
+        const revision::Lineage& app = files_.app;
+        std::vector<std::string> ids = pending(app);
+        std::vector<std::string> waiting;
+        for (const std::string& id : ids) {
+            const std::string& required = app.at(id).requires_journal;
+            const bool lacks_journal = journal_.find(required) != nullptr &&
+                                       journal_.position(required) >= state_.released;
+            if (app.at(id).phase == revision::Phase::contract &&
+                (!with_contracts || lacks_journal)) {
+                waiting.push_back(id);
+            }
+        }
+        const revision::IdSet blocked = app.with_descendants(waiting);
+        std::erase_if(ids, [&](const std::string& id) { return blocked.contains(id); });
+        if (ids.empty() || !state_.manages_app) {
+            return false;
+        }
+        if (!blocked.empty()) {
+            // A change has one target, so another branch becomes the next step.
+            const revision::IdSet branch = app.with_ancestors({ids.back()});
+            std::erase_if(ids, [&](const std::string& id) { return !branch.contains(id); });
+        }
+        add_postgresql(blocked.empty() ? "heads" : ids.back(), ids);
+        return true;
+    }
+
+    bool add_journals() {
+        Step step{StepKind::journals, ""};
+        for (; state_.released < files_.count; ++state_.released) {
+            const revision::Revision& file = journal_.revisions()[state_.released];
+            const auto removed = rollout::removed_names(file.upgrade);
+            // The taps' next program may need the new columns before it can give up the old ones.
+            const bool needs_new_program = !removed.empty() && !step.revisions.empty();
+            if (needs_new_program || (!file.requires_central.empty() &&
+                                      !state_.applied.contains(file.requires_central))) {
+                break;
+            }
+            step.target = file.id;
+            step.revisions.push_back(file.id);
+            step.removed.insert(step.removed.end(), removed.begin(), removed.end());
+        }
+        if (!step.revisions.empty()) {
+            steps_.push_back(step);
+        }
+        return !step.revisions.empty();
+    }
+
+    /// Alembic's contracts don't wait for the fleet, so the operator is told when they may run.
+    void add_alembic_gate() {
+        for (std::size_t i = state_.released; !state_.manages_app && i > gated_; --i) {
+            const revision::Revision& file = journal_.revisions()[i - 1];
+            if (auto removed = rollout::removed_names(file.upgrade); !removed.empty()) {
+                steps_.push_back(
+                    {.kind = StepKind::fleet, .target = file.id, .removed = std::move(removed)}
+                );
+                gated_ = i;
+            }
+        }
+    }
+
+    bool add_alembic() {
+        if (state_.manages_app || state_.released == files_.count) {
+            return false;
+        }
+        add_alembic_gate();
+        const std::string& id = journal_.revisions()[state_.released].requires_central;
+        steps_.push_back({StepKind::alembic, id});
+        state_.applied.insert(id);
+        return true;
+    }
+
+    const rollout::Publication& files_;
+    const revision::Lineage& journal_;
+    State state_;
+    std::size_t gated_ = 0;
+    std::vector<Step> steps_;
+};
+
+}  // namespace
+
+const char* to_string(StepKind kind) noexcept {
+    constexpr const char* names[] = {"postgresql", "alembic", "journals", "fleet"};
+    return names[static_cast<std::size_t>(kind)];
+}
+
+std::vector<Step> plan_steps(const rollout::Publication& files, State state) {
+    return StepPlanner(files, std::move(state)).plan();
+}
+
+const revision::Revision* find_file(
+    const rollout::Publication& files, const Step& step, const std::string& id
+) {
+    if (step.kind == StepKind::journals) {
+        return files.revisions.lineage.find(id);
+    }
+    return files.app.find(id) != nullptr ? files.app.find(id) : files.tapline.find(id);
+}
+
+}  // namespace tapline::deploy

@@ -1,0 +1,211 @@
+#include "central/ops/deploy/store.hpp"
+
+#include <algorithm>
+#include <map>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/db/compat/fleet_terms.hpp"
+#include "central/db/pg/decode.hpp"
+#include "central/db/pg/texts.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/rollout/store.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/lineages/known_heads.hpp"
+#include "common/error.hpp"
+#include "common/json_text.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::deploy {
+
+namespace {
+
+constexpr std::string_view by_last_pour_sql = R"sql(
+SELECT j.controller FROM tapline.journal j CROSS JOIN LATERAL (
+    SELECT settled_at FROM tapline.receipt WHERE journal_id = j.journal_id ORDER BY epoch DESC, seq DESC LIMIT 1) r
+GROUP BY 1 ORDER BY max(r.settled_at) NULLS FIRST
+)sql";
+
+// The time of the pour counts, because a backlog says nothing about the migrated journal.
+constexpr std::string_view without_pours_sql = R"sql(
+SELECT c.name FROM tapline.rollout o JOIN tapline.controller c ON c.name = ANY (o.devices) AND c.name <> ALL (o.skipped)
+WHERE o.rollout_id = $1 AND @in_service(c) AND NOT EXISTS (
+    SELECT FROM tapline.journal j JOIN tapline.journal_report m USING (journal_id) CROSS JOIN LATERAL (
+        SELECT * FROM tapline.receipt WHERE journal_id = m.journal_id AND epoch = m.epoch ORDER BY seq DESC LIMIT 20) r
+    WHERE j.controller = c.name AND m.head = o.target AND r.volume_ml > 0
+    AND coalesce(r.corrected_at, r.earliest_at) > greatest(m.attempt_changed_at, o.started_at))
+ORDER BY 1
+)sql";
+
+// The roles of `serve` and the page write to this log too, but must not decide what an undo does.
+constexpr std::string_view last_deployment_sql = R"sql(
+SELECT e.detail, to_char(e.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), e.who,
+    EXISTS (SELECT FROM tapline.rollout_event u WHERE u.action = 'undo' AND u.at > e.at)
+FROM tapline.rollout_event e LEFT JOIN pg_roles r ON r.rolname = e.role
+WHERE e.action = 'deploy' AND has_table_privilege(r.oid, 'tapline.user_revision', 'INSERT') IS NOT FALSE
+ORDER BY e.at DESC LIMIT 1
+)sql";
+
+std::size_t count_released(
+    pg::Session& session, const rollout::Plan& plan, const rollout::Publication& files
+) {
+    const std::size_t unchanged = rollout::count_unchanged(plan, files);
+    if (unchanged < std::min(files.count, plan.chain.size())) {
+        rollout::require_replaceable(session, plan, unchanged);
+    }
+    std::size_t released = 0;
+    for (const rollout::Rollout& each : plan.rollouts) {
+        const std::size_t target = each.is_rollback ? 0 : plan.ordinal_of(each.target).value_or(0);
+        if (unchanged == files.count && target > files.count) {
+            throw Error(
+                ErrorKind::refused,
+                "below_target",
+                fmt::format(
+                    "the journal revision {} is rolled out, but has no file here", each.target
+                ),
+                "update your files, or go back with `tapline-central rollout rollback`"
+            );
+        }
+        if (each.all_devices) {
+            released = std::max(released, std::min(target, unchanged));
+        }
+    }
+    return released;
+}
+
+revision::IdSet ids_in(const std::vector<Step>& steps) {
+    revision::IdSet ids;
+    for (const Step& step : steps) {
+        for (const std::string& id : step.revisions) {
+            ids.insert(to_string(step.kind) + id);
+        }
+    }
+    return ids;
+}
+
+}  // namespace
+
+rollout::Plan read_published(pg::Session& session) {
+    return bar::has_rollout_tables(session) ? rollout::read_plan(session) : rollout::Plan();
+}
+
+State read_state(
+    pg::Session& session, const rollout::Publication& files, const revision::LineageSet& set
+) {
+    State state;
+    state.manages_app = set.front().name == revision::LineageName::app;
+    revision::Ledger ledger(session);
+    for (const revision::DatabaseLineage& part : set) {
+        const auto heads = ledger.heads(part.name);
+        if (revision::heads_with_files(part.lineage, heads) != heads) {
+            throw Error(
+                ErrorKind::refused,
+                "unknown_revision",
+                fmt::format("the database is at {}, which has no file here", joined(heads)),
+                "update your files and this program; `tapline-central current` says more"
+            );
+        }
+        revision::check_digests(ledger, part, heads);
+        state.applied.merge(part.lineage.with_ancestors(heads));
+    }
+    const rollout::Plan plan = read_published(session);
+    state.released = count_released(session, plan, files);
+    if (!state.manages_app && bar::has_rollout_tables(session)) {
+        for (const revision::Revision& file : files.revisions.lineage.revisions()) {
+            if (rollout::has_central_revision(session, plan, files, file.requires_central)) {
+                state.applied.insert(file.requires_central);
+            }
+        }
+    }
+    return state;
+}
+
+std::vector<Candidate> read_candidates(pg::Session& session, std::size_t count) {
+    const rollout::Plan plan = rollout::read_plan(session);
+    std::vector<Candidate> behind;
+    for (const rollout::JournalState& journal : rollout::read_journals(session)) {
+        const auto ordinal = rollout::applied_ordinal(plan, journal);
+        if (ordinal >= count) {
+            continue;
+        }
+        if (behind.empty() || behind.back().device != journal.device) {
+            behind.push_back({journal.device, journal.bar});
+        }
+        const bool is_skipped =
+            !plan.rollouts.empty() && plan.rollouts.front().skipped.contains(journal.device);
+        behind.back().is_ready &= ordinal && journal.online && journal.supported.value_or(false) &&
+                                  journal.accepts_remote && !is_skipped;
+    }
+    std::map<std::string, std::size_t> recency;
+    for (const std::string& device : pg::first_column(session.run(by_last_pour_sql))) {
+        recency.emplace(device, recency.size() + 1);
+    }
+    std::ranges::stable_sort(behind, std::greater(), [&](const Candidate& each) {
+        return recency[each.device];
+    });
+    return behind;
+}
+
+std::vector<std::string> devices_without_pours(
+    pg::Session& session, const rollout::Rollout& current
+) {
+    return pg::first_column(session.query(compat::fleet_sql(without_pours_sql), current.id));
+}
+
+void record_deployment(
+    pg::Session& session,
+    const rollout::Publication& files,
+    const std::vector<Step>& steps,
+    const std::string& who
+) {
+    std::vector<Step> own = steps;
+    std::erase_if(own, [&](const Step& step) {
+        return step.revisions.empty() || files.tapline.find(step.revisions.back()) != nullptr;
+    });
+    if (own.empty() || !bar::has_rollout_tables(session)) {
+        return;
+    }
+    const LastDeployment last = last_deployment(session);
+    const bool has_files = std::ranges::all_of(last.steps, [&](const Step& step) {
+        return find_file(files, step, step.target) != nullptr;
+    });
+    if (has_files && !last.is_undone && std::ranges::includes(ids_in(last.steps), ids_in(own))) {
+        return;
+    }
+    nlohmann::ordered_json detail{{"version", 1}};
+    for (const Step& step : own) {
+        detail["steps"].push_back({{"kind", to_string(step.kind)}, {"revisions", step.revisions}});
+    }
+    rollout::log_event(session, "deploy", own.back().revisions.back(), who, json_text(detail));
+}
+
+void record_undo(pg::Session& session, const std::string& who) {
+    if (const LastDeployment last = last_deployment(session);
+        !last.is_undone && !last.steps.empty()) {
+        rollout::log_event(
+            session, "undo", last.steps.back().target, who, "of the deployment at " + last.at
+        );
+    }
+}
+
+LastDeployment last_deployment(pg::Session& session) {
+    LastDeployment last;
+    for (const pg::Row row : session.run(last_deployment_sql)) {
+        std::string text;
+        pg::decode_into(row, text, last.at, last.who, last.is_undone);
+        const nlohmann::json detail = parse_json(text);
+        for (const auto& step : detail.at("steps")) {
+            const auto ids = step.at("revisions").get<std::vector<std::string>>();
+            const bool is_journal = step.at("kind") == to_string(StepKind::journals);
+            last.steps.push_back(
+                {is_journal ? StepKind::journals : StepKind::postgresql,
+                 ids.at(ids.size() - 1),
+                 ids}
+            );
+        }
+    }
+    return last;
+}
+
+}  // namespace tapline::deploy

@@ -1,0 +1,49 @@
+// What a deployment reads from PostgreSQL. Its only own state is one line in the log of rollouts,
+// which tells an undo where it began.
+#pragma once
+
+#include "central/ops/deploy/stages.hpp"
+#include "central/ops/deploy/steps.hpp"
+#include "central/schema/revision/lineages/lineage_set.hpp"
+
+namespace tapline::deploy {
+
+/// Empty before the tables of rollouts exist.
+[[nodiscard]] rollout::Plan read_published(pg::Session& session);
+
+/// `set` has the lineages that tapline migrates. Throws if the files don't fit what is applied or
+/// published, among others Error{refused, "below_target"}.
+[[nodiscard]] State read_state(
+    pg::Session& session, const rollout::Publication& files, const revision::LineageSet& set
+);
+
+/// For next_stage(): the devices with fewer than `count` journal revisions.
+[[nodiscard]] std::vector<Candidate> read_candidates(pg::Session& session, std::size_t count);
+
+/// Those of the rollout's named devices that have settled no pour which began after they migrated.
+[[nodiscard]] std::vector<std::string> devices_without_pours(
+    pg::Session& session, const rollout::Rollout& current
+);
+
+/// Does nothing if these steps continue the last deployment.
+void record_deployment(
+    pg::Session& session,
+    const rollout::Publication& files,
+    const std::vector<Step>& steps,
+    const std::string& who
+);
+
+/// After this, the same revisions count as a new deployment.
+void record_undo(pg::Session& session, const std::string& who);
+
+struct LastDeployment {
+    std::string at;  ///< ISO 8601, UTC
+    std::string who;
+    bool is_undone = false;  ///< or its undo has begun
+    /// The kinds and revisions of those that migrate the user's lineages; empty if there was none.
+    std::vector<Step> steps;
+};
+
+[[nodiscard]] LastDeployment last_deployment(pg::Session& session);
+
+}  // namespace tapline::deploy

@@ -1,0 +1,190 @@
+#include "central/ops/deploy/undo.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/choose.hpp"
+#include "central/db/sql/text.hpp"
+#include "central/ingest/rollout/removals.hpp"
+#include "central/ops/deploy/store.hpp"
+#include "central/schema/lint/lint.hpp"
+#include "central/schema/preflight/hazards.hpp"
+#include "common/error.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::deploy {
+
+namespace {
+
+void require_undoable(const rollout::Publication& files, const Step& step, const std::string& id) {
+    const revision::Revision* file = find_file(files, step, id);
+    if (file == nullptr) {
+        throw Error(
+            ErrorKind::refused,
+            "other_files",
+            fmt::format("the last deployment applied {}, which has no file here", id),
+            "run this in the checkout that was deployed"
+        );
+    }
+    if (file->irreversible && step.kind == StepKind::journals) {
+        throw Error(
+            ErrorKind::refused,
+            "irreversible",
+            fmt::format("{} has no downgrade", id),
+            "correct it with a new revision"
+        );
+    }
+}
+
+[[noreturn]] void refuse_later(const std::string& id) {
+    throw Error(
+        ErrorKind::refused,
+        "not_the_newest",
+        fmt::format("{} was applied after the last deployment", id),
+        "undo that first, with `change undo`, `downgrade` or `rollout rollback`"
+    );
+}
+
+/// A deployment that stopped before its first step isn't recorded. Whoever wants to cancel it must
+/// not lose the one before.
+void refuse_newer_files(
+    const rollout::Publication& files, const State& state, const std::vector<Step>& deployed
+) {
+    for (const Step& step : plan_steps(files, state)) {
+        for (const std::string& id : step.revisions) {
+            const auto has_it = [&id](const Step& each) { return has_item(each.revisions, id); };
+            if (files.tapline.find(id) == nullptr && std::ranges::none_of(deployed, has_it)) {
+                throw Error(
+                    ErrorKind::refused,
+                    "not_deployed",
+                    fmt::format(
+                        "{} hasn't been deployed, so this would undo the deployment before it", id
+                    ),
+                    "to cancel it, delete its files and abandon its change, if it has one; to undo "
+                    "the earlier deployment, do that first"
+                );
+            }
+        }
+    }
+}
+
+bool is_rolled_out_above(const rollout::Plan& plan, std::size_t ordinal) {
+    return std::ranges::any_of(plan.rollouts, [&](const rollout::Rollout& each) {
+        return !each.is_rollback && plan.ordinal_of(each.target) > ordinal;
+    });
+}
+
+/// Counts the values in the tables and columns that `after` lacks.
+void add_losses(
+    pg::Session& session,
+    const lint::Catalog& before,
+    const lint::Catalog& after,
+    std::vector<Loss>& losses
+) {
+    for (const auto& [name, relation] : before.relations) {
+        const std::size_t dot = name.find('.');
+        const sql::Name table{
+            dot == std::string::npos ? "public" : name.substr(0, dot), name.substr(dot + 1)};
+        const auto add = [&](const std::string& column) {
+            const std::string lost = sql::quote(table) + (column.empty() ? "" : "." + column);
+            if (std::ranges::count(losses, lost, &Loss::name) == 0) {
+                const auto count = session.run(fmt::format(
+                    "SELECT count({}) FROM {}", column.empty() ? "*" : column, sql::quote(table)
+                ));
+                losses.push_back({lost, count[0].integer(0)});
+            }
+        };
+        const lint::Relation* remaining = after.relation(name);
+        if (relation.kind == lint::RelationKind::table && remaining == nullptr) {
+            add("");
+        }
+        for (const lint::Column& column : relation.columns) {
+            if (relation.kind == lint::RelationKind::table && remaining != nullptr &&
+                remaining->column(column.name) == nullptr) {
+                add(sql::quote(column.name));
+            }
+        }
+    }
+}
+
+/// The values in the tables and columns that the downgrades drop.
+std::vector<Loss> find_losses(
+    pg::Session& session,
+    const revision::Lineage& app,
+    const revision::IdSet& applied,
+    const revision::IdSet& undone
+) {
+    const lint::Catalog before =
+        preflight::catalog_at({{revision::LineageName::app, app}}, {app.heads_of(applied)});
+    lint::Catalog after = before;
+    const std::vector<std::string> ids = app.in_order(undone);
+    std::vector<Loss> losses;
+    // A later downgrade may add a column again, but not its values.
+    for (auto id = ids.rbegin(); id != ids.rend(); ++id) {
+        lint::apply(after, app.at(*id).downgrade, *id);
+        add_losses(session, before, after, losses);
+    }
+    return losses;
+}
+
+}  // namespace
+
+UndoPlan plan_undo(pg::Session& session, const rollout::Publication& files, const State& state) {
+    bar::require_rollout_tables(session);
+    std::vector<Step> steps = last_deployment(session).steps;
+    if (steps.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "nothing_to_undo",
+            "`deploy` hasn't applied any of your revisions to this database",
+            "use `change undo`, `downgrade` or `rollout rollback`"
+        );
+    }
+    refuse_newer_files(files, state, steps);
+    std::ranges::reverse(steps);
+    const rollout::Plan plan = read_published(session);
+    revision::IdSet undone;
+    std::size_t highest = 0;
+    for (Step& step : steps) {
+        const bool is_journal = step.kind == StepKind::journals;
+        const std::size_t first = plan.ordinal_of(step.revisions.front()).value_or(0);
+        if (!is_journal) {
+            std::erase_if(step.revisions, [&](const std::string& id) {
+                return !state.applied.contains(id);
+            });
+            undone.insert(step.revisions.begin(), step.revisions.end());
+        } else if (first > 0 && (is_rolled_out_above(plan, first - 1) || !rollout::devices_above(session, plan, first - 1).empty())) {
+            highest = std::max(highest, first - 1 + step.revisions.size());
+            step.target = plan.id_at(first - 1);
+        } else {
+            step.revisions.clear();
+        }
+        std::ranges::reverse(step.revisions);
+        for (const std::string& id : step.revisions) {
+            require_undoable(files, step, id);
+            if (is_journal) {
+                std::ranges::copy(
+                    rollout::removed_names(find_file(files, step, id)->downgrade),
+                    std::back_inserter(step.removed)
+                );
+            }
+        }
+    }
+    std::erase_if(steps, [](const Step& step) { return step.revisions.empty(); });
+    if (highest > 0 && is_rolled_out_above(plan, highest)) {
+        refuse_later(plan.id_at(highest + 1));
+    }
+    revision::IdSet applied = state.applied;
+    std::erase_if(applied, [&](const std::string& id) { return files.app.find(id) == nullptr; });
+    for (const std::string& id : files.app.with_descendants({undone.begin(), undone.end()})) {
+        if (applied.contains(id) && !undone.contains(id)) {
+            refuse_later(id);
+        }
+    }
+    return {
+        steps,
+        undone.empty() ? std::vector<Loss>() : find_losses(session, files.app, applied, undone)};
+}
+
+}  // namespace tapline::deploy

@@ -1,0 +1,3 @@
+tapline_tests(deploy_tests unit
+    SOURCES deploy_test.cpp
+    LINK tapline_deploy)
