@@ -129,6 +129,7 @@ page::Settings read_page(ConfigFile& file) {
     read.listen = file.text("page.listen").value_or("");
     read.database_url = file.text("page.database_url").value_or("");
     read.zone = pg::unambiguous_zone(file.text("page.zone").value_or(read.zone));
+    read.currency = file.text("page.currency").value_or("");
     read.url = file.text("page.url").value_or("");
     if (read.url.ends_with('/')) {
         read.url.pop_back();

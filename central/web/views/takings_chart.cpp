@@ -127,7 +127,7 @@ Html takings_chart(const View& view, const pours::TakingsReport& report) {
         shapes += html(
             "<g><title>{}: {}</title>{}</g>",
             {day,
-             view.translate.number(std::reduce(column.begin(), column.end()), 2),
+             view.money(std::reduce(column.begin(), column.end())),
              stacked_column(column, x, step_cents * grid_steps)}
         );
         x += column_units;

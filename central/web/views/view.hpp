@@ -21,6 +21,11 @@ struct View {
     bool admitted = false;  ///< also without an account, on the loopback
     bool by_proxy = false;
     std::string form_token{};
+    std::string currency{};
+
+    [[nodiscard]] Html money(std::int64_t cents) const {
+        return translate.number(cents, 2) + (currency.empty() ? "" : "\u00A0" + currency);
+    }
 
     [[nodiscard]] bool may(Role role) const { return account && account->role >= role; }
 

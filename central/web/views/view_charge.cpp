@@ -27,11 +27,7 @@ Html compared_charges(
         const bool same = old.markup() == now.markup();
         return fact(translate(key), same ? now : html("{} → <b>{}</b>", {old, now}));
     };
-    return line(
-               "preview.amount",
-               translate.number(before.amount_cents, 2),
-               translate.number(after.amount_cents, 2)
-           ) +
+    return line("preview.amount", view.money(before.amount_cents), view.money(after.amount_cents)) +
            line(
                "column.ml", translate.number(before.volume_ml), translate.number(after.volume_ml)
            ) +
@@ -111,9 +107,9 @@ Html explanation_section(const View& view, const pours::Explanation& story, cons
     );
     text += paragraph(translate(
         "explain.price",
-        {translate.number(story.first_price_cents_per_liter, 2),
+        {view.money(story.first_price_cents_per_liter),
          translate.number(first.volume_ml),
-         translate.number(first.amount_cents, 2)}
+         view.money(first.amount_cents)}
     ));
     return section(view, "explanation", text);
 }
@@ -198,11 +194,11 @@ Html balance_sentences(const View& view, const pours::BalanceEffect& balance) {
     const Html change = translate(
         balance.change_cents < 0 ? "effect.pays" : "effect.refund",
         {guest_link(view, balance.guest_id, balance.name),
-         translate.number(std::abs(balance.change_cents), 2)}
+         view.money(std::abs(balance.change_cents))}
     );
     Html text = html("<b>{}</b>", {change});
     if (const auto cents = balance.balance_cents) {
-        const Html after = translate("effect.balance", {translate.number(*cents, 2)});
+        const Html after = translate("effect.balance", {view.money(*cents)});
         text += " " + (*cents < 0 ? warning(after) : after);
     }
     return paragraph(text);
@@ -227,7 +223,7 @@ Page charge_page(const View& view, const pours::Explanation& explanation, const 
     const pours::SettledPour& pour = explanation.pour;
     Html state;
     if (!explanation.corrections.empty()) {
-        const Html refund = translate.number(explanation.corrections.back().before.amount_cents, 2);
+        const Html refund = view.money(explanation.corrections.back().before.amount_cents);
         state = html(
             "<p class='well' id='state'>{}</p>",
             {translate(pour.voided ? "charge.voided" : "charge.amended", {refund})}
@@ -259,8 +255,7 @@ Page effect_page(
         text += keg_sentences(view, keg);
     }
     if (effect.earlier_refund_cents != 0) {
-        text +=
-            note(translate("effect.earlier", {translate.number(effect.earlier_refund_cents, 2)}));
+        text += note(translate("effect.earlier", {view.money(effect.earlier_refund_cents)}));
     }
     if (effect.in_z_report) {
         text += paragraph(warning(translate("effect.z_report")));

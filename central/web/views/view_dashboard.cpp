@@ -71,8 +71,7 @@ Html bars_table(
         const Html troubled = view.translate.number(static_cast<std::int64_t>(state.troubles()));
         table.add(
             {bar_name(view, state.name),
-             today == dashboard.today.end() ? Html("?")
-                                            : view.translate.number(today->second.cents, 2),
+             today == dashboard.today.end() ? Html("?") : view.money(today->second.cents),
              view.translate.number(state.devices),
              state.troubles() == 0 ? troubled : warning(troubled),
              troubles_of(view, dashboard, state)}
@@ -135,7 +134,7 @@ void add_takings(const View& view, Table& table, const Html& name, const Takings
         {name,
          translate.litres(one.poured_ml()),
          translate.litres(one.charged_ml),
-         translate.number(one.charged_cents, 2),
+         view.money(one.charged_cents),
          translate.litres(one.drawn_ml),
          one.difference_ml() == 0 ? difference : warning(difference),
          why}

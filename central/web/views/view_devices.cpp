@@ -277,7 +277,7 @@ Page device_page(const View& view, const DeviceDetails& details) {
             {time_of(pour.poured),
              time_of(pour.arrived),
              pour.volume_ml,
-             translate.number(pour.cents, 2),
+             view.money(pour.cents),
              pour.receipt.empty() ? Html(pour.id) : link_to(charge_address(pour.receipt), pour.id)}
         );
     }

@@ -14,7 +14,7 @@ Html gap_pours_table(const View& view, const settle::GapPours& affected, const L
         table.add(
             {link_to(charge_address(pours::to_string(receipt)), abbreviated_key(pour.pour_id)),
              guest_link(view, pour.guest_id, name_of(labels.guests, pour.guest_id)),
-             translate.number(pour.amount_cents, 2),
+             view.money(pour.amount_cents),
              pour.resent ? translate("flag.resent") : Html()}
         );
     }

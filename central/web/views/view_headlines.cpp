@@ -82,8 +82,8 @@ Html today_tiles(const View& view, const DashboardData& dashboard) {
     const Headline money{
         "money",
         "/takings",
-        translate.number(today.cents, 2),
-        translate("headline.yesterday", {translate.number(yesterday.charged_cents, 2)})};
+        view.money(today.cents),
+        translate("headline.yesterday", {view.money(yesterday.charged_cents)})};
     const bool unread = dashboard.unread.contains("yesterday");
     return headline_tile(view, volume, unread) + headline_tile(view, money, unread);
 }
@@ -99,7 +99,7 @@ Html headline_figures(const View& view, const DashboardData& dashboard, const Fi
 
 Html bar_figures(const View& view, const DashboardData& dashboard, const Findings& findings) {
     const auto money = [&](std::int64_t cents) {
-        return dashboard.unread.contains("yesterday") ? Html("?") : view.translate.number(cents, 2);
+        return dashboard.unread.contains("yesterday") ? Html("?") : view.money(cents);
     };
     Table table(view, {"column.bar", "#column.online", "#column.today", "#part.yesterday"});
     for (const BarState& state :

@@ -89,8 +89,8 @@ Html candidate_text(const View& view, const settle::Candidate& candidate, const 
     const Html keg = keg_label(candidate.keg_id, name_of(labels.beers, candidate.keg_id));
     return html(
         "<b>{}</b><br> {}<br> <span class='note'>{}</span>",
-        {translate("effect.pays", {guest, translate.number(candidate.amount_cents, 2)}),
-         translate("candidate.keg", {keg, translate.number(candidate.price_cents_per_liter, 2)}),
+        {translate("effect.pays", {guest, view.money(candidate.amount_cents)}),
+         translate("candidate.keg", {keg, view.money(candidate.price_cents_per_liter)}),
          translate(
              candidate.from_us ? "candidate.between" : "candidate.before",
              {precise_time(labels.times, candidate.from_us),
@@ -246,7 +246,7 @@ Page pour_page(const View& view, const PourStory& story, bool production) {
     for (const auto& [id, charge] : charges) {
         facts += fact(translate("charged.guest"), name_and_id(labels, charge.guest)) +
                  fact(translate("charged.ml"), translate.number(charge.volume_ml)) +
-                 fact(translate("charged.money"), translate.number(charge.cents, 2));
+                 fact(translate("charged.money"), view.money(charge.cents));
         if (!charge.receipt.empty()) {
             facts += fact(
                 translate("part.corrections"),
@@ -315,7 +315,7 @@ Page preview_page(
         if (result.outcome == "settled") {
             ++charged;
             cents += one.amount_cents;
-            const Html amount = translate.number(one.amount_cents, 2);
+            const Html amount = view.money(one.amount_cents);
             table.add(
                 {link,
                  one.card_uid,
@@ -334,10 +334,9 @@ Page preview_page(
             );
         }
     }
-    const Html sum =
-        charged == 0
-            ? warning(translate("preview.none"))
-            : translate("preview.sum", {translate.number(charged), translate.number(cents, 2)});
+    const Html sum = charged == 0
+                         ? warning(translate("preview.none"))
+                         : translate("preview.sum", {translate.number(charged), view.money(cents)});
     return {
         translate("preview.title"),
         html(
@@ -367,7 +366,7 @@ Page decided_page(
             const Charge& charge = found->second;
             remark = translate(
                 "charged.line",
-                {charge.card, translate.number(charge.volume_ml), translate.number(charge.cents, 2)}
+                {charge.card, translate.number(charge.volume_ml), view.money(charge.cents)}
             );
         }
         if (result.outcome == "written_off") {

@@ -113,7 +113,7 @@ Html found_pours_table(const View& view, const SearchResult& result) {
              guest_link(view, pour.charge.guest_id, pour.guest_name),
              pour.beer_name.empty() ? tap : tap + " · " + pour.beer_name,
              view.translate.number(pour.charge.volume_ml),
-             view.translate.number(pour.charge.amount_cents, 2),
+             view.money(pour.charge.amount_cents),
              pour_remarks(view, pour)}
         );
     }

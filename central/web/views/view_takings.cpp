@@ -115,7 +115,7 @@ void add_sum_row(const View& view, Table& table, const Html& label, const pours:
         {label,
          translate.number(sum.pours),
          translate.litres(sum.charged_ml),
-         translate.number(sum.charged_cents, 2)}
+         view.money(sum.charged_cents)}
     );
 }
 
@@ -181,7 +181,7 @@ Page takings_page(const View& view, const pours::TakingsReport& report) {
     body += html(
         "<section id='total'><h2>{}</h2><p class='total'>{}</p>{}{}{}</section>",
         {translate("takings.period", {report.from, report.until}),
-         translate.number(report.total.charged_cents, 2),
+         view.money(report.total.charged_cents),
          takings_warnings(view, report),
          report.rows.empty() ? paragraph(translate("takings.none")) : takings_chart(view, report),
          note(translate("takings.about") + " " + download)}
