@@ -285,16 +285,43 @@ class Service::Impl {
             co_return answer_with(RequestContext(options_, request), busy());
         }
         ++worker.waiting;
-        auto job = [this, &worker, &request] { return answer(worker, request); };
-        co_return co_await run_on(worker.thread.get_executor(), std::move(job));
+        std::optional<RefusedForm> refused;
+        auto job = [this, &worker, &request, &refused] { return answer(worker, request, refused); };
+        http::Response response = co_await run_on(worker.thread.get_executor(), std::move(job));
+        if (refused && reader_.waiting < max_waiting) {
+            ++reader_.waiting;
+            auto again = [this, &request, &refused] { return show_again(request, *refused); };
+            std::optional<http::Response> page =
+                co_await run_on(reader_.thread.get_executor(), std::move(again));
+            response = page.value_or(response);
+        }
+        co_return response;
     }
 
-    http::Response answer(Worker& worker, const http::Request& request) {
+    std::optional<http::Response> show_again(http::Request request, const RefusedForm& refused) {
+        --reader_.waiting;
+        request.target = refused.page;
+        RequestContext context(reader_.options, request);
+        context.view.refused = refused;
+        std::optional<http::Response> response;
+        reader_.attempt([&] {
+            response = show(reader_, context);
+            response->status = refused.status;
+            std::erase_if(response->headers, [](const http::Header& header) {
+                return header.name == "Refresh";
+            });
+        });
+        return response;
+    }
+
+    http::Response answer(
+        Worker& worker, const http::Request& request, std::optional<RefusedForm>& refused
+    ) {
         --worker.waiting;
         RequestContext context(worker.options, request);
         http::Response response;
         const auto work = [&] {
-            response = &worker == &actor_ ? act(context) : show(worker, context);
+            response = &worker == &actor_ ? act(context, refused) : show(worker, context);
         };
         const std::optional<Error> failure = stopping_ ? busy() : worker.attempt(work);
         if (!failure) {
@@ -321,12 +348,13 @@ class Service::Impl {
                                      : pages_.answer(context, session);
     }
 
-    http::Response act(RequestContext& context) {
+    http::Response act(RequestContext& context, std::optional<RefusedForm>& refused) {
         Actions::Answer done = actions_.answer(context, actor_.session());
         if (done.acted) {
             asio::post(reader_.thread, [this] { pages_.forget(); });
             share_changes();
         }
+        refused = std::move(done.refused);
         return std::move(done.response);
     }
 

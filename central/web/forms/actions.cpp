@@ -110,6 +110,21 @@ std::string recorded_fields(const Fields& fields) {
     return joined(parts, "; ");
 }
 
+/// The address of the page that has this form; empty if there is none to return to.
+std::string page_of_form(const std::string& target, const Fields& fields) {
+    const std::string path = target.substr(0, target.find('/', 1));
+    const auto query = [&fields](const std::string& name) {
+        return "?" + name + "=" + url_encoded(fields.text(name));
+    };
+    if (path == "/quarantine") {
+        return fields.text("id").empty() ? path + query("code") : "/pour" + query("id");
+    }
+    if (path == "/charge" || path == "/change" || path == "/device") {
+        return path + query(path == "/device" ? "name" : "id");
+    }
+    return path == "/enrol" || path == "/rollout" || path == "/approve" ? path : "";
+}
+
 }  // namespace
 
 AuditEntry audit_entry_of(const RequestContext& context) {
@@ -196,7 +211,14 @@ Actions::Answer Actions::answer(RequestContext& context, pg::Session& session) {
         } else {
             record_outcome(session, entry.id, entry.outcome);
         }
-        return {answer_with(context, error, fields.text("next"))};
+        Answer failure{answer_with(context, error, fields.text("next"))};
+        // Only a form that has passed authentication is filled in again.
+        if (const std::string address = page_of_form(entry.action, fields);
+            entry.id != 0 && !address.empty()) {
+            failure.refused = {
+                entry.action, fields, error_text(context.view, error), address, status_of(error)};
+        }
+        return failure;
     }
 }
 

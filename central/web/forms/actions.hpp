@@ -16,6 +16,8 @@ class Actions {
     struct Answer {
         http::Response response;
         bool acted = false;  ///< the morning page may have changed
+        std::optional<RefusedForm>
+            refused{};  ///< if its page can be read, that is the better answer
     };
 
     [[nodiscard]] Answer answer(RequestContext& context, pg::Session& session);

@@ -180,6 +180,9 @@ http::Response preview_charges(
         kegs.push_back(preview.result.keg_id);
     }
     const Labels labels = read_labels(view, action.session, guests, kegs);
+    if (next.empty() && !previews.empty()) {
+        next = resolve_again_form(view, action.fields, previews.front().result.code, labels);
+    }
     action.outcome = "previewed";
     return answer_with(action.context, preview_page(view, previews, labels, next));
 }

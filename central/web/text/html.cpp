@@ -66,4 +66,19 @@ Html html(Literal pattern, std::initializer_list<Html> parts) {
     return tags.filled(parts);
 }
 
+void Html::set_input(std::string_view name, std::string_view value) {
+    // Text can't contain this, because it is escaped.
+    const std::string tag = html("<input name='{}' ", {name}).markup_;
+    const std::size_t start = markup_.find(tag);
+    if (start == std::string::npos) {
+        return;
+    }
+    const std::string_view rest = std::string_view(markup_).substr(start + tag.size());
+    constexpr std::string_view preset = "value='";
+    const std::size_t replaced = rest.starts_with(preset) ? rest.find('\'', preset.size()) + 1 : 0;
+    const Html attribute =
+        rest.starts_with("type='checkbox'") ? html("checked ") : html("value='{}' ", {value});
+    markup_.replace(start + tag.size(), replaced, attribute.markup_);
+}
+
 }  // namespace tapline::page

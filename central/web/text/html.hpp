@@ -46,6 +46,9 @@ class Html {
     /// Replaces each {} by the next part, and {0} to {9} by that part.
     [[nodiscard]] Html filled(std::initializer_list<Html> parts) const;
 
+    /// Fills in the text field of this name, or ticks the box, as input() of view.hpp writes them.
+    void set_input(std::string_view name, std::string_view value);
+
     [[nodiscard]] const std::string& markup() const noexcept { return markup_; }
 
     [[nodiscard]] bool empty() const noexcept { return markup_.empty(); }

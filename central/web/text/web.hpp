@@ -20,6 +20,8 @@ class Fields {
 
     [[nodiscard]] bool has(const std::string& name) const { return values_.contains(name); }
 
+    [[nodiscard]] const auto& all() const noexcept { return values_; }
+
     /// Empty if it is absent.
     [[nodiscard]] std::string text(const std::string& name) const;
     /// Without the white space around it, which a phone's keyboard adds.

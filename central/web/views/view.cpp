@@ -74,7 +74,7 @@ std::string document(const View& view, const Page& page) {
                 page.title,
                 view.admitted ? navigation(view) : Html(),
                 freshness(view, page.refreshes),
-                page.body,
+                (view.refused ? view.refused->error : Html()) + page.body,
                 footer(view)}
     )
         .markup();
@@ -208,10 +208,25 @@ Html code_text(const View& view, const std::string& part, const std::string& cod
 }
 
 Html form(const View& view, const std::string& action, const Html& fields, const Html& button) {
+    Html content = fields;
+    if (view.refused && view.refused->action == action) {
+        for (const auto& [name, value] : view.refused->fields.all()) {
+            content.set_input(name, value);
+        }
+        content = html(
+            "<div class='refusal' tabindex='-1' autofocus>{}</div>{}",
+            {view.refused->error, content}
+        );
+        view.refused.reset();
+    }
     return html(
         "<form method='post' action='{}'>{}{}<button>{}</button></form>",
-        {action, hidden("token", view.form_token), fields, button}
+        {action, hidden("token", view.form_token), content, button}
     );
+}
+
+Html open_if_refused(const View& view, const std::string& action) {
+    return view.refused && view.refused->action == action ? " open" : "";
 }
 
 Html hidden(const char* name, const Html& value) {

@@ -10,6 +10,15 @@
 
 namespace tapline::page {
 
+/// A form that is shown again, with what was typed and why it was refused.
+struct RefusedForm {
+    std::string action;
+    Fields fields;
+    Html error;
+    std::string page{};  ///< the address that has the form
+    int status = 400;
+};
+
 /// Who looks at which address, and in which language.
 struct View {
     const Translations& translate;
@@ -22,6 +31,8 @@ struct View {
     bool by_proxy = false;
     std::string form_token{};
     std::string currency{};
+    /// form() takes it. If the page has no such form any more, the error stands above it.
+    mutable std::optional<RefusedForm> refused{};
 
     [[nodiscard]] Html money(std::int64_t cents) const {
         return translate.number(cents, 2) + (currency.empty() ? "" : "\u00A0" + currency);
@@ -88,6 +99,8 @@ class Table {
 [[nodiscard]] Html form(
     const View& view, const std::string& action, const Html& fields, const Html& button
 );
+/// The attribute for a <details> around this form. Call it before form().
+[[nodiscard]] Html open_if_refused(const View& view, const std::string& action);
 [[nodiscard]] Html hidden(const char* name, const Html& value);
 [[nodiscard]] Html input(const Html& label, const char* name, Literal attributes);
 /// Says why a form isn't offered.

@@ -35,8 +35,9 @@ Html rejection_form(const View& view, const ChangeSummary& summary, const Change
             translate("change.comment"), "comment", "required maxlength='600' autocomplete='off'"
         );
     return html(
-        "<details id='reject'><summary>{}</summary>{}{}</details>",
-        {translate("change.reject"),
+        "<details id='reject'{}><summary>{}</summary>{}{}</details>",
+        {open_if_refused(view, "/change/reject"),
+         translate("change.reject"),
          paragraph(translate("change.reject_about")),
          form(view, "/change/reject", fields, translate("change.reject_button"))}
     );

@@ -168,8 +168,9 @@ Html correction_forms(const View& view, const pours::SettledPour& pour, const La
         keg_input(view) + input(translate("decide.volume"), "volume", "inputmode='numeric'") +
         input(translate("correct.amount"), "amount", "inputmode='decimal'");
     forms += html(
-        "<details id='amend'><summary>{}</summary>{}{}</details>",
-        {translate("correct.amend"),
+        "<details id='amend'{}><summary>{}</summary>{}{}</details>",
+        {open_if_refused(view, "/charge/amend"),
+         translate("correct.amend"),
          paragraph(translate("about.amend")) + keg_suggestions(labels),
          form(view, "/charge/amend", id + values + reason_input(view), translate("correct.show"))}
     );

@@ -72,8 +72,9 @@ Html decision_forms(
                      translate("decide.count", {max_decided_at_once});
         }
         forms += html(
-            "<details id='{}'><summary>{}</summary>{}{}</details>",
+            "<details id='{}'{}><summary>{}</summary>{}{}</details>",
             {command,
+             open_if_refused(view, "/quarantine/" + command),
              title,
              paragraph(translate("about." + command)),
              form(view, "/quarantine/" + command, fields, button)}
@@ -285,10 +286,35 @@ Page pour_page(const View& view, const PourStory& story, bool production) {
          verbatim(item.raw)}
     );
     if (waits) {
-        body += candidates_section(view, story) +
-                decision_forms(view, {hidden("id", item.id), item.code}, labels, production);
+        // Two forms charge the pour, and the first that is written shows an error.
+        const bool chose_candidate = view.refused && view.refused->fields.has("candidate");
+        body += chose_candidate ? candidates_section(view, story) : Html();
+        const Html forms =
+            decision_forms(view, {hidden("id", item.id), item.code}, labels, production);
+        body += (chose_candidate ? Html() : candidates_section(view, story)) + forms;
     }
     return {translate("column.pour") + " № " + item.id, body + decisions_section(view, decisions)};
+}
+
+Html resolve_again_form(
+    View view, const Fields& typed, const std::string& code, const Labels& labels
+) {
+    const bool needs_card = code == "unknown_card" && typed.trimmed("card").empty();
+    view.refused = {
+        "/quarantine/resolve",
+        typed,
+        paragraph(warning(
+            needs_card ? view.translate("preview.needs_card") : code_text(view, "why", code)
+        ))};
+    const Html selection = hidden("id", typed.text("id")) + hidden("code", typed.text("code")) +
+                           hidden("through", typed.text("through"));
+    return keg_suggestions(labels) +
+           form(
+               view,
+               "/quarantine/resolve",
+               selection + decision_fields(view, "resolve", code, labels) + reason_input(view),
+               view.translate("preview.show")
+           );
 }
 
 Page preview_page(

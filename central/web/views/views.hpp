@@ -111,6 +111,10 @@ struct PourStory {
 [[nodiscard]] std::string candidate_key(const settle::Candidate& candidate);
 
 [[nodiscard]] Page pour_page(const View& view, const PourStory& story, bool production);
+/// For a preview in which the pours would go on waiting with this code.
+[[nodiscard]] Html resolve_again_form(
+    View view, const Fields& typed, const std::string& code, const Labels& labels
+);
 /// next: the form that confirms, or that goes on behind pours of which none can be charged.
 [[nodiscard]] Page preview_page(
     const View& view,
