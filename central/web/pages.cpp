@@ -11,6 +11,7 @@
 #include "central/web/data/read.hpp"
 #include "central/web/forms/passwords.hpp"
 #include "central/web/forms/read_labels.hpp"
+#include "central/web/views/device_forms.hpp"
 #include "central/web/views/views.hpp"
 #include "common/revision/embedded.hpp"
 
@@ -85,15 +86,6 @@ std::vector<std::string> named_in_bars(
         }
     }
     return names;
-}
-
-Html bar_input(const View& view, const std::vector<std::string>& bars) {
-    Html options;
-    for (const std::string& name : bars) {
-        options += html("<option value='{}'></option>", {name});
-    }
-    return input(view.translate("enrol.bar"), "bar", "list='bars' autocomplete='off'") +
-           html("<datalist id='bars'>{}</datalist>", {options});
 }
 
 http::Response download_takings(const DashboardData& dashboard) {
@@ -186,7 +178,14 @@ Page Pages::page_for(View& view, pg::Session& session) {
     }
     view.now = read_now(session);
     if (path == "/device") {
-        return device_page(view, read_device(session, query.text("name"), idle_taps_));
+        DeviceDetails details = read_device(session, query.text("name"), idle_taps_);
+        details.bars = fleet::bar_names(session);
+        return device_page(view, details);
+    }
+    if (path == "/approve") {
+        return approval_page(
+            view, fleet::waiting_devices(session, rows_per_page), fleet::bar_names(session)
+        );
     }
     if (path == "/quarantine") {
         const auto kinds = health::read_quarantine_kinds(session);

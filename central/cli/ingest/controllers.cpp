@@ -258,12 +258,11 @@ void approve_controllers(Context& context, const ControllerFlags& flags) {
     std::set<std::string> approved(candidates.begin(), candidates.end());
     std::vector<std::string> skipped;
     std::string warnings;
-    for (const auto& device : fleet::list_controllers(session)) {
+    for (const auto& device : fleet::waiting_devices(session)) {
         if (!approved.contains(device.name)) {
             continue;
         }
-        // A copy that still has the image's tap number would charge another tap's price and keg.
-        const auto shared = fleet::find_shared_taps(session, device.name, device.taps);
+        const auto& shared = device.shared_taps;
         if (flags.all && !shared.empty()) {
             approved.erase(device.name);
             skipped.push_back(device.name);

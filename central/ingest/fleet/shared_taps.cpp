@@ -7,7 +7,10 @@
 #include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/fleet/devices/controllers.hpp"
+#include "central/ingest/fleet/devices/image_tokens.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::fleet {
 
@@ -78,6 +81,31 @@ std::vector<SharedTap> find_shared_taps(
         // Devices can be set up before any rules fit, and by a role that may not read the pours.
         return find("");
     }
+}
+
+std::vector<WaitingDevice> waiting_devices(pg::Session& session, std::size_t most) {
+    const bool has_tokens =
+        session
+            .run(
+                "SELECT has_any_column_privilege(to_regclass('tapline.image_token'), 'SELECT') IS "
+                "TRUE"
+            )[0]
+            .boolean(0);
+    const auto from_image =
+        has_tokens ? pending_image_devices(session) : std::vector<std::string>();
+    std::vector<WaitingDevice> waiting;
+    for (const ListedController& device : list_controllers(session)) {
+        if (most > 0 && device.pending_certificates > 0 && compat::is_in_service(device.status)) {
+            waiting.push_back(
+                {device.name,
+                 device.taps,
+                 find_shared_taps(session, device.name, device.taps),
+                 has_item(from_image, device.name)}
+            );
+            most -= waiting.back().is_routine() ? 1U : 0U;
+        }
+    }
+    return waiting;
 }
 
 }  // namespace tapline::fleet

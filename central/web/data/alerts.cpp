@@ -54,6 +54,9 @@ void keep_gravest(std::vector<Problem> all, std::size_t per_kind, Findings& find
     rank_problems(all);
     for (Problem& alert : all) {
         ++findings.severities[health::severity_of(alert)];
+        if (alert.kind == "pending" && findings.counts.contains(alert.kind)) {
+            ++findings.further_pending[health::severity_of(alert)];
+        }
         if (std::cmp_less_equal(++findings.counts[alert.kind], per_kind)) {
             findings.alerts.push_back(std::move(alert));
         }

@@ -31,6 +31,8 @@ struct Findings {
     std::map<std::string, std::int64_t> counts;  ///< by kind, with those that are left out
     std::vector<BarState> bars;                  ///< those with the most trouble first
     std::map<ProblemSeverity, std::int64_t, std::greater<>> severities;  ///< counts all, too
+    /// The devices that wait for approval, except the first. The page shows them as one problem.
+    std::map<ProblemSeverity, std::int64_t> further_pending;
 };
 
 /// The start page names so many bars.

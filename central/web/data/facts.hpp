@@ -75,6 +75,7 @@ struct DeviceDetails {
     std::vector<PourLine> pours;
     std::vector<fleet::SharedTap> shared_taps;
     std::optional<RolloutStatus> rollout;
+    std::vector<std::string> bars;  ///< to which it can be moved
 };
 
 struct Versions {

@@ -8,6 +8,7 @@
 #include "central/web/data/read.hpp"
 #include "central/web/forms/change_actions.hpp"
 #include "central/web/forms/charge_actions.hpp"
+#include "central/web/forms/fleet_actions.hpp"
 #include "central/web/forms/quarantine_actions.hpp"
 #include "central/web/views/views.hpp"
 #include "common/log.hpp"
@@ -80,6 +81,12 @@ constexpr Route routes[] = {
     {"/change/approve", Role::approve, approve_change},
     {"/change/reject", Role::approve, reject_change},
     {"/enrol", Role::approve, make_token},
+    {"/approve", Role::approve, approve_devices},
+    {"/device/approve", Role::approve, approve_device},
+    {"/device/revoke", Role::approve, revoke_device},
+    {"/device/move", Role::approve, move_device},
+    {"/rollout/pause", Role::settle, pause_rollout},
+    {"/rollout/resume", Role::approve, resume_rollout},
 };
 
 /// Only fields that are named here, so that no secret and no guest's name gets into the record.

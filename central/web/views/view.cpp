@@ -11,7 +11,15 @@ namespace {
 Html navigation(const View& view) {
     Html links;
     for (const std::string name :
-         {"morning", "takings", "search", "kegs", "devices", "quarantine", "changes", "record"}) {
+         {"morning",
+          "takings",
+          "search",
+          "kegs",
+          "devices",
+          "quarantine",
+          "rollout",
+          "changes",
+          "record"}) {
         const std::string path = name == "morning" ? "/" : name == "search" ? "/pours" : "/" + name;
         // The answer to a form keeps the default path, and has no time of reading.
         const bool current = view.path == path && view.now.known();

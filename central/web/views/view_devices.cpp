@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "central/web/text/qr_code.hpp"
+#include "central/web/views/device_forms.hpp"
 #include "central/web/views/views.hpp"
 #include "common/natural_order.hpp"
 #include "common/strings.hpp"
@@ -117,6 +118,22 @@ Html identity(const View& view, const DeviceDetails& details) {
                 : Html());
 }
 
+Html last_pours(const View& view, const DeviceDetails& details) {
+    Table pours(
+        view, {"column.poured_at", "column.arrived", "#column.ml", "#column.money", "#column.seq"}
+    );
+    for (const PourLine& pour : details.pours) {
+        pours.add(
+            {time_of(pour.poured),
+             time_of(pour.arrived),
+             pour.volume_ml,
+             view.money(pour.cents),
+             pour.receipt.empty() ? Html(pour.id) : link_to(charge_address(pour.receipt), pour.id)}
+        );
+    }
+    return pours.whole("pours.none");
+}
+
 }  // namespace
 
 Html shared_tap_warnings(const View& view, const std::vector<fleet::SharedTap>& taps) {
@@ -218,8 +235,14 @@ Page devices_page(
         "autocapitalize='none'></label><button>{}</button></form>",
         {translate("devices.find"), view.query.text("find"), translate("devices.search")}
     );
-    const Html enrol =
-        view.may(Role::approve) ? paragraph(link_to("/enrol", translate("part.enrol"))) : Html();
+    const Html enrol = view.may(Role::approve)
+                           ? paragraph(
+                                 link_to("/enrol", translate("part.enrol")) +
+                                 (findings.counts.contains("pending")
+                                      ? " · " + link_to("/approve", translate("part.approve"))
+                                      : Html())
+                             )
+                           : Html();
     const Html list =
         table.whole(dashboard.unread.contains("devices") ? "frame.unread" : "devices.none");
     Html title = translate("part.devices");
@@ -257,6 +280,14 @@ Page device_page(const View& view, const DeviceDetails& details) {
                                          : needs_role(view, Role::settle);
     }
     others += shared_tap_warnings(view, details.shared_taps);
+    if (details.device.pending_since.known() && view.may(Role::approve)) {
+        others += form(
+            view,
+            "/device/approve",
+            hidden("name", details.device.name),
+            translate("approve.button")
+        );
+    }
     if (const std::string key = "device." + details.device.status;
         translate.has(key) && alerts.empty()) {
         others += paragraph(warning(translate(key)));
@@ -269,18 +300,6 @@ Page device_page(const View& view, const DeviceDetails& details) {
             "/quarantine", translate("device.quarantined", {translate.number(details.quarantined)})
         ));
     }
-    Table pours(
-        view, {"column.poured_at", "column.arrived", "#column.ml", "#column.money", "#column.seq"}
-    );
-    for (const PourLine& pour : details.pours) {
-        pours.add(
-            {time_of(pour.poured),
-             time_of(pour.arrived),
-             pour.volume_ml,
-             view.money(pour.cents),
-             pour.receipt.empty() ? Html(pour.id) : link_to(charge_address(pour.receipt), pour.id)}
-        );
-    }
     Html body = section(
         view,
         "needs",
@@ -288,8 +307,9 @@ Page device_page(const View& view, const DeviceDetails& details) {
     );
     body += section(view, "report", last_report(view, details));
     body += section(view, "identity", identity(view, details));
-    body += section(view, "pours", pours.whole("pours.none"));
-    return {details.device.name, body, true};
+    const Html forms = device_forms(view, details);
+    body += forms + section(view, "pours", last_pours(view, details));
+    return {details.device.name, body, forms.empty()};
 }
 
 Page enrol_page(const View& view, const Html& bar_field) {

@@ -40,6 +40,9 @@ std::pair<Html, Html> detail_and_help(const View& view, const Problem& alert) {
     if (alert.kind == "rollout_failed" || alert.kind == "rollout_paused") {
         return {Html(), rollout_help(view, alert)};
     }
+    if (alert.kind == "pending" && view.may(Role::approve)) {
+        return {Html(), translate("approve.about")};
+    }
     Html help = translate("help." + alert.kind, {alert.advice});
     if (alert.kind == "flagged") {
         return {
@@ -90,7 +93,21 @@ std::string list_address(const Problem& alert, const std::string& link) {
     return link.empty() ? "/bars" : link.substr(0, link.find('?'));
 }
 
+Html pending_line(const View& view, const Problem& first, std::int64_t more) {
+    const Html what = more == 0 ? view.translate("need.pending", {first.subject})
+                                : view.translate("approve.waiting", {more + 1});
+    return html(
+        "<b>{}</b> <div class='note'>{} {}</div>",
+        {link_to("/approve", what),
+         severity_badge(view, health::severity_of(first)),
+         link_to("/approve", view.translate("approve.button"))}
+    );
+}
+
 Html alert_line(const View& view, const Problem& alert, std::int64_t more) {
+    if (alert.kind == "pending" && view.path == "/" && (more > 0 || view.may(Role::approve))) {
+        return pending_line(view, alert, more);
+    }
     const auto& translate = view.translate;
     auto [detail, help] = detail_and_help(view, alert);
     const Html what = translate(
@@ -157,14 +174,23 @@ Html alert_list(
 }
 
 Html problem_summary(const View& view, const Findings& findings) {
-    Html list = alert_list(view, findings.alerts, findings.counts);
+    std::vector<Problem> alerts = findings.alerts;
+    int pending = 0;
+    std::erase_if(alerts, [&pending](const Problem& alert) {
+        return alert.kind == "pending" && ++pending > 1;
+    });
+    Html list = alert_list(view, alerts, findings.counts);
     if (findings.alerts.empty()) {
         return list;
     }
     Html badges;
     std::int64_t total = 0;
-    for (const auto& [severity, count] : findings.severities) {
-        badges += severity_badge(view, severity, ": " + view.translate.number(count)) + " ";
+    auto merged = findings.further_pending;
+    for (const auto& [severity, all] : findings.severities) {
+        const std::int64_t count = all - merged[severity];
+        badges += count == 0
+                      ? Html()
+                      : severity_badge(view, severity, ": " + view.translate.number(count)) + " ";
         total += count;
     }
     const Html toggle =

@@ -96,6 +96,33 @@ Html rollout_journals_table(const View& view, const rollout::Overview& overview)
     return table.whole("list.none") + slice.links;
 }
 
+Html rollout_progress(const View& view, const rollout::Overview& overview) {
+    const std::int64_t done = std::ranges::count(
+        overview.journals, rollout::Reason::at_target, &rollout::JournalStatus::reason
+    );
+    const std::int64_t all = std::ssize(overview.journals);
+    Html body = html(
+        "<label class='progress'>{}<progress value='{}' max='{}'></progress></label>",
+        {view.translate("rollout.progress", {done, all}), done, std::max<std::int64_t>(all, 1)}
+    );
+    if (const auto& pause = overview.pause) {
+        body += paragraph(warning(
+            pause->failed_device.empty()
+                ? view.translate("rollout.paused_by", {pause->by})
+                : view.translate("rollout.stopped_by", {device_link(pause->failed_device)})
+        ));
+        body += verbatim(pause->reason) +
+                (view.may(Role::approve)
+                     ? form(view, "/rollout/resume", {}, view.translate("rollout.resume"))
+                     : needs_role(view, Role::approve));
+    } else if (overview.progress != rollout::Progress::done) {
+        body += view.may(Role::settle)
+                    ? form(view, "/rollout/pause", {}, view.translate("rollout.pause"))
+                    : needs_role(view, Role::settle);
+    }
+    return overview.plan.rollouts.empty() ? Html() : body;
+}
+
 }  // namespace
 
 Html rollout_summary(const View& view, const rollout::Overview& overview) {
@@ -126,8 +153,14 @@ Html device_revision_facts(
 Page rollout_page(const View& view, const DashboardData& dashboard) {
     Html body;
     if (dashboard.rollout) {
-        body = section(view, "devices", rollout_journals_table(view, dashboard.rollout->overview)) +
-               section(view, "rollout", rollout_summary(view, dashboard.rollout->overview));
+        const rollout::Overview& overview = dashboard.rollout->overview;
+        body = html(
+                   "<section id='rollout'><h2>{}</h2>{}{}</section>",
+                   {view.translate("part.progress"),
+                    rollout_progress(view, overview),
+                    rollout_summary(view, overview)}
+               ) +
+               section(view, "devices", rollout_journals_table(view, overview));
     } else if (dashboard.unread.contains("rollout")) {
         body = paragraph(warning(view.translate("frame.unread")));
     } else {

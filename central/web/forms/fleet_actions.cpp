@@ -1,0 +1,68 @@
+#include "central/web/forms/fleet_actions.hpp"
+
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/fleet/devices/bars.hpp"
+#include "central/ingest/fleet/devices/controllers.hpp"
+#include "central/ingest/fleet/shared_taps.hpp"
+#include "central/ingest/rollout/control.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::page {
+
+namespace {
+
+http::Response back_to_device(const Action& action) {
+    return redirect_to("/device?name=" + url_encoded(action.fields.text("name")));
+}
+
+}  // namespace
+
+http::Response approve_devices(Action& action) {
+    // A device that has enrolled since the person looked isn't part of the decision.
+    const auto shown = split_at(action.fields.text("name"), ' ');
+    std::set<std::string> names;
+    for (const auto& device : fleet::waiting_devices(action.session, rows_per_page)) {
+        if (device.is_routine() && has_item(shown, device.name)) {
+            names.insert(device.name);
+        }
+    }
+    if (names.size() != shown.size()) {
+        refuse("devices_changed");
+    }
+    fleet::approve(action.session, names, action.who(), action.fields.trimmed("bar"));
+    return redirect_to("/devices");
+}
+
+http::Response approve_device(Action& action) {
+    fleet::approve(action.session, {action.fields.text("name")}, action.who(), "");
+    return back_to_device(action);
+}
+
+http::Response revoke_device(Action& action) {
+    const bool is_new = fleet::revoke(
+        action.session, action.fields.text("name"), required_reason(action), action.who()
+    );
+    action.outcome = is_new ? "done" : "unchanged";
+    return back_to_device(action);
+}
+
+http::Response move_device(Action& action) {
+    const std::string name = fleet::bar_spelling(action.session, action.fields.trimmed("bar"));
+    fleet::check_bar_name(name);
+    fleet::assign_to_bar(action.session, {action.fields.text("name")}, name, action.who());
+    return back_to_device(action);
+}
+
+http::Response pause_rollout(Action& action) {
+    bar::require_rollout_tables(action.session);
+    rollout::pause(action.session, "", action.who());
+    return redirect_to("/rollout");
+}
+
+http::Response resume_rollout(Action& action) {
+    bar::require_rollout_tables(action.session);
+    rollout::resume(action.session, {}, action.who());
+    return redirect_to("/rollout");
+}
+
+}  // namespace tapline::page

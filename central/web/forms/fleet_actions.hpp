@@ -1,0 +1,15 @@
+// The forms for devices and rollouts. Blocking.
+#pragma once
+
+#include "central/web/forms/form_action.hpp"
+
+namespace tapline::page {
+
+[[nodiscard]] http::Response approve_devices(Action& action);
+[[nodiscard]] http::Response approve_device(Action& action);
+[[nodiscard]] http::Response revoke_device(Action& action);
+[[nodiscard]] http::Response move_device(Action& action);
+[[nodiscard]] http::Response pause_rollout(Action& action);
+[[nodiscard]] http::Response resume_rollout(Action& action);
+
+}  // namespace tapline::page
