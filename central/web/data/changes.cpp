@@ -6,6 +6,7 @@
 #include "central/ops/change/review.hpp"
 #include "central/ops/change/status_text.hpp"
 #include "central/ops/plan/legacy_record.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "central/web/data/read.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
@@ -17,7 +18,9 @@ TAPLINE_JSON_WITH_DEFAULTS(LockWarnings, unusable, read_only, rows_locked, grows
 
 namespace tapline::page {
 
-TAPLINE_JSON_WITH_DEFAULTS(ChangeSummary, id, title, state, at, window_from, window_until, origin)
+TAPLINE_JSON_WITH_DEFAULTS(
+    ChangeSummary, id, title, state, at, window_from, window_until, origin, rehearsal_failed
+)
 TAPLINE_JSON_WITH_DEFAULTS(
     ChangeDetails,
     digest,
@@ -90,7 +93,9 @@ std::optional<ChangeSummary> summary_of(
             plan.window.from,
             plan.window.until,
             true,
-            record.events().front().at};
+            record.events().front().at,
+            false,
+            found.is_stopped_by_rehearsal()};
     } catch (const Error& error) {
         if (error.code() != "record_broken") {
             throw;
@@ -147,6 +152,9 @@ ChangeDetails details_of(const std::string& directory, const ChangeSummary& summ
                                                            : "restore";
     const bool recovering = summary.state == "recovering";
     details.failure = recovering ? "" : found.failure.message;
+    if (summary.rehearsal_failed) {
+        details.failure = change::strip_error_detail(found.rehearsal_failure);
+    }
     if (found.rejection) {
         details.rejection = found.rejection->by.who + ": " + found.rejection->comment;
     }

@@ -129,6 +129,7 @@ struct ChangeSummary {
     /// When it was planned. Each directory counts from c0001, so the id alone may name two changes.
     std::string origin{};
     bool id_is_taken = false;  ///< by a change of another directory
+    bool rehearsal_failed = false;
 
     /// Its name in addresses.
     [[nodiscard]] std::string key() const { return id_is_taken ? id + "@" + origin : id; }

@@ -56,6 +56,9 @@ http::Response approve_change(Action& action) {
     const change::SharedLock lock(request);
     change::Record record = open_reviewed_record(action);
     const change::Change found = change::fold(record);
+    if (found.is_stopped_by_rehearsal()) {
+        refuse("rehearsal_failed");
+    }
     change::check_approval(found, role, action.who(), settings);
     change::approve(record, found, role);
     return redirect_to("/change?id=" + url_encoded(found.id) + "#approvals");

@@ -8,7 +8,11 @@ namespace tapline::page {
 
 namespace {
 
-Html state_text(const View& view, const std::string& state) {
+Html state_text(const View& view, const ChangeSummary& summary) {
+    if (summary.rehearsal_failed) {
+        return warning(view.translate("event.rehearsal_failed"));
+    }
+    const std::string& state = summary.state;
     const Html text = view.translate.term("state.", state);
     return state == "failed" || state == "cut" || state == "broken" ? warning(text) : text;
 }
@@ -47,10 +51,11 @@ Html approvals(const View& view, const ChangeSummary& summary, const ChangeDetai
     const auto& translate = view.translate;
     const bool waits =
         summary.state == "planned" || summary.state == "rehearsed" || summary.state == "approved";
-    const Html obstacle = !view.may(Role::approve) ? needs_role(view, Role::approve)
-                          : !summary.here          ? note(translate("change.elsewhere"))
-                          : details.clipped        ? note(translate("error.clipped"))
-                                                   : Html();
+    const Html obstacle = summary.rehearsal_failed   ? note(translate("error.rehearsal_failed"))
+                          : !view.may(Role::approve) ? needs_role(view, Role::approve)
+                          : !summary.here            ? note(translate("change.elsewhere"))
+                          : details.clipped          ? note(translate("error.clipped"))
+                                                     : Html();
     Html facts;
     for (const auto& [role, who] : details.people) {
         Html value = who.empty() ? translate("change.nobody") : Html(who);
@@ -100,7 +105,7 @@ Page changes_page(const View& view, const std::vector<ChangeSummary>& changes) {
     for (const ChangeSummary& one : changes) {
         table.add(
             {link_to("/change?id=" + url_encoded(one.key()), one.id + " " + one.title),
-             state_text(view, one.state),
+             state_text(view, one),
              time_of(when_of(one.at))}
         );
     }
@@ -115,9 +120,8 @@ Page change_page(const View& view, const ChangeSummary& summary, const ChangeDet
     if (summary.state == "broken") {
         return {summary.id, alert_list(view, {{"change_broken", summary.key(), {}, summary.id}})};
     }
-    Html facts = fact(
-        translate("column.state"), state_text(view, summary.state) + verbatim(details.failure)
-    );
+    Html facts =
+        fact(translate("column.state"), state_text(view, summary) + verbatim(details.failure));
     if (!details.rejection.empty()) {
         facts += fact(translate("change.rejected_by"), details.rejection);
     }
@@ -132,10 +136,18 @@ Page change_page(const View& view, const ChangeSummary& summary, const ChangeDet
     }
     facts += fact(translate("change.next"), next_step_text(details.next));
     Table events(view, {"column.time", "column.action", "column.who"});
+    When started;
     for (const auto& event : details.events) {
-        events.add(
-            {time_of(when_of(event.at(0))), translate.term("event.", event.at(1)), event.at(2)}
-        );
+        const When at = when_of(event.at(0));
+        started = event.at(1) == "started" ? at : started;
+        if (event.at(1) == "closed" && started.known()) {
+            facts += fact(translate("change.took"), translate.duration(at.utc_s - started.utc_s));
+        }
+        // The report has the run's inner steps.
+        if (summary.state == "closed" && !translate.has("event." + event.at(1))) {
+            continue;
+        }
+        events.add({time_of(at), translate.term("event.", event.at(1)), event.at(2)});
     }
     const Html sql = disclosure(view, "sql", translate("change.sql"), verbatim(details.sql));
     const Html evidence =
