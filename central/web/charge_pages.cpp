@@ -8,12 +8,20 @@
 #include "central/web/forms/read_labels.hpp"
 #include "central/web/text/search_input.hpp"
 #include "central/web/views/charge_views.hpp"
+#include "central/web/views/view_audit.hpp"
 #include "common/quantity.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::page {
 
 namespace {
+
+// The log itself names no guest, so that `erase` needn't change it.
+constexpr std::string_view refund_sql = R"sql(
+SELECT old_guest_id, (old_amount * 100)::bigint FROM tapline.correction
+WHERE journal_id = $1 AND epoch = $2 AND seq = $3 AND kind = 'void'
+AND created_at >= (SELECT at FROM tapline.page_event WHERE event_id = $4) ORDER BY number LIMIT 1
+)sql";
 
 void set_bar_and_time(pg::Session& session, const Fields& query, pours::Filter& filter) {
     const std::string day = query.trimmed("day");
@@ -138,6 +146,29 @@ Page read_charge_page(const View& view, pg::Session& session) {
     labels.beers = explanation.beer_names;
     labels.times = read_local_times(view, session, times_in(explanation));
     return charge_page(view, explanation, labels);
+}
+
+Page read_record_page(const View& view, pg::Session& session) {
+    const auto entries = list_audit_entries(
+        session, view.query.number("before").value_or(INT64_MAX), rows_per_page + 1
+    );
+    std::map<std::int64_t, pours::ChargeValues> refunds;
+    std::vector<std::string> guests;
+    for (const AuditEntry& entry : entries) {
+        const auto receipt = pours::parse_receipt_id(audit_subject(entry));
+        if (entry.action != "/charge/void" || entry.outcome != "done" || !receipt) {
+            continue;
+        }
+        for (const pg::Row row : session.query(
+                 refund_sql, receipt->journal_id, receipt->epoch, receipt->seq, entry.id
+             )) {
+            refunds[entry.id].guest_id = guests.emplace_back(row.text(0));
+            refunds[entry.id].amount_cents = row.integer(1);
+        }
+    }
+    return record_page(
+        view, entries, refunds, guests.empty() ? Labels() : read_labels(view, session, guests, {})
+    );
 }
 
 Page read_gap_page(const View& view, pg::Session& session) {

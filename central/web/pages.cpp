@@ -223,10 +223,7 @@ Page Pages::page_for(View& view, pg::Session& session) {
     if (path == "/enrol") {
         return enrol_page(view, bar_input(view, fleet::bar_names(session)));
     }
-    return record_page(
-        view,
-        list_audit_entries(session, query.number("before").value_or(INT64_MAX), rows_per_page + 1)
-    );
+    return read_record_page(view, session);
 }
 
 std::optional<http::Response> Pages::answer_at_once(RequestContext& context) {

@@ -24,39 +24,6 @@ Page login_page(const View& view, const std::string& next, const Html& problem) 
         )};
 }
 
-Page record_page(const View& view, const std::vector<AuditEntry>& entries) {
-    Table table(
-        view,
-        {"column.time",
-         "column.who",
-         "column.address",
-         "column.action",
-         "column.remark",
-         "column.outcome"}
-    );
-    for (const AuditEntry& entry :
-         std::span(entries).first(std::min(entries.size(), rows_per_page))) {
-        table.add(
-            {time_of(when_of(entry.at)),
-             entry.who,
-             entry.address,
-             entry.action,
-             entry.detail,
-             entry.outcome == "done" || entry.outcome == "previewed" || entry.outcome == "unchanged"
-                 ? view.translate("outcome." + entry.outcome)
-                 : warning(entry.outcome)}
-        );
-    }
-    Html list = table.whole("list.none");
-    if (entries.size() > rows_per_page) {
-        list += paragraph(link_to(
-            view.here_with("before", std::to_string(entries[rows_per_page - 1].id)),
-            view.translate("list.next")
-        ));
-    }
-    return {view.translate("part.record"), html("<section>{}</section>", {list}), true};
-}
-
 Html error_text(const View& view, const Error& error) {
     const std::string key = "error." + error.code();
     const bool translated = view.translate.has(key);

@@ -139,7 +139,6 @@ struct PourStory {
 // view_people.cpp
 /// problem: why it is shown again; may be empty.
 [[nodiscard]] Page login_page(const View& view, const std::string& next, const Html& problem);
-[[nodiscard]] Page record_page(const View& view, const std::vector<AuditEntry>& entries);
 [[nodiscard]] Html error_text(const View& view, const Error& error);
 
 }  // namespace tapline::page

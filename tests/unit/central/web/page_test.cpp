@@ -60,7 +60,7 @@ TEST_CASE("When.KeepsTheInstantAndTheLocalTime") {
 
 TEST_CASE("Words.HaveTheSameTextsAndValuesInEveryLanguage") {
     const auto values = [](const Translations& translate, std::string_view key) {
-        std::string text = translate(key, {"\t", "\n", "\r"}).markup();
+        std::string text = translate(key, {"\t", "\n", "\r", "\t\t"}).markup();
         std::erase_if(text, [](unsigned char c) { return c >= ' '; });
         std::ranges::sort(text);
         return text;
