@@ -111,6 +111,7 @@ Page read_search_page(const View& view, pg::Session& session) {
             result.unseen = pours::count_unseen(session);
         }
         result.found = pours::search(store, result.filter);
+        result.places = pours::places_of(session, result.found.pours);
     } catch (const Error& error) {
         if (error.code() == "missing_grants" || error.code() == "rules_lack_section") {
             const bool by_name = !result.labels.shows_names && !result.filter.guest.empty() &&
@@ -133,6 +134,10 @@ Page read_search_page(const View& view, pg::Session& session) {
     }
     result.labels.times = read_local_times(view, session, times);
     return search_page(view, result);
+}
+
+std::string read_pours_csv(const View& view, pg::Session& session) {
+    return pours::pours_csv(store_for(view, session), search_filter(session, view.query));
 }
 
 Page read_charge_page(const View& view, pg::Session& session) {

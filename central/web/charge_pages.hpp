@@ -7,6 +7,7 @@
 namespace tapline::page {
 
 [[nodiscard]] Page read_search_page(const View& view, pg::Session& session);
+[[nodiscard]] std::string read_pours_csv(const View& view, pg::Session& session);
 [[nodiscard]] Page read_charge_page(const View& view, pg::Session& session);
 [[nodiscard]] Page read_record_page(const View& view, pg::Session& session);
 [[nodiscard]] Page read_gap_page(const View& view, pg::Session& session);

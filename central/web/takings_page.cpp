@@ -4,6 +4,7 @@
 
 #include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/pours/takings_csv.hpp"
+#include "central/web/charge_pages.hpp"
 #include "central/web/data/read.hpp"
 #include "central/web/text/search_input.hpp"
 #include "central/web/views/view_takings.hpp"
@@ -44,11 +45,14 @@ bool asks_for_takings(std::string_view target) {
                    field.starts_with("to=");
         });
     }
-    return path == "/takings" || path == "/takings.csv";
+    return path == "/takings" || path == "/takings.csv" || path == "/pours.csv";
 }
 
 http::Response answer_takings(RequestContext& context, pg::Session& session) {
     View& view = context.view;
+    if (view.path == "/pours.csv") {
+        return csv_download("pours", read_pours_csv(view, session));
+    }
     if (view.path.ends_with(".csv")) {
         const pours::TakingsReport report = read_requested_takings(view.query, session);
         return csv_download(

@@ -6,6 +6,7 @@
 #include "central/ingest/pours/correction.hpp"
 #include "central/ingest/pours/explain.hpp"
 #include "central/ingest/pours/flags.hpp"
+#include "central/ingest/pours/pours_csv.hpp"
 #include "central/ingest/pours/search.hpp"
 #include "central/ingest/settle/recovery/gaps.hpp"
 #include "central/web/views/labels.hpp"
@@ -16,6 +17,7 @@ namespace tapline::page {
 struct SearchResult {
     pours::Filter filter;
     pours::SearchPage found;
+    std::vector<pours::PourPlace> places;
     Labels labels;
     /// Set if the list holds all unseen pours of a flag, so that one button may mark them.
     std::optional<pours::UnseenFlags> unseen;

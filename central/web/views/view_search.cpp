@@ -102,9 +102,11 @@ Html found_pours_table(const View& view, const SearchResult& result) {
          "column.tap",
          "#column.ml",
          "#preview.amount",
+         "column.bar",
          "column.remark"}
     );
-    for (const pours::SettledPour& pour : result.found.pours) {
+    for (std::size_t i = 0; i < result.found.pours.size(); ++i) {
+        const pours::SettledPour& pour = result.found.pours[i];
         const When poured = result.labels.times.at(pour.time_us);
         const Html tap = pour.tap_id ? Html(*pour.tap_id) : Html("–");
         table.add(
@@ -114,6 +116,7 @@ Html found_pours_table(const View& view, const SearchResult& result) {
              pour.beer_name.empty() ? tap : tap + " · " + pour.beer_name,
              view.translate.number(pour.charge.volume_ml),
              view.money(pour.charge.amount_cents),
+             result.places.at(i).bar,
              pour_remarks(view, pour)}
         );
     }
@@ -162,6 +165,8 @@ Page search_page(const View& view, const SearchResult& result) {
         const Html until = time_of(result.labels.times.at(*result.filter.until_us));
         about = translate("search.period", {from, until}) + " " + about;
     }
+    about +=
+        " " + link_to("/pours.csv" + view.query.query_with("after", ""), translate("search.csv"));
     page.body += section(
         view, "found", note(about) + found_pours_table(view, result) + mark_all_form(view, result)
     );
