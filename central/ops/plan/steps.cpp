@@ -201,6 +201,8 @@ void give_grants(const Plan& plan, const pg::ConnectOptions& connect) {
     if (!plan.settings.page_role.empty() && level::has(session, level::Feature::page)) {
         access::run_grants(session, access::plan_page_grants(session, plan.settings.page_role));
     }
+    // Roles that the settings don't name must go on settling too.
+    std::ignore = access::grant_rights_of_rules(session);
 }
 
 }  // namespace tapline::change
