@@ -570,11 +570,6 @@ class AddAColumn(ColumnManual, ServedCase):
         self.shell("tapline-central environment dev --confirm bar-PROD-OK", 0)
         self.machine.write("/etc/tapline/central.toml", self.machine.read("/etc/tapline/central.toml") + "[fleet]\nheartbeat_s = 5\n")
         self.machine.run("systemctl", "restart", CENTRAL, AGENT)
-        self.agent_toml = self.machine.read("/etc/tapline/agent.toml")
-
-    def register(self, _journal, settings):
-        self.machine.write("/etc/tapline/agent.toml", settings + self.agent_toml)
-        self.machine.run("systemctl", "reload", AGENT)
 
     def shell(self, command, code):
         return self.machine.run("sh", "-ec", f"cd; {command}", code=code, env={"DATABASE_URL": DATABASE_URL})

@@ -8,6 +8,7 @@ import unittest
 
 from lab import must, sql, wait_until
 from lab.books_case import BooksCase, archived_rows
+from lab.migrations import Migrations
 from lab.carry_case import BACK, CarryCase
 from lab.kept import begins_with
 from lab.long_run import LONG, only_long
@@ -48,6 +49,18 @@ class Values(BooksCase):
         drop = ("-- tapline: allow data_loss: unused\n-- tapline: allow breaks_clients: unused\n"
                 "ALTER TABLE pours DROP COLUMN foam;\n")
         self.assertEqual(add("colour", "bar_0001", drop), [("pours.glass", "foam")])
+        self.assertIn("no longer fill pours.glass", self.run_central("lint", files).stdout)
+
+    def test_lint_and_rules_list_warn_if_a_column_rule_loses_its_column(self):
+        files = Migrations(self.stage.path("migrations"))
+        self.central("revision", "--dir", files.path, "--add-column", "glass:text")
+        self.assertNotIn("settling_rules_broken", str(self.central("lint", files.path)))
+        files.add("app", "rename",
+                  "-- tapline: allow breaks_clients: unused\nALTER TABLE pours RENAME glass TO cup;", "")
+        self.assertIn("a column rule fills pours.glass", self.run_central("lint", files.path).stdout)
+        self.central("upgrade", "--dir", files.path)
+        self.assertRegex(self.run_central("rules", "list").stdout,
+                         r"(?s)\* bar_0001.*warning: a column rule fills glass")
 
     def check_every_kind_of_value(self):
         expected = {

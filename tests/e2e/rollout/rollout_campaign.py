@@ -1,15 +1,17 @@
-"""A journal revision reaches a troubled fleet while its taps pour, and while agents and central are killed."""
+"""`deploy` reaches a troubled fleet while its taps pour, and while it, the agents and central are killed."""
 # ctest: serial_if_long
 
 import collections
 import contextlib
 import json
+import re
 import signal
 import subprocess
 import time
 import unittest
 
 from lab import Stage, free_port, report, run_command, sql, wait_until
+from lab.deploy_case import WORD, DeployCase
 from lab.live_tap import LiveTap, columns_of
 from lab.long_run import LONG
 from lab.migrations import Migrations
@@ -29,7 +31,6 @@ PHASES = ["order.fetched", "order.recorded", "user_revision.backup", "user_revis
 STORE_GLASS = """ALTER TABLE pours ADD COLUMN glass text, ADD COLUMN guessed_glass text;
 INSERT INTO tapline.settling_rules (name, body) VALUES ('glass', $rules$
 -- Rules: glass
--- Based On: bar_0001
 -- Added Column: glass
 $rules$);""", """DELETE FROM tapline.settling_rules WHERE name = 'glass';
 ALTER TABLE pours DROP COLUMN glass, DROP COLUMN guessed_glass;"""
@@ -41,6 +42,8 @@ ALTER TABLE pours DROP COLUMN glass;"""
 CONTRACT = """-- tapline: allow data_loss: every tap reports the glass
 -- tapline: allow breaks_clients: nothing reads it
 ALTER TABLE pours DROP COLUMN guessed_glass;""", "ALTER TABLE pours ADD COLUMN guessed_glass text;"
+OPERATOR_SESSIONS = """SELECT 1 FROM pg_stat_activity
+WHERE usename = current_user AND backend_type = 'client backend' AND pid <> pg_backend_pid()"""
 
 
 class Device:
@@ -62,19 +65,25 @@ class Device:
 
 
 @with_every_release
-class RolloutCampaign(unittest.TestCase):
+class RolloutCampaign(DeployCase):
+    def setUp(self):
+        self.deploying = None
+        self.deploy_flags = ""
+        self.deploy_results = collections.Counter()
+
     def test_the_rollout_stops_at_a_failure_the_contract_waits_and_no_pour_is_lost(self):
         with contextlib.ExitStack() as stack:
             self.stage = stack.enter_context(Stage(
                 taps=sum(FLEET.values()), tls=True, central_url=Stage.as_gateway_role,
                 central_toml="[fleet]\nheartbeat_s = 5\n"))
             try:
-                self.card = SmallDisk(self.stage.path("card"), 64 << 20)
+                self.card = SmallDisk(self.stage.path("card"), 96 << 20)
             except subprocess.CalledProcessError as refused:
                 self.skipTest(f"mounting isn't allowed here: {refused.stderr.decode().strip()}")
             stack.callback(self.card.remove)
             self.write_revisions()
             self.start_fleet(stack)
+            stack.callback(self.end_deploy)
             self.first_stage()
             self.stop_at_the_bad_device()
             self.resume()
@@ -82,12 +91,13 @@ class RolloutCampaign(unittest.TestCase):
             self.check_pours()
 
     def write_revisions(self):
-        self.files = files = Migrations(self.stage.path("migrations"))
+        self.create_project()
+        self.files = files = Migrations(str(self.project / "migrations"))
         files.add("app", "store_glass", *STORE_GLASS)
         files.add("journal", "glasses", "CREATE TABLE glasses (name TEXT);", "DROP TABLE glasses;")
         files.add("journal", "add_glass", *ADD_GLASS, "--requires-central", "store_glass")
         files.add("app", "stop_guessing", *CONTRACT, "--phase", "contract", "--requires-journal", "add_glass")
-        self.stage.verb("upgrade", "store_glass", "--dir", files.path)
+        self.commit(f"environment {'production' if LONG else 'dev'}")
 
     def start_fleet(self, stack):
         kinds = collections.Counter(FLEET).elements()
@@ -108,20 +118,22 @@ class RolloutCampaign(unittest.TestCase):
         self.unreachable = f"https://127.0.0.1:{free_port()}"
         for device in self.of("offline"):
             device.connect_to(self.unreachable)
-        self.card.fill()
         self.kills = collections.Counter()
         self.kill_central_at = 0
 
     def first_stage(self):
         first = self.of("plain")[:5 if LONG else 1]
         self.stage.verb("bars", "set", "harbour", *(f"--device={device.name}" for device in first))
-        self.stage.verb("rollout", "start", "--dir", self.files.path, "--bar", "harbour")
+        self.configure('one_person = true\n[deploy]\nstages = ["bar harbour"]')
+        self.kill_through_a_change(lambda: self.stage.cluster.rows("SELECT 1 FROM tapline.rollout"))
+        self.card.fill()  # Not earlier, because a change needs room on every card.
         self.wait_for("at_target", first)
         self.assertEqual([device for device in self.devices if "glass" in columns_of(device.journal)], first)
 
     def stop_at_the_bad_device(self):
-        self.stage.verb("rollout", "extend", "--all")
+        self.deploy_flags = "--timeout 2s"
         self.wait_for("failed", [self.bad])
+        self.under_kills(lambda: self.deploy_results["device_failed"], "deploy reports the failure")
         self.assertEqual((self.status["state"], self.status["pause"]["failed_device"]), ("paused", self.bad.name))
         self.assertEqual(self.rows[self.bad.name]["revision"], "glasses")
         self.assertIn("glasses.name", self.rows[self.bad.name]["message"])
@@ -154,7 +166,8 @@ class RolloutCampaign(unittest.TestCase):
             offline.pop().connect_to(self.stage.central.url)
         self.wait_for("at_target", self.devices)
         self.assert_contract_waits_for([])
-        self.stage.verb("upgrade", "--dir", self.files.path)
+        self.under_kills(lambda: self.deploy_results["contract"], "the contract waits for a person")
+        self.kill_through_a_change(lambda: self.deploy_results["done"])
         self.assertEqual(self.stage.cluster.one("SELECT version_num FROM alembic_version"), "stop_guessing")
 
     def check_pours(self):
@@ -180,7 +193,9 @@ class RolloutCampaign(unittest.TestCase):
         for device in self.devices:
             allowed = {"SQLITE_FULL", "SQLITE_IOERR_SHMSIZE"} if device is self.full else set()
             self.assertLessEqual(set(device.tap.errors), allowed, device.name)
-            self.assertEqual(sql(device.journal, "SELECT count(glass) FROM pours WHERE seq <= 12"), [(12,)])
+            [(kept, filled)] = sql(device.journal, "SELECT count(*), count(glass) FROM pours WHERE seq <= 12")
+            # A full card prunes the pours that a change's verified backup has.
+            self.assertEqual(filled, kept if device is self.full else 12, device.name)
             self.assertEqual(sql(device.journal, "PRAGMA integrity_check"), [("ok",)])
         self.assertGreater(self.kills["in a migration"], 0)
         if LONG:
@@ -202,8 +217,45 @@ class RolloutCampaign(unittest.TestCase):
         self.under_kills(lambda: names(self.central("fleet", "compat", "add_glass")) == expected,
                          f"only {expected} block the contract")
         if expected:
-            error = self.central("upgrade", "--dir", self.files.path)["error"]
-            self.assertEqual((error["kind"], names(error)), ("fleet_behind", expected))
+            self.assertEqual(self.deploy(f"--dir migrations {WORD} --contract --timeout 0s", 6), "devices")
+            self.assertEqual({name for name in expected if name in self.stderr}, expected)
+
+    def start_deploy(self, flags):
+        command = f"tapline-central deploy --dir migrations --json {WORD} {flags}"
+        self.deploying = subprocess.Popen(command.split(), cwd=self.project, env=self.environment, text=True,
+                                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+    def end_deploy(self, shown=""):
+        if process := self.deploying:
+            self.deploying = None
+            process.kill()
+            printed, log = process.communicate(timeout=60)
+            self.assertIn(process.returncode, (-signal.SIGKILL, 0, 1, 6), shown + log + printed)
+            if process.returncode == -signal.SIGKILL:
+                self.kills["deploy"] += 1
+            else:
+                result = json.loads(printed)
+                self.deploy_results[result["reason"] or result["outcome"]] += 1
+
+    def kill_through_a_change(self, is_through):
+        """Kills `deploy` at each line of progress that it hasn't printed before."""
+        self.end_deploy()
+        seen = set()
+        for _ in range(100):
+            self.start_deploy("--contract --timeout 0s")
+            shown = ""
+            for line in self.deploying.stderr:
+                shown += line
+                if (words := tuple(re.sub(r"\S*\d\S*", "", line).split()[:2])) not in seen and line[0].islower():
+                    seen.add(words)
+                    break
+            else:
+                self.deploying.wait(60)
+            self.end_deploy(shown)
+            if is_through():
+                return
+            wait_until(lambda: not self.stage.cluster.rows(OPERATOR_SESSIONS), 120, "the killed sessions end")
+        self.fail(f"it gets no further: {self.deploy_results}")
 
     def wait_for(self, reason, devices):
         self.under_kills(lambda: all(self.rows[device.name]["reason"] == reason for device in devices),
@@ -225,6 +277,9 @@ class RolloutCampaign(unittest.TestCase):
 
     def kill_some(self):
         dice, central = self.stage.dice, self.stage.central
+        if self.deploy_flags and (not self.deploying or self.deploying.poll() is not None or dice.random() < 0.2):
+            self.end_deploy()
+            self.start_deploy(self.deploy_flags)
         for agent in self.stage.agents:
             if not agent.running:
                 self.assertEqual(agent.process.returncode, -signal.SIGKILL, agent.log_tail())

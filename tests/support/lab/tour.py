@@ -132,7 +132,7 @@ class Tour(PageCase):
     def rollouts(self):
         self.run_central("rollout start --dir journal_files --device by-file", "rollout pause --reason test",
                          "rollout resume", "rollout extend --device by-file", "rollout status", "rollout log",
-                         "rollout rollback")
+                         "rollout rollback", "deploy --dry-run --dir journal_files")
 
     def pours(self):
         self.run_central("quarantine list", "quarantine show 1", "quarantine retry --all",

@@ -1,0 +1,177 @@
+"""Where `deploy` waits, what it refuses, and its undo. add_a_column.py has the ordinary path."""
+
+import json
+import unittest
+import uuid
+
+from lab import sql, wait_until
+from lab.deploy_case import WORD, DeployCase
+from lab.live_tap import columns_of
+from lab.long_run import only_long
+
+# It breaks the tap's statement only in a journal with this test's pours, so central can't see that.
+PICKY_TRIGGER = """-- tapline: upgrade
+CREATE TRIGGER picky BEFORE INSERT ON pours WHEN NEW.short_id = '77' AND 10 IN (SELECT volume_ml FROM pours)
+BEGIN SELECT RAISE(ABORT, 'no'); END;
+-- tapline: downgrade
+DROP TRIGGER picky;"""
+
+
+class Deploy(DeployCase):
+    def setUp(self):
+        super().setUp()
+        self.rows = self.stage.cluster.rows
+        wait_until(lambda: len(self.rows("SELECT 1 FROM tapline.journal_report")) == 2, 60, "both report")
+
+    def pour(self, journal, count=1, **added):
+        for _ in range(count):
+            row = {"client_tx_id": str(uuid.uuid4()), "card_uid": next(iter(self.stage.bar.cards)),
+                   "tap_id": journal + 1, "duration_ms": 1, "volume_ml": 10, **added}
+            sql(self.stage.journals[journal], f"INSERT INTO pours ({', '.join(row)}) VALUES (:{', :'.join(row)})", row)
+        settled = "SELECT to_jsonb(p) FROM pours p WHERE client_tx_id = %(client_tx_id)s"
+        wait_until(lambda: self.rows(settled, row), 60, "it settles")
+        return self.rows(settled, row)[0][0]
+
+    def have(self, column):
+        """PostgreSQL, and each journal."""
+        found = self.rows("SELECT 1 FROM pg_attribute WHERE attrelid = 'pours'::regclass AND attname = %s", (column,))
+        return [bool(found), *(column in columns_of(journal) for journal in self.stage.journals)]
+
+    def write_statements(self, column):
+        self.shell(f"mkdir -p migrations/tap; echo 'INSERT INTO pours (client_tx_id, {column}) VALUES (?, 77);'"
+                   " >migrations/tap/statements.sql")
+
+    def test_columns_of_two_branches_add_up_and_an_undo_lists_its_losses(self):
+        self.commit("init migrations")
+        self.shell("git branch foam")
+        self.commit("revision --add-column glass:text")
+        self.shell("git switch -q foam")
+        self.commit("revision --add-column foamy:boolean")
+        self.shell("git merge -q --no-edit main")
+        self.assertEqual(self.deploy(code=2), "multiple_heads")
+        self.commit("merge heads")
+        for column, code in (("glass:text", 2), ("size", 2), ("xmin:text", 2),
+                             ("a-b:text", 2), ("order:text", 2), ("index:text", 3),
+                             ("price_cents:integer", 3), ("volume_ml:integer", 2), ("x" * 64 + ":text", 2)):
+            self.shell(f"tapline-central revision --add-column {column}", code)
+        self.assertEqual(self.shell("git status --short"), "")
+        self.assertIn("2. Migrate the journals", self.shell("env -u DATABASE_URL tapline-central deploy --dry-run"))
+        self.assertEqual((self.deploy("--dry-run"), self.have("glass")), ("planned", [False] * 3))
+
+        self.pour(1)
+        wait_until(lambda: self.deploy("--timeout 1s", 6) == "pours", 60, "the first stage has migrated")
+        self.assertEqual(self.have("glass"), [True, False, True])
+        self.assertLessEqual({("glass", "pint"), ("foamy", True)}, set(self.pour(1, glass="pint", foamy=1).items()))
+        self.shell("tapline-central rollout pause")
+        self.commit("revision --add-column later:text")
+        self.assertEqual(self.deploy("--widen", 6), "paused")
+        self.assertEqual(self.deploy("--undo", 3), "not_deployed")
+        self.assertEqual(self.deploy("--dir migrations/app", 2), "no_directory")
+        self.shell("git reset -q --hard HEAD^")
+        self.shell("tapline-central rollout resume")
+        self.pour(1, 20)
+        self.assertEqual((self.deploy(), self.have("foamy")), ("done", [True] * 3))
+
+        self.assertEqual(self.deploy("--undo", 6), "tap_program")
+        self.assertIn("public.pours.glass: the values of 1 row", self.stderr)
+        self.assertEqual(self.deploy("--undo --taps-updated", 3), "would_be_lost")
+        self.assertEqual(self.have("glass"), [True] * 3)
+        self.deploy("--undo --taps-updated --lose public.pours.glass public.pours.foamy")
+        self.assertEqual(self.have("glass") + self.have("foamy"), [False] * 6)
+        self.assertEqual(self.deploy("--undo"), "done")
+        self.pour(0)
+        self.shell("tapline-central upgrade")
+        self.deploy("--timeout 0s", 6)
+        self.assertNotIn("PostgreSQL", self.shell("tapline-central deploy --undo --dry-run"))
+
+    def test_shipped_statements_add_checks_and_vouch_for_nothing(self):
+        self.commit("init migrations")
+        self.commit("revision --add-column glass:text")
+        self.configure('[deploy]\nstages = ["100%"]')
+        self.deploy()
+        self.pour(0, glass="pint")
+        self.pour(0)
+        self.commit("revision --drop-column glass")
+        self.write_statements("glass")
+        self.assertEqual(self.deploy("--dry-run", 3), "breaks_writer")
+        (self.project / "migrations/tap/statements.sql").write_text(" " * (16 * 1024 + 1))
+        self.assertIn("too large", self.shell("tapline-central deploy --dry-run", 5))
+        self.write_statements("mistyped")
+        self.assertEqual(self.deploy("--dry-run", 3), "statement_fails")
+        self.write_statements("short_id")
+        self.assertEqual(self.deploy(code=6), "tap_program")
+        self.shell(f"echo \"{PICKY_TRIGGER}\" | tapline-central revision --lineage journal -m picky --upgrade-sql -")
+        self.assertEqual(self.deploy("--taps-updated --timeout 0s", 6), "devices")
+        wait_until(lambda: "column_in_use" in self.shell("tapline-central rollout status"), 60, "it waits for pours")
+        self.pour(0, 20)
+        self.assertEqual(self.deploy(code=1), "device_failed")
+        self.assertIn("1 of tap/statements.sql", self.stderr)
+
+    @only_long("deploy.columns_of_two_branches_add_up_and_an_undo_lists_its_losses")
+    def test_production_waits_for_approvals_and_for_a_person_and_undoes_a_contract(self):
+        self.make_production()
+        self.commit("init migrations")
+        self.commit("revision --add-column glass:text")
+        self.configure("")
+        self.assertEqual(self.deploy(WORD, 6), "approval")
+        self.configure(changes="of-another-central")
+        self.assertEqual(self.deploy(code=3), "not_confirmed")
+        self.deploy(f"{WORD} --widen")
+        self.deploy(f"{WORD} --undo --taps-updated")
+        self.assertEqual(self.have("glass"), [False] * 3)
+        self.deploy(f"{WORD} --widen")
+        self.pour(0, glass="pint")
+        self.pour(0, 20)
+        self.shell("tapline-central revision --drop-column glass")
+        self.assertEqual(self.deploy(f"{WORD} --widen --taps-updated", 3), "uncommitted")
+        self.commit("heads")
+        self.assertEqual(self.deploy(f"{WORD} --widen --taps-updated", 6), "contract")
+        self.assertEqual(self.have("glass"), [True, False, False])
+        self.deploy(f"{WORD} --contract")
+        self.assertNotIn("glass", self.pour(0))
+        for _ in range(2):
+            self.deploy(f"{WORD} --undo")
+            self.assertEqual(self.have("glass"), [True] * 3)
+        self.pour(0, glass="stein")
+        self.assertEqual(dict(self.rows("SELECT glass, count(*) FROM pours GROUP BY 1")),
+                         {"pint": 1, "stein": 1, None: 21})
+
+    @only_long("deploy.columns_of_two_branches_add_up_and_an_undo_lists_its_losses")
+    def test_it_says_when_alembic_may_run(self):
+        self.rows("INSERT INTO tapline.setting (key, value) VALUES ('tables', 'alembic')")
+        self.make_production()
+        self.commit("init --lineage journal migrations")
+        added = json.loads(self.commit("revision --add-column glass:text --json"))
+        self.assertEqual(self.deploy(WORD, 6), "alembic")
+        self.assertIn(f"alembic upgrade {added['app']}", self.stdout)
+        self.rows(added["upgrade_sql"] + "UPDATE alembic_version SET version_num = %s", (added["app"],))
+        self.deploy(f"{WORD} --widen")
+        self.assertEqual(self.pour(0, glass="pint")["glass"], "pint")
+        dropped = json.loads(self.commit("revision --drop-column glass --json"))
+        self.assertEqual(self.deploy(f"{WORD} --widen --taps-updated --timeout 0s", 6), "devices")
+        self.assertNotIn("may run", self.stderr)
+        self.pour(0, 20)
+        self.deploy(f"{WORD} --widen --taps-updated")
+        self.assertIn("removes pours.glass may run", self.stderr)
+        self.rows(dropped["upgrade_sql"])
+        self.assertNotIn("glass", self.pour(0))
+
+    @only_long("deploy.columns_of_two_branches_add_up_and_an_undo_lists_its_losses")
+    def test_an_absent_device_can_be_held_until_closing_time_and_a_retyped_column_is_a_loss(self):
+        self.commit("init migrations")
+        self.commit("revision --add-column glass:text")
+        self.configure('[deploy]\nstages = ["100%"]')
+        self.stage.agents[1].stop()
+        self.deploy("--timeout 0s", 6)
+        self.shell("tapline-central bars set Harbour --device bar-2 --time-zone UTC --hours 'mon-sun 00:00-24:00'")
+        self.assertEqual(self.deploy("--when-closed", 6), "closing_time")
+        self.stage.agents[1].start()
+        self.commit("revision --drop-column glass")
+        self.commit("revision --add-column glass:integer")
+        self.deploy("--taps-updated --contract")
+        self.pour(0, glass=5)
+        self.assertEqual(self.deploy("--undo --taps-updated", 3), "would_be_lost")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
