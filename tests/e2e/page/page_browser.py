@@ -200,10 +200,36 @@ class Browser(PageCase):
         for target, language in (("/", "en"), ("/rollout", "de"), ("/device?name=tap-failed", "ru")):
             self.tour(site, "rollout", [target], language)
 
-    def log_in(self, role="settle"):
+    def test_five_new_devices_are_approved_and_a_rollout_resumes_and_pauses(self):
+        furnish(self.stage.cluster, 4, 100)
+        plant_stopped_rollout(self.stage)
+        self.commit(aaaa=revision("aaaa", "0001_m1_baseline", "SELECT 1 / 0;", ""))
+        self.verb("change", "apply", "--dir", self.files)
+        anna = self.log_in("approve", page='cache_s = 0\ncurrency = "€"', tls=self.make_authority())
+        for width in (375, 1440):
+            self.enrol_from_image(*(f"new-{width}-{number}" for number in range(5)))
+            self.tour(anna, "fleet", ("/approve", f"/device?name=new-{width}-0", "/rollout", "/?open=needs"))
+            self.resize(width)
+            for label, title in (("Approve", "Approve devices"), ("Approve (devices: 5)", "Devices"),
+                                 ("Rollout", "Rollout")):
+                self.keys(label, Keys.ENTER)
+                self.arrive(title)
+            for label, state in (("Resume", "running"), ("Pause", "paused")):
+                self.keys(label, Keys.ENTER)
+                wait_until(lambda text=f"rollout is {state}": text in self.browser.page_source, 60, state)
+                self.arrive("Rollout")
+        self.assertEqual(self.sql("SELECT count(*) FROM tapline.controller WHERE status_by = 'anna@page'"), [(10,)])
+        self.open(anna, "/device?name=pi-1")
+        self.keys("Revoke", Keys.ENTER)
+        self.keys("Reason", " ", Keys.ENTER)
+        wait_until(lambda: "bad_reason" in self.browser.page_source, 60, "the error")
+        self.judge("fleet-refused")
+        self.tour(anna, "fleet", ("/record", "/pours", "/change?id=c0001"))
+
+    def log_in(self, role="settle", **options):
         """Returns a visitor with the same account as the browser, which may see guests' names."""
         self.good("grants", "--page-role", PAGE_ROLE, "--guest-names")
-        anna = self.person(self.serve(), "anna", role)
+        anna = self.person(self.serve(**options), "anna", role)
         self.open(anna, "/")
         self.keys("Name", "anna", Keys.TAB, PASSWORD, Keys.ENTER)
         self.arrive("Overview")
@@ -217,6 +243,7 @@ class Browser(PageCase):
             tap.pour(card_uid="8C5EFC0C", tap_id=2, volume_ml=ml, at=local_time("last friday", hour))
         anna = self.log_in()
         balance = "SELECT balance::text FROM guests WHERE first_name = 'Boris'"
+        self.browser.execute_cdp_cmd("Page.resetNavigationHistory", {})  # It holds only 50 pages.
         pages_before = self.browser.execute_cdp_cmd("Page.getNavigationHistory", {})["currentIndex"]
 
         self.keys("Pours", Keys.ENTER)

@@ -198,7 +198,7 @@ class People(PageCase):
         kind = "/quarantine?code=unknown_tap"
         hopeless = anna.submit(kind, RESOLVE, tap="7", reason="x")
         self.assertIn("No pour would be charged", hopeless.text())
-        self.assertIsNone(hopeless.form(RESOLVE))
+        self.assertNotIn("shown", hopeless.form(RESOLVE))
         preview = anna.submit(kind, RESOLVE, tap="1", volume="500", reason=NASTY)
         (guest,), = self.sql("SELECT guest_id::text FROM guests")
         self.assertEqual([list(row.values())[1:5] for row in preview.rows()], [[CARD, guest, "500", "4.50"]] * 2)

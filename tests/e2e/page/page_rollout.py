@@ -26,7 +26,7 @@ class RolloutOverview(PageCase):
         self.assertNotIn("rollout", self.good("fleet"))
         self.assertNotIn("rollout", self.fleet_text())
         for target in ("/", "/device?name=tap-1"):
-            self.assertNotIn("rollout", site.get(target).body)
+            self.assertNotIn("rollout", site.get(target).body.partition("<main>")[2])
         self.sql(f"REVOKE ALL ON tapline.user_revision, tapline.user_journal_minimum FROM {PAGE_ROLE}")
         self.assertEqual([kind for kind, _ in site.get("/").needs()], ["backup"])
 
@@ -76,7 +76,7 @@ class RolloutOverview(PageCase):
         self.assertRegex(dict(site.get("/").needs())["rollout_failed"], "--skip tap-done$", "no second rollback")
 
         self.sql(f"REVOKE ALL ON tapline.user_revision, tapline.user_journal_minimum FROM {PAGE_ROLE}")
-        self.assertIn("Journal revisions", dict(site.get("/").needs())["unread"])
+        self.assertIn("Rollout", dict(site.get("/").needs())["unread"])
 
     def test_the_metrics_label_a_limited_number_of_revisions(self):
         furnish(self.stage.cluster, 251)

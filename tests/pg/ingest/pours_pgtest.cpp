@@ -10,6 +10,7 @@
 #include "central/ingest/pours/explain.hpp"
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/input.hpp"
+#include "central/ingest/pours/pours_csv.hpp"
 #include "central/ingest/pours/search.hpp"
 #include "common/quantity.hpp"
 #include "common/strings.hpp"
@@ -342,6 +343,12 @@ TEST_CASE("Pages give each of a busy card's pours once, newest first", "[pours]"
         }
         filter.after = page.next;
     } while (!filter.after.empty() && times.size() < 20'000);
+    CHECK(
+        std::ranges::count(pours::pours_csv(store, filter, ids.size()), '\n') == std::ssize(ids) + 1
+    );
+    CHECK(error_of([&] {
+              return pours::pours_csv(store, filter, ids.size() - 1);
+          }) == "too_many_pours");
     CHECK(times.size() == 10'051);
     CHECK(ids.size() == 10'051);
     CHECK(std::is_sorted(times.rbegin(), times.rend()));

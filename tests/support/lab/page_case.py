@@ -4,14 +4,16 @@ import calendar
 import datetime
 import html.parser
 import http.client
+import pathlib
+import shutil
 import time
 import urllib.parse
 import zoneinfo
 from xml.etree import ElementTree
 
 from .change_case import ChangeCase
-from .programs import Central
-from .waiting import free_port
+from .programs import Central, must
+from .waiting import free_port, work_directory
 
 PASSWORD = "correct horse, пиво"
 PAGE_ROLE = "tapline_page"
@@ -148,6 +150,17 @@ class PageCase(ChangeCase):
     def make_authority(self):
         self.stage.verb("tls", "init", "--name", "127.0.0.1", "--dir", self.stage.path("tls"))
         return self.stage.path("tls")
+
+    def enrol_from_image(self, *names):
+        """They wait for approval. The page's central must have make_authority()."""
+        token = self.stage.verb("devices", "token", "create", self.central.url, "--devices", str(len(names)),
+                                "--tls", self.stage.path("tls"))["token"]
+        disk = pathlib.Path(work_directory(on_disk=True))
+        self.addCleanup(shutil.rmtree, disk)
+        file = disk / "tapline.toml"
+        for name in names:
+            file.write_text(f'central = "{self.central.url}"\ntoken = "{token}"\nname = "{name}"\n')
+            must("tapline-agent", ["enroll", "--unattended", "--file", str(file), "--state-dir", str(disk / name)])
 
     def person(self, site, name, role, *more):
         """A new account that is logged in."""
