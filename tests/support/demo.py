@@ -12,7 +12,7 @@ import time
 import psycopg2
 
 from demo_live import LiveDemo
-from demo_site import APPLY, COMMIT, NEW_APP_REVISION, NEW_JOURNAL_REVISION, Site, interrupt_on_stop_signals
+from demo_site import COMMIT, DEPLOY, Site, interrupt_on_stop_signals
 from lab import (
     Bar,
     Finished,
@@ -39,9 +39,14 @@ OLD_STATUSES = ["confirmed", "confirmed", "failed", "rejected", "audit_only"]
 SHAPES = ("fresh", "gen5 in place", "dead end")
 QUIET_LIMIT_S = 45
 
+NEW_APP_REVISION = "tapline-central revision --dir migrations --lineage app --rev-id app_glass -m 'store the glass'" \
+    " \\\n    --sql glass-postgres.sql"
+NEW_JOURNAL_REVISION = "tapline-central revision --dir migrations --lineage journal --rev-id add_glass" \
+    " -m 'record the glass' \\\n    --requires-central app_glass --sql glass-journal.sql"
 NEW_CONTRACT = "tapline-central revision --dir migrations --lineage app --rev-id app_contract -m 'rely on the glass'" \
     " \\\n    --phase contract --requires-journal add_glass --sql glass-contract.sql"
-ROLL_OUT = "tapline-central rollout start --dir migrations --all --confirm tapline-PROD-OK"
+APPLY = f"{DEPLOY} --confirm tapline-PROD-OK"
+WAITS = 6
 
 
 class Demo:
@@ -65,7 +70,8 @@ class Demo:
         return self.site.shell(command, exit_code)
 
     def open_bar(self):
-        self.site.start_central()
+        # The tap that goes offline could be in a first stage, which would then wait for it.
+        self.site.start_central('[deploy]\nstages = ["100%"]\n')
         connection = self.site.connect()
         self.bar.seed(connection)
         connection.close()
@@ -173,7 +179,8 @@ class Demo:
         self.kill(offline.name, offline.pid)
         offline.wait(10)
         self.show(NEW_JOURNAL_REVISION)
-        self.show(ROLL_OUT)
+        self.site.shell(COMMIT)
+        self.show(f"{APPLY} --timeout 0s", exit_code=WAITS)
         self.kill_postgresql()
         wait_until(lambda: self.blockers() == [offline.name], 180, "the other journals are migrated", 1)
         self.say(f"{len(self.agents) - 1} journals have the column; {offline.name} keeps pouring without it")
@@ -182,17 +189,17 @@ class Demo:
         self.begin_act(2, "a contract, which ends support for the old journals, must wait for that tap")
         self.show(NEW_CONTRACT)
         self.site.shell(COMMIT)
-        refusal = self.show(APPLY, exit_code=3)
+        refusal = self.show(f"{APPLY} --contract --timeout 0s", exit_code=WAITS)
         self.waited_for = [device for device in self.blockers() if device in refusal]
         reasons = [" ".join(line.split()) for line in refusal.splitlines() if offline.name in line]
-        self.say("\n".join(["refused, and nothing was changed:", *reasons]))
+        self.say("\n".join(["it waits, and nothing was changed:", *reasons]))
         offline.start()
         wait_until(lambda: not self.blockers(), 180, f"{offline.name} catches up", 1)
         self.say(f"{offline.name} is back, has sent its pours and has migrated its journal")
 
     def apply_contract(self):
         self.begin_act(3, "now the contract may run")
-        self.show(APPLY)
+        self.show(f"{APPLY} --contract")
         self.say("the contract is applied")
 
     def wait_quiet(self):

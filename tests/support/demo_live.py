@@ -14,7 +14,7 @@ from typing import NoReturn
 import psycopg2
 
 from demo_history import BARS, DAYS, KEG_ML, OFFLINE_FOR, OFFLINE_TAP, TAPS, History, Pour, Tap
-from demo_site import APPLY, COMMIT, NEW_APP_REVISION, NEW_JOURNAL_REVISION, Site
+from demo_site import COMMIT, DEPLOY, Site
 from lab.programs import Agent, Finished, adopt
 from lab.waiting import free_port, wait_until
 
@@ -148,7 +148,7 @@ class LiveDemo:
         return {
             "In another terminal, look around": [
                 f". {shlex.quote(str(self.site.env_file))}",
-                "tapline-central fleet",
+                "tapline-central status",
                 "tapline-central takings --by week"],
             f"Refund {disputed.volume_ml / 1000} litres of foam (or on the page: Pours, card {disputed.card})": [
                 f"tapline-central pours show {disputed.id}",
@@ -156,11 +156,9 @@ class LiveDemo:
             "Bring the offline tap back; its pours arrive, and the rollout below can finish": [
                 f"rm {OFFLINE_TAP.device}.offline"],
             "Ship a column to PostgreSQL and to the taps, while they pour": [
-                NEW_APP_REVISION,
-                NEW_JOURNAL_REVISION,
+                "tapline-central revision --dir migrations --add-column glass:text",
                 COMMIT,
-                APPLY,
-                "tapline-central rollout start --dir migrations --all --wait",
+                DEPLOY,
                 "psql \"$DATABASE_URL\" -c 'SELECT glass, count(*) FROM pours GROUP BY glass'"],
         }
 
@@ -196,12 +194,14 @@ class LiveDemo:
 
     def keep_pouring(self) -> NoReturn:
         next_guest = time.monotonic()
+        rush_s = dict.fromkeys(TAPS, 0)
         while self.site.central.running:
             self.switch_agents()
             try:
-                # A tap pours as soon as it is migrated, so that nobody has to wait for the new column's values.
+                # A migrated tap is busy for a while, so that nobody waits for the next stage or the new values.
                 for tap in TAPS:
-                    if self.read_columns(tap) != self.columns[tap]:
+                    rush_s[tap] = 41 if self.read_columns(tap) != self.columns[tap] else max(0, rush_s[tap] - 1)
+                    if rush_s[tap] % 5 == 1:
                         self.serve_guest(tap)
                 if time.monotonic() >= next_guest:
                     next_guest = time.monotonic() + POUR_EVERY_S

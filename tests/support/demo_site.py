@@ -23,12 +23,8 @@ COMMAND_LIMIT_S = 600
 # Only the demo gets the terminal's signals, so it can stop the programs in order. They also end if it is killed.
 TIED_TO_DEMO = ["setpriv", "--pdeathsig", "TERM", "setsid"]
 
-NEW_APP_REVISION = "tapline-central revision --dir migrations --lineage app --rev-id app_glass -m 'store the glass'" \
-    " \\\n    --sql glass-postgres.sql"
-NEW_JOURNAL_REVISION = "tapline-central revision --dir migrations --lineage journal --rev-id add_glass" \
-    " -m 'record the glass' \\\n    --requires-central app_glass --sql glass-journal.sql"
 COMMIT = "git -C migrations add . && git -C migrations commit -qm glass"
-APPLY = "tapline-central change apply --dir migrations --confirm tapline-PROD-OK"
+DEPLOY = "tapline-central deploy --dir migrations"
 
 SETTINGS = """\
 [fleet]

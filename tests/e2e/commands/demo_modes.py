@@ -87,9 +87,10 @@ class Demo(unittest.TestCase):
         days = self.paste(enter, 'psql "$DATABASE_URL" -XAtc "SELECT count(DISTINCT poured_at::date) FROM pours"')
         self.assertGreaterEqual(int(days), 14)
         reconnect = commands.pop(commands.index("  rm club-2.offline"))
-        *prepare, roll_out, _ = commands
+        status, *prepare, roll_out, _ = commands
+        self.assertIn("club-2 is silent", self.paste(enter, f"{status} || test $? = 5"))
         self.assertIn("gets back 43.20", self.paste(enter, *prepare))
-        self.assertRegex(self.paste(enter, roll_out.replace(" --wait", "")), r"offline.*\n +club-2")
+        self.assertRegex(self.paste(enter, f"{roll_out} || test $? = 6"), r"offline.*\n +club-2")
         self.paste(enter, reconnect)
         wait_until(lambda: "offline" not in self.paste(enter, "tapline-central rollout status"), 60, "it is back", 1)
         manual = pathlib.Path(ROOT, "docs/demo.md").read_text(encoding="utf-8")
@@ -97,8 +98,8 @@ class Demo(unittest.TestCase):
         wait_until(lambda: "stein" in self.paste(enter, commands[-1]), 60, "the pour by hand arrives", 1)
         wait_until(lambda: re.search("pint|half|tulip", self.paste(enter, commands[-1])), 60, "a glass arrives", 1)
         self.assertNotIn("silent", dict(visitor.get("/").needs()))
-        # TAPLINE_CENTRAL_CONFIG has kept the record in the demo's directory.
-        self.paste(enter, "test -s changes/c0001/events", "tapline-central reconcile")
+        # TAPLINE_CENTRAL_CONFIG has kept the backup in the demo's directory.
+        self.paste(enter, "tapline-central backup take", "ls backups/*", "tapline-central reconcile")
         self.demo.process.send_signal(signal.SIGINT)
         self.assert_ends(0)
 
@@ -106,7 +107,7 @@ class Demo(unittest.TestCase):
     def test_a_signal_leaves_nothing_behind(self):
         for options, moment, number, code in ((["--live", "--json"], "password", signal.SIGHUP, 0),
                                               (["--live"], "files in", signal.SIGINT, 0),
-                                              ([], "change apply", signal.SIGTERM, 1)):
+                                              ([], "central deploy", signal.SIGTERM, 1)):
             with self.subTest(moment):
                 self.start(*options)
                 self.wait_for(moment)

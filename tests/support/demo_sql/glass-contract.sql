@@ -2,7 +2,6 @@
 -- Every journal has the column now, so the rules need no fallback.
 INSERT INTO tapline.settling_rules (name, body) VALUES ('glass_only', $rules$
 -- Rules: glass_only
--- Based On: bar_0001
 -- Added Column: glass
 $rules$);
 -- tapline: downgrade
