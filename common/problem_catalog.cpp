@@ -133,6 +133,10 @@ constexpr auto rows = std::to_array<ProblemType>({
      "If dmesg shows errors of the card, copy the journal with its -wal and replace the card. "
      "Otherwise somebody mounted it read-only: `findmnt -T` on the journal shows where."},
     {"journal_in_memory", warning},
+    {"silent_drops",
+     warning,
+     "SQLite may skip or replace a pour without telling the tap. Have the tap's developer drop "
+     "that trigger or column."},
     {"journal_hard_links",
      critical,
      "A -wal beside another name of the file may hold pours: save those first (docs/forks.md, "

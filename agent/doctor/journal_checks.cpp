@@ -9,6 +9,7 @@
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/reading.hpp"
+#include "agent/journal/revisions/silent_drops.hpp"
 #include "agent/journal/schema/drift_log.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/repair/damage_check.hpp"
@@ -19,6 +20,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/pour.hpp"
+#include "common/strings.hpp"
 #include "common/system/clock.hpp"
 #include "common/system/shell.hpp"
 
@@ -203,6 +205,8 @@ void look_at_journal(
     tell(check_quarantine(running, facts.quarantine_marks));
     check_rows(database, journal, tell);
     check_drift(database, journal, sound, tell);
+    const auto drops = journal::find_silent_drops(database);
+    tell(warn_if(!drops.empty(), "silent_drops", drops.empty() ? "none" : joined(drops)));
     check_migration(database, journal, facts, tell);
 }
 
@@ -221,6 +225,7 @@ Group journal_group(
         "quarantined",
         "foreign_status",
         "schema_drift",
+        "silent_drops",
         "migration",
         "sqlite_version",
         "writer_synchronous"};

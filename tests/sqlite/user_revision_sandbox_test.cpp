@@ -134,6 +134,29 @@ TEST_CASE("A revision that would stop the tap or the agent is refused") {
     CHECK(bar.one("SELECT count(*) FROM pours") == "1");
 }
 
+TEST_CASE("No revision lets SQLite skip or replace a pour without an error") {
+    UserJournal bar;
+    const std::string ignoring = " NOT NULL on /**/ conflict ignore DEFAULT 1";
+    CHECK(bar.attempt("ALTER TABLE pours ADD a" + ignoring) == "revision_sql_forbidden");
+    bar.exec("ALTER TABLE pours ADD by_hand" + ignoring);
+    CHECK(bar.attempt("ALTER TABLE pours ADD b" + ignoring) == "revision_sql_forbidden");
+    CHECK(
+        bar.attempt(
+            "ALTER TABLE pours ADD c NOT NULL ON CONFLICT REPLACE DEFAULT 'on conflict ignore'"
+        ) == "ok"
+    );
+    for (const std::string verb : {"INSERT OR IGNORE", "INSERT OR REPLACE", "REPLACE"}) {
+        bar.options.shipped_sql = verb + " INTO pours (client_tx_id) VALUES (?)";
+        for (const char* sql :
+             {"ALTER TABLE pours ADD d CHECK (d > 0)",
+              "ALTER TABLE pours ADD e NOT NULL DEFAULT 1",
+              "CREATE UNIQUE INDEX i ON [Pours] (short_id)"}) {
+            CHECK(bar.attempt(sql) == "revision_sql_forbidden");
+        }
+    }
+    CHECK(bar.attempt(add_glass) == "ok");
+}
+
 TEST_CASE("A revision that fails on this journal's data names the statement") {
     UserJournal bar;
     CHECK(

@@ -14,10 +14,12 @@
 #include "agent/journal/file/mount.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/reading.hpp"
+#include "agent/journal/revisions/silent_drops.hpp"
 #include "agent/journal/schema/adoption/adopt.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/problem_catalog.hpp"
 
 namespace tapline::cli {
 
@@ -133,6 +135,10 @@ json run_adopt(const AdoptArguments& arguments) {
     const auto report = journal::adopt(arguments.file, options);
     if (!arguments.json) {
         print_adoption(report, arguments.file);
+    }
+    auto adopted = journal::open_to_look(journal::real_journal_path(arguments.file));
+    for (const std::string& drop : journal::find_silent_drops(adopted)) {
+        print_safely(stderr, "Warning: it has {}. {}\n", drop, problem_remedy("silent_drops"));
     }
     if (journal::is_in_memory(arguments.file)) {
         print_safely(

@@ -12,6 +12,7 @@
 #include "agent/journal/revisions/batch_step.hpp"
 #include "agent/journal/revisions/probe_input.hpp"
 #include "agent/journal/revisions/shadow.hpp"
+#include "agent/journal/revisions/silent_drops.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/log.hpp"
 #include "common/row_hash.hpp"
@@ -267,6 +268,9 @@ void Runner::check_first() {
 
 /// Runs under the write lock, so no pour can come between the checks and the change.
 void Runner::guarded(const StatementGroup& group, const Action& change) {
+    if (migration_.kind == Migration::Kind::upgrade) {
+        refuse_silenced_constraints(migration_.section, context_.registered);
+    }
     check_removals(group);
     const auto used = columns_in_use(database_);
     change();

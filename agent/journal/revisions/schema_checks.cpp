@@ -7,6 +7,7 @@
 
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/revisions/sandbox.hpp"
+#include "agent/journal/revisions/silent_drops.hpp"
 #include "agent/journal/schema/sql/shape.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -63,17 +64,6 @@ void compile_triggers(
     }
 }
 
-/// Trial writes can't find these faults, because they may depend on any value of a pour.
-void read_trigger_facts(const std::string& name, const std::string& sql, SchemaFacts& facts) {
-    const auto info = analyze_trigger(sql);
-    if (info.raises_ignore) {
-        facts.forbidden.insert(fmt::format("RAISE(IGNORE) in a trigger on pours ({})", name));
-    }
-    if (info.fires_on_status) {
-        facts.forbidden.insert(fmt::format("a trigger on updates of pours.status ({})", name));
-    }
-}
-
 void read_column_facts(Database& database, SchemaFacts& facts) {
     std::size_t sent = 0;
     for (const auto& column : read_column_info(database, "pours")) {
@@ -114,8 +104,12 @@ SchemaFacts read_schema_facts(Database& database) {
             views.insert(lower_case(row.text(1)));
         } else if (row.text(0) == "trigger") {
             with_triggers.insert(lower_case(row.text(2)));
-            if (lower_case(row.text(2)) == "pours") {
-                read_trigger_facts(row.text(1), row.text(3), facts);
+            // Trial writes can't find this fault, because it may depend on any value of a pour.
+            if (lower_case(row.text(2)) == "pours" &&
+                analyze_trigger(row.text(3)).fires_on_status) {
+                facts.forbidden.insert(
+                    fmt::format("a trigger on updates of pours.status ({})", row.text(1))
+                );
             }
         }
     }
@@ -132,6 +126,8 @@ SchemaFacts read_schema_facts(Database& database) {
     for (const auto& name : all_texts(database.prepare("SELECT name FROM sqlite_temp_schema"))) {
         facts.forbidden.insert("the temporary object " + name);
     }
+    const auto drops = find_silent_drops(database);
+    facts.forbidden.insert(drops.begin(), drops.end());
     read_column_facts(database, facts);
     return facts;
 }

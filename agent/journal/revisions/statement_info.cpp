@@ -12,28 +12,6 @@ namespace {
 
 using revision::Token;
 
-std::vector<Token> significant_tokens(std::string_view sql) {
-    auto tokens = revision::tokenize(sql, revision::Dialect::sqlite);
-    std::erase_if(tokens, [](const Token& token) { return token.is_trivia(); });
-    return tokens;
-}
-
-/// SQLite also accepts a string where it expects a name.
-std::string unquoted_name(const Token& token) {
-    if (token.kind != revision::TokenKind::quoted_identifier &&
-        token.kind != revision::TokenKind::string) {
-        return lower_case(token.text);
-    }
-    std::string name;
-    for (std::size_t i = 1; i + 1 < token.text.size(); ++i) {
-        name += token.text[i];
-        if (token.text[i] == token.text.back()) {
-            ++i;
-        }
-    }
-    return lower_case(name);
-}
-
 void read_alter(std::string_view sql, const std::vector<Token>& tokens, StatementInfo& info) {
     std::size_t at = tokens.size() > 3 && tokens[3].text == "." ? 4 : 2;
     const auto skip = [&](std::string_view word) {
@@ -86,6 +64,28 @@ std::string read_object(const std::vector<Token>& tokens) {
 }
 
 }  // namespace
+
+std::vector<Token> significant_tokens(std::string_view sql) {
+    auto tokens = revision::tokenize(sql, revision::Dialect::sqlite);
+    std::erase_if(tokens, [](const Token& token) { return token.is_trivia(); });
+    return tokens;
+}
+
+/// SQLite also accepts a string where it expects a name.
+std::string unquoted_name(const Token& token) {
+    if (token.kind != revision::TokenKind::quoted_identifier &&
+        token.kind != revision::TokenKind::string) {
+        return lower_case(token.text);
+    }
+    std::string name;
+    for (std::size_t i = 1; i + 1 < token.text.size(); ++i) {
+        name += token.text[i];
+        if (token.text[i] == token.text.back()) {
+            ++i;
+        }
+    }
+    return lower_case(name);
+}
 
 StatementInfo analyze_statement(std::string_view sql) {
     StatementInfo info;

@@ -3,6 +3,9 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
+
+#include "common/revision/tokens.hpp"
 
 namespace tapline::journal {
 
@@ -23,6 +26,9 @@ struct StatementInfo {
 
 /// Never fails. SQLite refuses a malformed statement later.
 [[nodiscard]] StatementInfo analyze_statement(std::string_view sql);
+
+[[nodiscard]] std::vector<revision::Token> significant_tokens(std::string_view sql);
+[[nodiscard]] std::string unquoted_name(const revision::Token& token);
 
 struct TriggerInfo {
     bool raises_ignore = false;

@@ -7,6 +7,7 @@ import subprocess
 import sys
 import unittest
 
+from lab import run_command, sql
 from lab.doctor_case import PLANTER, DoctorCase
 from planting.expected import HANGS, NAMED, ROOTS_BUSINESS
 
@@ -41,6 +42,11 @@ class PlantedFaults(DoctorCase):
                 self.state = state
                 path = os.path.join(state, "identity.pem") if name == "readable_key" else journal
                 self.assertIn(shlex.quote(path), self.doctor(journal=journal)[check]["what_to_do"])
+
+    def test_doctor_and_adoption_name_a_clause_that_skips_pours(self):
+        sql(self.journal, "ALTER TABLE pours ADD glass NOT NULL ON CONFLICT IGNORE DEFAULT 'pint'")
+        self.assertIn("ON CONFLICT IGNORE", self.named()["silent_drops"]["measured"])
+        self.assertIn("ON CONFLICT IGNORE", run_command("tapline-agent", ["journal", "adopt", self.journal]).stderr)
 
     def test_each_planted_fault_is_named_and_nothing_else_is(self):
         ids = None
