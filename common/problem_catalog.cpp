@@ -82,6 +82,9 @@ constexpr auto rows = std::to_array<ProblemType>({
      "tapline-agent enroll --unattended` tries again and prints the cause. Otherwise get a token "
      "and run:",
      "sudo tapline-agent enroll {}"},
+    {"state_in_memory",
+     warning,
+     "Keep this directory on a writable partition, or leave the read-only root (docs/images.md)."},
     {"identity_mode",
      warning,
      "Others may have read the key, so enrol this device again. First run:",

@@ -26,6 +26,7 @@
 #include "common/error.hpp"
 #include "common/net/backoff.hpp"
 #include "common/parse_integer.hpp"
+#include "common/problem_catalog.hpp"
 #include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 #include "common/system/secret_input.hpp"
@@ -145,6 +146,14 @@ std::vector<std::string> replaced_addresses(
     return before.previous;
 }
 
+Error state_in_memory(const service::Settings& settings) {
+    return {
+        ErrorKind::refused,
+        "state_in_memory",
+        settings.state_dir + " is in RAM, so a reboot erases this device's key",
+        problem_remedy("state_in_memory")};
+}
+
 /// Reads everything afresh, because a person may have corrected a file or enrolled by hand.
 nlohmann::json enroll_from_boot_file(const EnrollArguments& arguments) {
     const auto settings =
@@ -166,12 +175,7 @@ nlohmann::json enroll_from_boot_file(const EnrollArguments& arguments) {
         give_to_owner(options.directory, settings);
     }
     if (journal::is_in_memory(options.directory)) {
-        throw Error(
-            ErrorKind::refused,
-            "state_in_memory",
-            settings.state_dir + " is in RAM, so this device would enrol again at every boot",
-            "keep this directory on a writable partition; see docs/images.md"
-        );
+        throw state_in_memory(settings);
     }
     // The running agent must be able to read the identity as soon as it exists.
     const journal::AsOwner owner(options.directory);
@@ -239,6 +243,9 @@ nlohmann::json run_enroll(const EnrollArguments& arguments) {
             "use --again to enrol it again with a new key"
         );
     }
+    if (journal::is_on_memory_overlay(directory)) {
+        throw state_in_memory(settings);
+    }
     if (arguments.again) {
         options.previous = replaced_addresses(arguments.url, settings);
     }
@@ -246,6 +253,10 @@ nlohmann::json run_enroll(const EnrollArguments& arguments) {
         identity::parse_token(read_secret_line("Token (it isn't shown): ", max_token_bytes));
     const auto made = identity::enroll(options);
     give_to_owner(directory, settings);
+    // A plain tmpfs is somebody's choice, for a trial perhaps.
+    if (journal::is_in_memory(directory)) {
+        print_safely(stderr, "Warning: {}\n", state_in_memory(settings).what());
+    }
     const bool is_proxy_from_shell = process_environment()(settings.proxy.source).has_value();
     if (is_proxy_from_shell && !arguments.json) {
         print_safely(

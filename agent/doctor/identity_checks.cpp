@@ -7,6 +7,7 @@
 
 #include "agent/doctor/looks.hpp"
 #include "agent/identity/identity.hpp"
+#include "agent/journal/file/mount.hpp"
 #include "agent/sync/link/https_transport.hpp"
 #include "common/error.hpp"
 #include "common/system/clock.hpp"
@@ -95,6 +96,26 @@ void check_authority(const identity::Identity& identity, UtcTime now, const Tell
     );
 }
 
+void check_state_place(const service::Settings& settings, const Tell& tell) {
+    const bool in_memory = journal::is_in_memory(settings.state_dir);
+    if (in_memory && std::ranges::any_of(settings.journals, journal::is_in_memory)) {
+        tell(
+            {"state_in_memory",
+             Verdict::skip,
+             "the key is in RAM too: see journal_in_memory",
+             "",
+             ""}
+        );
+        return;
+    }
+    tell(warn_if(
+        in_memory,
+        "state_in_memory",
+        in_memory ? settings.state_dir + " is in RAM, so a reboot erases a new key or certificate"
+                  : "on a disk"
+    ));
+}
+
 void look_at_identity(const service::Settings& settings, const Tell& tell) {
     const bool needed = !settings.central.empty() && sync::parse_central_url(settings.central).tls;
     const auto identity = identity::load(settings.state_dir);
@@ -118,6 +139,7 @@ void look_at_identity(const service::Settings& settings, const Tell& tell) {
     ));
     const auto now = system_clock().now_utc();
     check_mode(settings.state_dir, tell);
+    check_state_place(settings, tell);
     check_dates(*identity, now, tell);
     check_authority(*identity, now, tell);
 }
@@ -126,7 +148,8 @@ void look_at_identity(const service::Settings& settings, const Tell& tell) {
 
 Group identity_group(const service::Settings& settings) {
     Group group;
-    group.ids = {"identity", "identity_mode", "certificate_dates", "authority_dates"};
+    group.ids = {
+        "identity", "identity_mode", "state_in_memory", "certificate_dates", "authority_dates"};
     group.look = [settings](const Tell& tell) {
         try {
             look_at_identity(settings, tell);

@@ -13,6 +13,7 @@
 #include "agent/handover/endpoint_files.hpp"
 #include "agent/handover/redirect.hpp"
 #include "agent/handover/undo.hpp"
+#include "agent/journal/file/mount.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {
@@ -24,6 +25,10 @@ constexpr std::int64_t longest_handover_s = 600;
 std::string last_line(const handover::Outcome& outcome, const HandoverArguments& arguments) {
     const auto& code = outcome.code;
     const auto& file = arguments.order.journal;
+    if (code == "until_reboot") {
+        return "This lasts only until the next reboot, because /etc is in RAM. Leave the read-only "
+               "root (docs/images.md), and run the command again.";
+    }
     if (code == "undone" && arguments.keep_agent) {
         return "The endpoint is removed. While the agent runs without it, the tap is a second "
                "sender and guests can overdraw (docs/handover.md).";
@@ -93,8 +98,14 @@ nlohmann::json run_handover(const HandoverArguments& arguments) {
             std::fflush(stdout);
         }
     };
-    const auto outcome = arguments.undo ? handover::undo_handover(order, arguments.keep_agent, tell)
-                                        : handover::hand_over(order, tell, waits);
+    auto outcome = arguments.undo ? handover::undo_handover(order, arguments.keep_agent, tell)
+                                  : handover::hand_over(order, tell, waits);
+    // It isn't refused, because an undo until the next reboot may save the evening.
+    if ((outcome.code == "undone" || outcome.code == "handed_over") &&
+        journal::is_on_memory_overlay(order.look.at("/etc/systemd/system"))) {
+        outcome.code = "until_reboot";
+        outcome.exit_code = 1;
+    }
     if (!arguments.json) {
         print_safely("{}\n", last_line(outcome, arguments));
         for (const auto& command : outcome.commands) {

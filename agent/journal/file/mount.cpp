@@ -230,6 +230,15 @@ std::string upper_directory(std::string_view mountinfo, std::uint64_t number) {
     return {};
 }
 
+bool is_on_memory_overlay(const std::filesystem::path& path) {
+    std::error_code unknown;
+    auto place = std::filesystem::absolute(path, unknown);
+    while (kind_of_system(place) == 0 && place.has_relative_path()) {
+        place = place.parent_path();
+    }
+    return kind_of_system(place) == OVERLAYFS_SUPER_MAGIC && is_in_memory(place);
+}
+
 bool is_in_memory(const std::filesystem::path& path) {
     auto system = kind_of_system(path);
     if (system == OVERLAYFS_SUPER_MAGIC) {

@@ -21,6 +21,10 @@ namespace tapline::journal {
 /// say.
 [[nodiscard]] bool is_in_memory(const std::filesystem::path& path);
 
+/// The same, but only for an overlay, which looks like the card to whoever writes there. A path
+/// that doesn't exist yet is judged by the directory above it.
+[[nodiscard]] bool is_on_memory_overlay(const std::filesystem::path& path);
+
 /// What a person does about a journal that is in memory.
 inline constexpr const char* out_of_memory_advice =
     "A power failure or a reboot loses every pour that central hasn't acked. First stop the tap's "

@@ -185,6 +185,12 @@ class Recipe(ImageCase):
         stage, image = self.stage, self.make_image()
         self.assertIn("state_in_memory",
                       image.shell("umount /var/lib/tapline; tapline-agent enroll --unattended --json", 3))
+        enroll = f"echo {stage.token('master')} | tapline-agent enroll {stage.central.url} --json"
+        self.assertIn("state_in_memory", image.shell(f"{enroll} --state-dir /var/lib/new", 3))
+        self.assertRegex(image.shell(f"{enroll} --state-dir /run/new; tapline-agent doctor --state-dir /run/new || :"),
+                         "/run/new is in RAM")
+        stage.verb("devices", "revoke", "master", "--reason", "it is an image")
+        self.assertIn("until_reboot", image.shell("tapline-agent journal handover --undo --keep-agent --json", 1))
 
         stage.central.stop()
         cards = [self.card(f"card{tap}", image) for tap in range(1, self.DEVICES + 1)]
