@@ -201,6 +201,8 @@ bool would_introduce(const Way& way, const Shown& shown, const std::string& jour
 struct Question {
     wire::Hello hello;
     std::vector<std::int64_t> taps;  ///< of the newest pours
+    /// A copy of an SD image also has the settled pours of its master.
+    std::vector<std::int64_t> unsettled_taps;
 };
 
 Question compose(const std::string& journal, const Shown& shown) {
@@ -216,7 +218,7 @@ Question compose(const std::string& journal, const Shown& shown) {
     const auto stored = sync::read_attempt(journal::real_journal_path(journal)).outcome;
     const bool current = stored && (!shown.outcome || shown.outcome->attempt == stored->attempt);
     hello.user_revisions->outcome = current ? stored : shown.outcome;
-    return {std::move(hello), reader->newest_taps()};
+    return {std::move(hello), reader->newest_taps(false), reader->newest_taps(true)};
 }
 
 /// Those of the journal's taps whose pours central keeps in quarantine.
@@ -234,7 +236,11 @@ Check verdict_of(
     const wire::HelloReply& reply, const Question& question, const std::string& controller
 ) {
     Check check{"central_accepts", Verdict::ok, "", "", ""};
-    if (const auto foreign = foreign_taps(reply, question.taps); !foreign.empty()) {
+    if (const auto foreign = foreign_taps(reply, question.unsettled_taps); !foreign.empty()) {
+        std::vector<std::int64_t> own = question.taps;
+        std::erase_if(own, [&](std::int64_t tap) {
+            return !has_item(foreign, tap) && !has_item(reply.taps, tap);
+        });
         check.verdict = Verdict::fail;
         check.code = foreign_taps_code;
         check.measured = fmt::format(
@@ -248,7 +254,7 @@ Check verdict_of(
             "Central's operator must register this machine's taps: tapline-central devices "
             "taps {} --tap {}, and then tapline-central quarantine retry --all",
             controller,
-            joined(question.taps, " --tap ")
+            joined(own, " --tap ")
         );
         return check;
     }

@@ -61,10 +61,13 @@ constexpr std::string_view sql_page_count = "PRAGMA page_count";
 constexpr std::string_view sql_free_pages = "PRAGMA freelist_count";
 // A number with less than a tenth of the busiest tap's pours is a stray row, not one of our taps.
 constexpr std::string_view sql_newest_taps =
-    "WITH newest AS (SELECT tap_id, card_uid FROM pours ORDER BY seq DESC LIMIT 200), "
-    "poured AS (SELECT tap_id, count(*) AS n FROM newest "
+    "WITH newest AS (SELECT tap_id, card_uid, seq, status FROM pours ORDER BY seq DESC LIMIT 200), "
+    "poured AS (SELECT tap_id, count(*) AS n, "
+    "sum(status IS NOT 'confirmed' OR seq > (SELECT acked_through FROM tapline_journal)) "
+    "AS unsettled FROM newest "
     "WHERE typeof(tap_id) = 'integer' AND card_uid IS NOT ?1 GROUP BY tap_id) "
-    "SELECT tap_id FROM poured WHERE n * 10 >= (SELECT max(n) FROM poured) ORDER BY tap_id";
+    "SELECT tap_id FROM poured WHERE n * 10 >= (SELECT max(n) FROM poured) "
+    "AND unsettled >= ?2 ORDER BY tap_id";
 constexpr std::string_view sql_change_id = "UPDATE tapline_journal SET journal_id = ?1, epoch = ?2";
 constexpr std::string_view sql_journal_mode_now = "PRAGMA journal_mode";
 
@@ -165,7 +168,7 @@ class SqliteJournal final : public Journal {
         override;
     std::optional<RowHash> hash_at(Seq seq) override;
 
-    std::vector<std::int64_t> newest_taps() override;
+    std::vector<std::int64_t> newest_taps(bool only_unsettled) override;
 
     wire::UserRevisionReport user_revisions(Seq acked) override {
         const auto state = read_user_state(database_);
@@ -408,8 +411,10 @@ std::optional<RowHash> SqliteJournal::hash_at(Seq seq) {
     return point.hash;
 }
 
-std::vector<std::int64_t> SqliteJournal::newest_taps() {
-    return all_integers(database_.prepare(sql_newest_taps).bind(1, test_card_uid));
+std::vector<std::int64_t> SqliteJournal::newest_taps(bool only_unsettled) {
+    return all_integers(database_.prepare(sql_newest_taps)
+                            .bind(1, test_card_uid)
+                            .bind(2, std::int64_t{only_unsettled ? 1 : 0}));
 }
 
 std::int64_t SqliteJournal::checkpoint() {

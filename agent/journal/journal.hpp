@@ -47,8 +47,11 @@ class JournalReader {
     /// The journal's user revisions, for a hello. Pours after `acked` count as unacknowledged.
     [[nodiscard]] virtual wire::UserRevisionReport user_revisions(Seq /*acked*/) { return {}; }
 
-    /// The taps of the newest 200 pours, ascending.
-    [[nodiscard]] virtual std::vector<std::int64_t> newest_taps() { return {}; }
+    /// The taps of the newest 200 pours, ascending. `only_unsettled` leaves out those whose pours
+    /// central has all settled.
+    [[nodiscard]] virtual std::vector<std::int64_t> newest_taps(bool /*only_unsettled*/) {
+        return {};
+    }
 
     /// The chain at `seq`, from stored hashes and the rows between; nullopt when rows that are
     /// needed for it have been pruned, or seq > max_seq.
