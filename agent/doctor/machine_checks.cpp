@@ -125,7 +125,7 @@ void check_by_sensor(const Look& look, bool alarm, const Tell& tell) {
          !bits  ? Verdict::skip
          : slow ? Verdict::warn
                 : Verdict::ok,
-         bits ? measured : "the firmware can't be queried: there is no vcgencmd",
+         bits ? measured : "the firmware can't be queried: vcgencmd is missing or has failed",
          slow ? problem_remedy("throttled") : "",
          ""}
     );
