@@ -2,6 +2,8 @@
 
 #include <memory>
 
+#include <unistd.h>
+
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -49,7 +51,9 @@ int examine(const DoctorArguments& arguments) {
     if (arguments.json) {
         print_json({{"checks", to_json(report)}, {"exit_code", code}});
     } else {
-        fmt::print("{}", checks::report_text(report, arguments.verbose));
+        // A file for somebody who helps, or a grep for one check, needs all of them.
+        const bool shows_passed = arguments.verbose || ::isatty(STDOUT_FILENO) == 0;
+        fmt::print("{}", checks::report_text(report, shows_passed));
     }
     return code;
 }

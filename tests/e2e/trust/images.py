@@ -220,7 +220,7 @@ class Recipe(ImageCase):
         self.assertEqual([card.enroller.wait(30) for card in cards], [0] * self.DEVICES)
         self.assertEqual(sorted(self.statuses().values()), ["enrolled"] * self.DEVICES + ["revoked"])
         self.assertEqual(stage.cluster.one("SELECT count(*) FROM tapline.journal"), self.DEVICES + 1)
-        self.assertNotIn("has pours of tap", json.dumps(json.loads(cards[1].shell("tapline-agent doctor --json || :"))))
+        self.assertRegex(cards[1].shell("tapline-agent doctor || :"), "ok +central_accepts")
 
 
 if __name__ == "__main__":
