@@ -164,6 +164,11 @@ constexpr auto rows = std::to_array<ProblemType>({
      critical,
      "The running agent salvages the journal by itself. If no agent is running, run:",
      "tapline-agent journal salvage {}"},
+    {"unreadable_schema",
+     warning,
+     "The tap uses a newer syntax, or a collation or function of its own. Update the agent, or "
+     "have the tap's developer rewrite that object; until then the journal can't be migrated. If "
+     "the tap's program can't open the journal either, see docs/salvage.md."},
     {"schema_drift", critical, "List the changes:", "tapline-agent journal check {}"},
     {"migration", warning},
     {"backlog",

@@ -6,6 +6,7 @@
 #include "agent/doctor/looks.hpp"
 #include "agent/doctor/writer_sqlite.hpp"
 #include "agent/journal/file/database.hpp"
+#include "agent/journal/file/integrity.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/reading.hpp"
@@ -89,6 +90,22 @@ void check_drift(
             warn_if(true, "schema_drift", drift->describe(), std::string(journal::drift_advice));
     }
     tell(check);
+}
+
+void check_readable(journal::Database& database, bool sound, const Tell& tell) {
+    if (!sound) {
+        tell({"unreadable_schema", Verdict::skip, "see journal_integrity", "", ""});
+        return;
+    }
+    try {
+        journal::require_readable(database);
+        tell({"unreadable_schema", Verdict::ok, "none", "", ""});
+    } catch (const Error& error) {
+        if (error.code() != "unreadable_schema") {
+            throw;
+        }
+        tell(warn_if(true, "unreadable_schema", error.what(), error.hint()));
+    }
 }
 
 void check_rows(journal::Database& database, const std::string& file, const Tell& tell) {
@@ -205,6 +222,7 @@ void look_at_journal(
     tell(check_quarantine(running, facts.quarantine_marks));
     check_rows(database, journal, tell);
     check_drift(database, journal, sound, tell);
+    check_readable(database, sound, tell);
     const auto drops = journal::find_silent_drops(database);
     tell(warn_if(!drops.empty(), "silent_drops", drops.empty() ? "none" : joined(drops)));
     check_migration(database, journal, facts, tell);
@@ -225,6 +243,7 @@ Group journal_group(
         "quarantined",
         "foreign_status",
         "schema_drift",
+        "unreadable_schema",
         "silent_drops",
         "migration",
         "sqlite_version",

@@ -63,6 +63,7 @@ void downgrade_if_newer(const std::filesystem::path& copy) {
 RepairedCopy::RepairedCopy(const std::filesystem::path& file) : copy_(path_as_owner(file)) {
     SalvageOptions salvaging;
     salvaging.deadline.reset();
+    salvaging.drop_unreadable = true;
     static_cast<void>(salvage(path(), salvaging));
     remove_obstacles(path());
     downgrade_if_newer(path());

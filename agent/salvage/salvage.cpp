@@ -20,6 +20,7 @@
 #include "agent/journal/file/damaged_files.hpp"
 #include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/file_lock.hpp"
+#include "agent/journal/file/integrity.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/probe.hpp"
 #include "agent/journal/file/reserve.hpp"
@@ -93,9 +94,33 @@ std::string sha256_of(const fs::path& file) {
 /// As SQLite reads it.
 bool is_sound(const fs::path& file) {
     try {
-        return journal::Database(file).text("PRAGMA quick_check(1)") == "ok";
+        journal::Database database(file);
+        return journal::integrity_errors(database, journal::CheckDepth::quick).empty();
     } catch (const Error&) {
         return false;
+    }
+}
+
+bool cannot_open(const Error& error) {
+    return error.kind() == ErrorKind::storage_corrupt || error.code() == "unreadable_schema";
+}
+
+/// What the tap wrote in a newer syntax counts as damage only on a person's word.
+std::vector<std::string> find_damage(
+    const fs::path& copy, const fs::path& file, const SalvageOptions& options
+) {
+    try {
+        auto findings = journal::damage_of(copy, file);
+        if (findings.empty() && options.drop_unreadable) {
+            journal::Database database(copy, {.shown_as = file});
+            journal::require_readable(database);
+        }
+        return findings;
+    } catch (const Error& error) {
+        if (!options.drop_unreadable || !cannot_open(error)) {
+            throw;
+        }
+        return {error.what()};
     }
 }
 
@@ -268,7 +293,7 @@ std::optional<journal::Database> hold_wal(const fs::path& file) {
         }
         return reader;
     } catch (const Error& error) {
-        if (error.kind() != ErrorKind::storage_corrupt) {
+        if (!cannot_open(error)) {
             throw;
         }
         return std::nullopt;  // a tap can't open it either
@@ -280,7 +305,7 @@ std::int64_t add_seen(const fs::path& into, const fs::path& seen) {
     try {
         return add_pours_seen(into, seen);
     } catch (const Error& error) {
-        if (error.kind() != ErrorKind::storage_corrupt) {
+        if (!cannot_open(error)) {
             throw;
         }
         return 0;
@@ -362,7 +387,7 @@ Made Salvage::make(std::string_view name) {
     const bool written = frames_ && put_frames(*frames_, copy);
     give_first_page(copy.main());
     tell(options_, "check");
-    const auto findings = journal::damage_of(copy.main(), file_);
+    const auto findings = find_damage(copy.main(), file_, options_);
     fs::remove(copy.main().string() + "-shm");
     tell(options_, "look at every page");
     Pages pages(copy.main());

@@ -82,7 +82,7 @@ std::string export_to_output(const ExportArguments& arguments) {
         });
     } catch (const Error& error) {
         if (error.kind() != ErrorKind::storage_corrupt && error.code() != "sqlite" &&
-            error.code() != "newer_revision") {
+            error.code() != "newer_revision" && error.code() != "unreadable_schema") {
             throw;
         }
         return write_whole_file(arguments.output, packed, [&](const Put& put) {

@@ -23,6 +23,7 @@ struct SalvageArguments {
     std::string file;
     std::string journal_id;
     bool dry_run = false;
+    bool drop_unreadable = false;
     bool json = false;
     bool writer_stopped = false;
 };
@@ -92,6 +93,7 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
 int run_salvage(const SalvageArguments& arguments) {
     salvage::SalvageOptions options;
     options.dry_run = arguments.dry_run;
+    options.drop_unreadable = arguments.drop_unreadable;
     options.journal_id = arguments.journal_id;
     options.progress = progress_printer(arguments.json);
     if (arguments.writer_stopped) {
@@ -120,6 +122,11 @@ void add_journal_salvage(Command& journal_verbs, int& exit_code) {
         "--writer-stopped",
         arguments->writer_stopped,
         "The tap's program is stopped, so no time limit applies"
+    );
+    verb->add_flag(
+        "--drop-unreadable",
+        arguments->drop_unreadable,
+        "Also rebuild a journal without the objects that the agent's SQLite can't read"
     );
     verb->add_option(
         "--journal-id", arguments->journal_id, "The journal's id, if the file has lost it"

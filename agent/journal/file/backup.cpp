@@ -14,6 +14,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/disk_use.hpp"
+#include "agent/journal/file/integrity.hpp"
 #include "agent/journal/file/probe.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -26,7 +27,6 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::string_view sql_quick_check = "PRAGMA quick_check(1)";
 constexpr std::string_view sql_has_pours =
     "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = 'pours' COLLATE NOCASE";
 constexpr std::string_view sql_rows = "SELECT count(*) FROM pours";
@@ -72,9 +72,8 @@ void remove_partials(const fs::path& journal) {
 /// The backup must hold what the journal held when it began; the tap may have poured since.
 void verify(const fs::path& partial, std::int64_t rows_before) {
     Database copy(partial);
-    const RulesAside aside(copy);
-    if (const auto verdict = copy.text(sql_quick_check); verdict != "ok") {
-        fail(partial, "the backup is damaged: " + verdict);
+    if (const auto errors = integrity_errors(copy, CheckDepth::quick); !errors.empty()) {
+        fail(partial, "the backup is damaged: " + errors.front());
     }
     if (const auto rows = rows_of(copy); rows < rows_before) {
         fail(
@@ -162,6 +161,7 @@ fs::path make_backup(Database& database) {
 }
 
 fs::path make_backup(Database& database, const fs::path& journal, std::string_view suffix) {
+    require_readable(database);
     const auto final_name = free_name(journal, suffix);
     const fs::path partial = final_name.string() + partial_suffix;
     std::error_code error;

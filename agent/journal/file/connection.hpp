@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include <SQLiteCpp/SQLiteCpp.h>
 
@@ -23,6 +24,8 @@ class Connection {
 
     /// SQLite's words as ours.
     [[noreturn]] void raise(const SQLite::Exception& error) const;
+    /// Throws unreadable_error() if the pours can't be used without the objects that it finds.
+    void skip_unparsed() const;
 
     std::filesystem::path file;
     bool is_copy;  ///< `file` is the name of the journal that it was copied from
@@ -31,6 +34,7 @@ class Connection {
     std::chrono::milliseconds longest_lock{0};
     std::chrono::milliseconds last_lock{0};
     WriteDeferral deferral;
+    mutable std::vector<std::string> unparsed;  ///< the tap's objects that this connection skips
     JournalKeys opened;  ///< the files that this connection uses, once it has a -shm
     FileSplit lasting_split =
         FileSplit::none;  ///< stays set if the other program's files are removed too

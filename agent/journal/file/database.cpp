@@ -21,8 +21,10 @@
 #include "agent/journal/file/modes.hpp"
 #include "agent/journal/file/mount.hpp"
 #include "agent/journal/file/opened_files.hpp"
+#include "agent/journal/file/unparsed_schema.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "common/error.hpp"
+#include "common/problem_catalog.hpp"
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
 
@@ -158,6 +160,28 @@ Error damaged_error(const std::string& what) {
         "`tapline-agent journal salvage`."};
 }
 
+Error unreadable_error(const std::filesystem::path& file, const std::vector<std::string>& objects) {
+    return {
+        ErrorKind::refused,
+        "unreadable_schema",
+        fmt::format(
+            "{}: the agent's SQLite {} can't read {}",
+            file.string(),
+            sqlite3_libversion(),
+            first_few(objects, 5)
+        ),
+        problem_remedy("unreadable_schema")};
+}
+
+void Connection::skip_unparsed() const {
+    UnparsedSchema found = skip_unparsed_objects(*database);
+    unparsed.clear();
+    if (found.blocks_pours) {
+        throw unreadable_error(file, found.objects);
+    }
+    unparsed = std::move(found.objects);
+}
+
 /// Names who is in the way, while he still is.
 Error busy_error(const std::filesystem::path& file, const std::string& what) {
     if (const auto alone = sole_user_of(file)) {
@@ -211,6 +235,17 @@ void Connection::raise(const SQLite::Exception& error) const {
                 "Make room on the disk: see df and `tapline-agent status`."
             );
         case SQLITE_CORRUPT:
+            if (database && !loads_schema(*database)) {
+                skip_unparsed();
+                if (!unparsed.empty()) {
+                    throw Error(
+                        ErrorKind::storage_busy,
+                        "busy",
+                        file.string() + ": another program has just changed its schema",
+                        "Try again."
+                    );
+                }
+            }
             throw damaged_error(what);
         case SQLITE_NOTADB:
             throw Error(
@@ -369,7 +404,14 @@ Database::Database(const std::filesystem::path& file, const OpenOptions& options
     if (options.alone) {
         exec("PRAGMA locking_mode=EXCLUSIVE");
     }
-    exec(connection_pragmas);
+    try {
+        exec(connection_pragmas);
+    } catch (const Error&) {
+        if (unparsed_objects().empty()) {
+            throw;
+        }
+        exec(connection_pragmas);
+    }
 }
 
 Database Database::scratch() {
@@ -423,6 +465,10 @@ sqlite3* Database::handle() const noexcept {
 
 const std::filesystem::path& Database::file() const noexcept {
     return connection_->file;
+}
+
+const std::vector<std::string>& Database::unparsed_objects() const noexcept {
+    return connection_->unparsed;
 }
 
 void Database::set_deadline(std::optional<std::chrono::steady_clock::time_point> deadline) {
@@ -594,6 +640,10 @@ Transaction::Transaction(Database& database, Manners manners)
     locked_at_ = std::chrono::steady_clock::now();
     try {
         database_.check_wal_index();
+        // Such a connection would also skip a new index on pours, and so leave it behind.
+        if (!database_.unparsed_objects().empty()) {
+            database_.connection_->skip_unparsed();
+        }
     } catch (const Error&) {
         database_.exec("ROLLBACK");
         throw;

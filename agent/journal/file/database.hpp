@@ -13,6 +13,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/error.hpp"
 #include "common/pour.hpp"
@@ -37,6 +38,11 @@ inline constexpr std::string_view not_sqlite_hint =
 
 /// storage_corrupt/"damaged": the agent salvages the file.
 [[nodiscard]] Error damaged_error(const std::string& what);
+
+/// refused/"unreadable_schema": the file may be sound, so the agent doesn't salvage it.
+[[nodiscard]] Error unreadable_error(
+    const std::filesystem::path& file, const std::vector<std::string>& objects
+);
 
 class Connection;
 enum class FileSplit;
@@ -134,6 +140,8 @@ class Database {
 
     [[nodiscard]] bool in_transaction() const noexcept;
     [[nodiscard]] const std::filesystem::path& file() const noexcept;
+    /// The tap's objects that our SQLite can't parse, and that this connection therefore skips.
+    [[nodiscard]] const std::vector<std::string>& unparsed_objects() const noexcept;
 
     /// After this point in time every running statement fails with storage_busy/"deadline".
     void set_deadline(std::optional<std::chrono::steady_clock::time_point> deadline);

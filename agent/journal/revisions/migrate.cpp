@@ -11,6 +11,7 @@
 #include "agent/journal/file/checkpoint.hpp"
 #include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/file_lock.hpp"
+#include "agent/journal/file/integrity.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/wal_mode.hpp"
 #include "agent/journal/revisions/chain_checks.hpp"
@@ -120,6 +121,7 @@ RunContext Migrator::context_of(const Migration& migration) {
 
 void Migrator::rehearse_and_run(const Migration& migration) {
     const auto& file = database_.file();
+    require_readable(database_);
     const auto context = context_of(migration);
     check_before_run(database_, context);
     RunResult rehearsal;

@@ -7,6 +7,7 @@
 
 #include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/first_column.hpp"
+#include "agent/journal/file/integrity.hpp"
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/schema/adoption/raise.hpp"
@@ -27,7 +28,6 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::string_view magic = "SQLite format 3";
-constexpr std::string_view sql_integrity = "PRAGMA integrity_check(20)";
 constexpr std::string_view sql_has_hashes =
     "SELECT count(*) FROM sqlite_schema WHERE name = 'tapline_hash'";
 constexpr std::string_view sql_no_hashes =
@@ -48,9 +48,7 @@ std::string first_bytes(const fs::path& file) {
 }
 
 std::vector<std::string> integrity_findings(Database& database) {
-    const RulesAside aside(database);
-    auto findings = all_texts(database.prepare(sql_integrity));
-    std::erase(findings, "ok");
+    auto findings = integrity_errors(database, CheckDepth::full);
     if (auto silent = findings.empty() ? silent_damage(database) : ""; !silent.empty()) {
         findings.push_back(std::move(silent));
     }
@@ -335,6 +333,7 @@ Inspection inspect(const fs::path& file, const Rehearse& wanted) {
         refuse_damaged(file, findings);
     }
     Database database = open_copy(copy.main(), file);
+    require_readable(database);
     return look(file, database, wanted);
 }
 

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/database.hpp"
+#include "agent/journal/file/integrity.hpp"
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/schema/flipped.hpp"
@@ -19,7 +20,6 @@ namespace tapline::journal {
 
 namespace {
 
-constexpr std::string_view sql_find_damage = "PRAGMA quick_check(1)";
 /// The first count is the index's, which is smaller.
 constexpr std::string_view sql_difference =
     "SELECT abs((SELECT count(*) FROM pours) - (SELECT count(*) FROM pours NOT INDEXED))";
@@ -88,10 +88,8 @@ std::string silent_damage(Database& database) {
 }
 
 std::string quick_finding(Database& database) {
-    const RulesAside aside(database);
-    auto found = database.text(sql_find_damage);
-    if (found != "ok") {
-        return found;
+    if (const auto errors = integrity_errors(database, CheckDepth::quick); !errors.empty()) {
+        return errors.front();
     }
     if (auto silent = silent_damage(database); !silent.empty()) {
         return silent;
