@@ -238,6 +238,7 @@ Report find_missing_columns(
             finding.message = fmt::format(
                 "a column rule fills {}, which doesn't exist after this revision", finding.object
             );
+            finding.severity = Severity::block;
             finding.safe_way = "give the rule the column's name, or delete it";
         }
     }

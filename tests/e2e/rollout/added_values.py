@@ -51,14 +51,16 @@ class Values(BooksCase):
         self.assertEqual(add("colour", "bar_0001", drop), [("pours.glass", "foam")])
         self.assertIn("no longer fill pours.glass", self.run_central("lint", files).stdout)
 
-    def test_lint_and_rules_list_warn_if_a_column_rule_loses_its_column(self):
+    def test_lint_blocks_and_rules_list_warns_if_a_column_rule_loses_its_column(self):
         files = Migrations(self.stage.path("migrations"))
         self.central("revision", "--dir", files.path, "--add-column", "glass:text")
         self.assertNotIn("settling_rules_broken", str(self.central("lint", files.path)))
+        self.central("upgrade", "--dir", files.path)
         files.add("app", "rename",
                   "-- tapline: allow breaks_clients: unused\nALTER TABLE pours RENAME glass TO cup;", "")
-        self.assertIn("a column rule fills pours.glass", self.run_central("lint", files.path).stdout)
-        self.central("upgrade", "--dir", files.path)
+        linted = self.run_central("lint", files.path)
+        self.assertEqual((linted.returncode, "a column rule fills pours.glass" in linted.stdout), (1, True))
+        self.stage.cluster.rows("ALTER TABLE pours RENAME glass TO cup")
         self.assertRegex(self.run_central("rules", "list").stdout,
                          r"(?s)\* bar_0001.*warning: a column rule fills glass")
 
