@@ -209,6 +209,9 @@ DeployResult deploy_postgresql(Deployment& deployment, const deploy::Step& step)
             "contract", "A contract never starts unattended. Use a terminal, or add --contract."};
     }
     if (!deployment.is_production) {
+        if (auto stop = deployment.require_window()) {
+            return stop;
+        }
         log_deployment(deployment);
         deployment.migrate_directly(step.target, revision::Direction::upgrade);
         return std::nullopt;
@@ -247,9 +250,13 @@ DeployResult run_deploy_step(Deployment& deployment, const deploy::Step& step) {
     if (auto stop = deployment.require_updated_taps(step)) {
         return stop;
     }
+    if (auto stop = deployment.require_window()) {
+        return stop;
+    }
     deployment.confirm("this migrates production journals to " + step.target);
     log_deployment(deployment);
     deployment.grant_rights();
+    deployment.require_valid_rules();
     return roll_out_in_stages(deployment, step);
 }
 

@@ -6,9 +6,12 @@
 
 #include "central/cli/schema/revision_verbs.hpp"
 #include "central/cli/support/typed_word.hpp"
+#include "central/ingest/offline/replay.hpp"
 #include "central/ingest/rollout/store.hpp"
+#include "central/ops/change/planning.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/plan/record_sync.hpp"
+#include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 
@@ -94,6 +97,28 @@ void Deployment::migrate_directly(const std::string& target, revision::Direction
 void Deployment::grant_rights() const {
     pg::Session session = connect();
     update_settling_roles(context, session, false);
+}
+
+void Deployment::require_valid_rules() const {
+    pg::Session session = connect();
+    if (const std::string fault = offline::first_invalid_statement(session); !fault.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "bad_rules",
+            "pours would wait, because PostgreSQL refuses " + fault,
+            "run `tapline-central deploy --undo`, correct the rule, and deploy again"
+        );
+    }
+}
+
+DeployResult Deployment::require_window() const {
+    pg::Session session = connect();
+    const change::PlanRequest& request = options.apply.plan;
+    const change::Window window = change::read_window(session, request.from, request.until);
+    if (change::is_window_open(session, window)) {
+        return std::nullopt;
+    }
+    return DeployStop{"window", "The next step runs only from " + window.from + " on."};
 }
 
 std::vector<change::Change> Deployment::read_changes() const {

@@ -54,6 +54,10 @@ struct Deployment {
     /// Runs `upgrade` or `downgrade`.
     void migrate_directly(const std::string& target, revision::Direction direction) const;
     void grant_rights() const;
+    /// Throws Error{refused, "bad_rules"} if PostgreSQL finds the settling rules invalid.
+    void require_valid_rules() const;
+    /// Stops outside --from and --until. A production change has its own gate for that.
+    [[nodiscard]] DeployResult require_window() const;
     /// This database's changes, the oldest first, also those of other centrals. None outside
     /// production.
     [[nodiscard]] std::vector<change::Change> read_changes() const;

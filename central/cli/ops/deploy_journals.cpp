@@ -76,8 +76,9 @@ class FleetWatch {
         }
         return {
             "devices",
-            "The devices above haven't migrated yet. They keep their pours. Retire one that won't "
-            "return, with `tapline-central devices retire`."};
+            "The devices above haven't migrated yet. They keep their pours, and `tapline-central "
+            "status` says if those don't settle. Use `tapline-central devices retire` only for a "
+            "device that is gone for good."};
     }
 
     /// The newest rollout, if it leads to this revision.
@@ -225,6 +226,10 @@ DeployResult roll_out_in_stages(const Deployment& deployment, const deploy::Step
                 "devices",
                 "No device of the first stage is online with an agent that takes rollouts. "
                 "`tapline-central devices` lists them; --widen goes on without that stage."};
+        }
+        // The earlier stages may have taken until the end of the window.
+        if (auto stop = deployment.require_window()) {
+            return stop;
         }
         stage = stage.value_or(rollout::Stage{.all_devices = true});
         stage->when_closed = options.when_closed;

@@ -183,6 +183,9 @@ DeployResult undo_deployment(Deployment& deployment) {
     if (deployment.options.dry_run) {
         return std::nullopt;
     }
+    if (auto stop = deployment.require_window()) {
+        return stop;
+    }
     // The taps' earlier program may need a column that an earlier step brings back.
     if (auto stop = deployment.require_updated_taps(deployment.steps.front())) {
         return stop;

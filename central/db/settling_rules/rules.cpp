@@ -12,6 +12,7 @@
 #include "central/db/settling_rules/added_columns.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/schema_mark.hpp"
+#include "central/db/sql/analyze.hpp"
 #include "central/db/sql/text.hpp"
 #include "common/error.hpp"
 #include "common/revision/embedded.hpp"
@@ -350,6 +351,12 @@ void add_columns(Rules& rules, const std::map<std::string, std::string>& columns
     for (const auto& [name, expression] : columns) {
         if (!has_item(pour_insert(rules).columns, name)) {
             rules.added_columns[name] = expression;
+        }
+        // A column rule has no `Right` lines, but its SQL may look a value up.
+        for (const sql::Name& table : sql::analyze("SELECT " + expression).reads) {
+            if (!table.name.starts_with("pg_")) {
+                rules.rights.push_back({sql::quote(table), "SELECT"});
+            }
         }
     }
     rules.copy_added = make_statement("Added Column", resolve_added_columns(rules, rules.name));

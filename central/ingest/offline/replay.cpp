@@ -73,11 +73,23 @@ std::string first_fault(pg::Session& copy, const std::string& journal_id) {
     return faults.empty() ? std::string() : std::string(faults[0].text(0));
 }
 
-/// Replayed pours find no pending row and seldom empty a keg, so they never run some statements
-/// that the bar's next pours will. PostgreSQL at least checks their syntax, names and types.
-std::string first_invalid_statement(pg::Session& copy) {
-    const pg::Transaction rolled_back(copy);
-    const bar::Rules& rules = *bar::use_rules(copy).rules;
+void take(Replayed& replayed, const settle::Outcome& outcome) {
+    if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
+        replayed.refused = problem->code;
+        return;
+    }
+    const auto& ack = std::get<wire::Ack>(outcome);
+    replayed.settled = replayed.rows - static_cast<std::int64_t>(ack.quarantined.size());
+    for (const auto& kept : ack.quarantined) {
+        ++replayed.quarantined[kept.code];
+    }
+}
+
+}  // namespace
+
+std::string first_invalid_statement(pg::Session& session) {
+    const pg::Transaction rolled_back(session);
+    const bar::Rules& rules = *bar::use_rules(session).rules;
     for (const bar::SqlStatement* text :
          {&rules.spellings,
           &rules.lock_visits,
@@ -95,8 +107,8 @@ std::string first_invalid_statement(pg::Session& copy) {
             continue;
         }
         try {
-            copy.run("PREPARE tapline_rehearsal AS " + text->sql);
-            copy.run("DEALLOCATE tapline_rehearsal");
+            session.run("PREPARE tapline_rehearsal AS " + text->sql);
+            session.run("DEALLOCATE tapline_rehearsal");
         } catch (const Error& error) {
             if (error.kind() == ErrorKind::unreachable) {
                 throw;
@@ -108,20 +120,6 @@ std::string first_invalid_statement(pg::Session& copy) {
     }
     return {};
 }
-
-void take(Replayed& replayed, const settle::Outcome& outcome) {
-    if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
-        replayed.refused = problem->code;
-        return;
-    }
-    const auto& ack = std::get<wire::Ack>(outcome);
-    replayed.settled = replayed.rows - static_cast<std::int64_t>(ack.quarantined.size());
-    for (const auto& kept : ack.quarantined) {
-        ++replayed.quarantined[kept.code];
-    }
-}
-
-}  // namespace
 
 bool Replayed::is_broken() const noexcept {
     return !refused.empty() ||

@@ -25,6 +25,10 @@ struct Replayed {
     [[nodiscard]] bool is_broken() const noexcept;
 };
 
+/// Has PostgreSQL check the syntax, names and types of the rules' rarer statements, which replayed
+/// pours seldom run. It changes nothing, and returns "" if all are valid.
+[[nodiscard]] std::string first_invalid_statement(pg::Session& session);
+
 /// copy: a database that nobody uses, at the revisions to be tried; it has these pours afterwards.
 /// Throws as pg::Session.
 [[nodiscard]] std::vector<Replayed> replay_samples(pg::Session& copy);

@@ -9,6 +9,7 @@
 #include "central/db/pg/exclusions.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/backup/store.hpp"
+#include "central/ops/change/planning.hpp"
 #include "central/ops/change/restore_gate.hpp"
 #include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/held_taps.hpp"
@@ -234,16 +235,9 @@ class GateEvaluator {
         }
         const std::string& from = plan_.window.from;
         const std::string& until = plan_.window.until;
-        const pg::Result now = session_.query(
-            "SELECT coalesce(now() >= nullif($1, '')::timestamptz, true) AND "
-            "coalesce(now() < nullif($2, '')::timestamptz, true)",
-            from,
-            until
-        );
-        const bool open = now[0].boolean(0);
         return {
             "window",
-            open,
+            is_window_open(session_, plan_.window),
             from.empty() && until.empty()
                 ? "no window was planned, so any time is allowed"
                 : fmt::format(

@@ -425,6 +425,16 @@ Window read_window(pg::Session& session, const std::string& from, const std::str
     return window;
 }
 
+bool is_window_open(pg::Session& session, const Window& window) {
+    const pg::Result now = session.query(
+        "SELECT coalesce(now() >= nullif($1, '')::timestamptz, true) AND "
+        "coalesce(now() < nullif($2, '')::timestamptz, true)",
+        window.from,
+        window.until
+    );
+    return now[0].boolean(0);
+}
+
 Planned make_plan(
     const pg::ConnectOptions& connect,
     const Settings& settings,

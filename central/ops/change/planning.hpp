@@ -33,6 +33,8 @@ struct Planned {
     pg::Session& session, const std::string& from, const std::string& until
 );
 
+[[nodiscard]] bool is_window_open(pg::Session& session, const Window& window);
+
 /// directory: of the changes; call it with their Lock. Throws Error{refused} for what could never
 /// run, and Error{usage} for what can't be read.
 [[nodiscard]] Planned make_plan(
