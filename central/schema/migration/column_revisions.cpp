@@ -48,7 +48,7 @@ const char* journal_type(const std::string& type) {
         {"bigint", "INTEGER"},
         {"boolean", "INTEGER"},
         {"real", "REAL"},
-        {"numeric", "NUMERIC"},
+        {"numeric", "TEXT"},  // NUMERIC would round it to a double
         {"timestamptz", "TEXT"}};
     if (!types.contains(type)) {
         refuse_column(
@@ -61,9 +61,12 @@ const char* journal_type(const std::string& type) {
     return types.at(type);
 }
 
-/// The statement that has added the column to the journals, or "" if they don't have it.
-std::string adding_statement(const revision::Lineage& journal, const std::string& name) {
-    std::string found;
+/// The statement that has added the column to the journals. It is "" if they have lost the column
+/// again, and nullopt if they never had it.
+std::optional<std::string> adding_statement(
+    const revision::Lineage& journal, const std::string& name
+) {
+    std::optional<std::string> found;
     for (const revision::Revision& file : journal.revisions()) {
         for (const revision::Statement& statement : file.upgrade.statements) {
             std::vector<std::string> words;
@@ -171,7 +174,14 @@ ColumnRevisions add_column(
         colon == std::string::npos ? "" : lower_case(name_and_type.substr(colon + 1));
     check_column_name(name);
     const PourTable table = find_pour_table(app, name);
-    if (table.column || !adding_statement(journal, name).empty()) {
+    const auto addition = adding_statement(journal, name);
+    if (addition && addition->empty()) {
+        refuse_column(
+            fmt::format("the journals once had a column {}, whose values may still arrive", name),
+            "choose another name"
+        );
+    }
+    if (table.column || addition) {
         refuse_column(
             fmt::format(
                 "{} already have a column {}",
@@ -187,8 +197,10 @@ ColumnRevisions add_column(
     pair.journal.sql = fmt::format("ALTER TABLE pours ADD COLUMN {} {};", name, journal_type(type));
     pair.journal.downgrade_sql = fmt::format("ALTER TABLE pours DROP COLUMN {};", name);
     pair.app.message = "store " + name;
+    // SQLite's REAL has eight bytes, and PostgreSQL's only four.
+    const std::string app_type = type == "real" ? "double precision" : type;
     pair.app.sql =
-        fmt::format("ALTER TABLE {} ADD COLUMN {} {};\n", sql::quote(table.name), name, type) +
+        fmt::format("ALTER TABLE {} ADD COLUMN {} {};\n", sql::quote(table.name), name, app_type) +
         insert_rules_sql(rule);
     pair.app.downgrade_sql =
         fmt::format(delete_rules_sql, quote_sql(rule.name, '\'')) +
@@ -201,7 +213,7 @@ ColumnRevisions drop_column(
 ) {
     check_column_name(name);
     PourTable table = find_pour_table(app, name);
-    const std::string addition = adding_statement(journal, name);
+    const std::string addition = adding_statement(journal, name).value_or("");
     if (addition.empty() || (!table.column && !app.empty())) {
         refuse_column(
             fmt::format(

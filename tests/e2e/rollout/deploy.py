@@ -84,6 +84,23 @@ class Deploy(DeployCase):
         self.deploy("--timeout 0s", 6)
         self.assertNotIn("PostgreSQL", self.shell("tapline-central deploy --undo --dry-run"))
 
+    def test_a_rule_is_checked_and_granted_and_journals_wait_for_the_window(self):
+        self.commit("init migrations")
+        self.configure('[deploy]\nstages = ["100%"]')
+        self.rows("CREATE TABLE sizes AS SELECT 1 AS id, 568 AS ml")
+        self.shell("for column in size:integer ratio:real; do tapline-central revision --add-column $column; done")
+        rule = "size = (SELECT ml FROM sizes WHERE id = (mistyped ->> 'size')::integer)"
+        self.shell(f'sed -i "s/Added Column: size/Added Column: {rule}/" migrations/app/*.sql')
+        later = "--from 2100-01-01T03:00:00Z"
+        self.assertEqual((self.deploy(later, 6), self.have("size")), ("window", [False] * 3))
+        self.assertEqual((self.deploy(code=3), self.have("size")), ("bad_rules", [True, False, False]))
+        self.deploy("--undo")
+        self.shell("sed -i s/mistyped/added/ migrations/app/*.sql; tapline-central upgrade")
+        self.assertEqual((self.deploy(later, 6), self.have("size")), ("window", [True, False, False]))
+        self.deploy()
+        poured = self.pour(0, size=1, ratio=1234567.89)
+        self.assertEqual((poured["size"], poured["ratio"]), (568, 1234567.89))
+
     def test_shipped_statements_add_checks_and_vouch_for_nothing(self):
         self.commit("init migrations")
         self.commit("revision --add-column glass:text")
@@ -92,6 +109,7 @@ class Deploy(DeployCase):
         self.pour(0, glass="pint")
         self.pour(0)
         self.commit("revision --drop-column glass")
+        self.assertIn("once had", self.shell("tapline-central revision --add-column glass:integer", 2))
         self.write_statements("glass")
         self.assertEqual(self.deploy("--dry-run", 3), "breaks_writer")
         (self.project / "migrations/tap/statements.sql").write_text(" " * (16 * 1024 + 1))
@@ -167,7 +185,8 @@ class Deploy(DeployCase):
         self.assertEqual(self.deploy("--when-closed", 6), "closing_time")
         self.stage.agents[1].start()
         self.commit("revision --drop-column glass")
-        self.commit("revision --add-column glass:integer")
+        self.shell("tapline-central revision --add-column again:integer")
+        self.shell("git ls-files -o | xargs sed -i s/again/glass/")
         self.deploy("--taps-updated --contract")
         self.pour(0, glass=5)
         self.assertEqual(self.deploy("--undo --taps-updated", 3), "would_be_lost")

@@ -70,7 +70,8 @@ UserRevisions read_journal_lineage(const fs::path& root) {
             ErrorKind::usage,
             "no_directory",
             "journal revisions are read from DIR/journal",
-            "pass --dir DIR with the directory that contains the folder journal"
+            "start a project with `tapline-central init migrations`, or pass --dir DIR with the "
+            "directory that contains the folder journal"
         );
     }
     std::error_code error;
