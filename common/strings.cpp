@@ -1,5 +1,7 @@
 #include "common/strings.hpp"
 
+#include <clocale>
+#include <cwctype>
 #include <span>
 
 #include <arpa/inet.h>
@@ -75,28 +77,35 @@ bool is_ip_address(const std::string& host) noexcept {
 }
 
 std::string fold_case(std::string text) {
+    static const locale_t unicode = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
     for (std::size_t at = 0; at < text.size(); ++at) {
         const auto lead = static_cast<unsigned char>(text[at]);
+        const auto next = static_cast<unsigned char>(text[at + 1]);
         if (lead >= 'A' && lead <= 'Z') {
             text[at] = static_cast<char>(lead - 'A' + 'a');
-        } else if ((lead == 0xC3 || lead == 0xD0) && at + 1 < text.size()) {
-            int letter = (lead & 0x1F) << 6 | (text[at + 1] & 0x3F);
-            if ((letter >= u'À' && letter <= u'Þ') || (letter >= u'А' && letter <= u'Я')) {
-                letter += u'а' - u'А';
-            } else if (letter >= u'Ѐ' && letter <= u'Џ') {
-                letter += u'ё' - u'Ё';
+        } else if ((lead & 0xE0U) == 0xC0U && (next & 0xC0U) == 0x80U && unicode != nullptr) {
+            const wint_t letter = ::towlower_l((lead & 0x1FU) << 6U | (next & 0x3FU), unicode);
+            if (letter >= 0x80 && letter < 0x800) {
+                text[at] = static_cast<char>(0xC0U | letter >> 6U);
+                text[++at] = static_cast<char>(0x80U | (letter & 0x3FU));
             }
-            text[at] = static_cast<char>(0xC0 | letter >> 6);
-            text[++at] = static_cast<char>(0x80 | (letter & 0x3F));
         }
     }
     return text;
 }
 
+std::vector<std::string> folded_words(std::string text) {
+    auto words = split_at(fold_case(std::move(text)), ' ');
+    std::erase(words, "");
+    return words;
+}
+
 std::string known_spelling(std::string_view name, const std::vector<std::string>& known) {
     std::string typed(trimmed(name, " "));
     std::vector<std::string> matches = known;
-    std::erase_if(matches, [&](const auto& each) { return fold_case(each) != fold_case(typed); });
+    std::erase_if(matches, [&](const auto& each) {
+        return folded_words(each) != folded_words(typed);
+    });
     if (matches.empty() || has_item(matches, typed)) {
         return typed;
     }

@@ -25,8 +25,9 @@ bool take_prefix(std::string_view& text, std::string_view prefix) noexcept;
 [[nodiscard]] std::string lower_case(std::string_view text);
 [[nodiscard]] std::string upper_case(std::string_view text);
 
-/// Lowers the letters of the page's languages: ASCII, Latin-1 and Cyrillic, in UTF-8.
+/// Lowers the letters that take one or two bytes in UTF-8, such as Latin, Greek and Cyrillic ones.
 [[nodiscard]] std::string fold_case(std::string text);
+[[nodiscard]] std::vector<std::string> folded_words(std::string text);
 
 /// Returns the known name that differs only in case, unless this one is known itself. Throws
 /// Error{usage, "ambiguous"} if several do.

@@ -172,19 +172,11 @@ void run_archive(const Context& context, const PeriodOptions& options) {
 
 /// Erasing is final, so only a whole name stands for a guest. Other text is passed on as a key.
 std::string key_to_erase(pg::Session& session, const std::string& text) {
-    const auto sorted_words = [](std::string name) {
-        std::ranges::replace(name, ',', ' ');
-        auto words = split_at(fold_case(name), ' ');
-        std::erase(words, "");
-        std::ranges::sort(words);
-        return words;
-    };
-    if (sorted_words(text).size() < 2) {
+    if (trimmed(text, " ,").find_first_of(" ,") == std::string_view::npos) {
         return text;
     }
     const auto guests = pours::find_one_guest(session, *bar::choose_rules(session).rules, text);
-    const bool is_whole =
-        !guests.empty() && sorted_words(guests.begin()->second) == sorted_words(text);
+    const bool is_whole = !guests.empty() && pours::is_whole_name(text, guests.begin()->second);
     return is_whole ? guests.begin()->first : text;
 }
 

@@ -1,5 +1,7 @@
 #include "central/ingest/pours/names.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/settings.hpp"
@@ -94,8 +96,19 @@ NamesByKey find_guests(pg::Session& session, const bar::Rules& rules, const std:
     return to_names(rows);
 }
 
+bool is_whole_name(std::string typed, std::string name) {
+    std::ranges::replace(typed, ',', ' ');
+    std::ranges::replace(name, ',', ' ');
+    return std::ranges::is_permutation(folded_words(typed), folded_words(name));
+}
+
 NamesByKey find_one_guest(pg::Session& session, const bar::Rules& rules, const std::string& text) {
     NamesByKey guests = find_guests(session, rules, text);
+    // "Anna Müller" also matches Johanna Müller.
+    const auto is_partial = [&](const auto& guest) { return !is_whole_name(text, guest.second); };
+    if (!std::ranges::all_of(guests, is_partial)) {
+        std::erase_if(guests, is_partial);
+    }
     if (guests.size() > 1) {
         std::vector<std::string> choices;
         for (const auto& [key, name] : guests) {

@@ -31,7 +31,11 @@ using NamesByKey = std::map<std::string, std::string>;
     pg::Session& session, const bar::Rules& rules, const std::string& text
 );
 
-/// The same, but throws Error{usage, "ambiguous_guest"} if there is more than one.
+/// Whether both have the same words, in any order and case.
+[[nodiscard]] bool is_whole_name(std::string typed, std::string name);
+
+/// Like find_guests(), but prefers a whole name, and throws Error{usage, "ambiguous_guest"} if more
+/// than one guest remains.
 [[nodiscard]] NamesByKey find_one_guest(
     pg::Session& session, const bar::Rules& rules, const std::string& text
 );
