@@ -4,8 +4,6 @@
 #include <iostream>
 #include <memory>
 
-#include <unistd.h>
-
 #include <fmt/format.h>
 
 #include "central/cli/ingest/bars.hpp"
@@ -209,13 +207,8 @@ settle::Override override_of(
 }
 
 /// --card charges whoever held the card at the pour's time. If somebody else holds it today, the
-/// operator may mean that guest: a person is asked, and a script only gets a warning.
-void confirm_former_holder(
-    const Context& context,
-    pg::Session& session,
-    const settle::Preview& preview,
-    const Confirmation& confirmation
-) {
+/// operator may mean that guest.
+void warn_of_former_holder(pg::Session& session, const settle::Preview& preview) {
     if (preview.guest_id.empty()) {
         return;
     }
@@ -231,9 +224,6 @@ void confirm_former_holder(
         printer.guest_text(preview.guest_id),
         printer.guest_text(holder)
     );
-    if (::isatty(STDERR_FILENO) != 0) {
-        confirmation.require(context, [] { return ""; });
-    }
 }
 
 void resolve(Context& context, const QuarantineOptions& options) {
@@ -244,8 +234,13 @@ void resolve(Context& context, const QuarantineOptions& options) {
         return settle::preview_resolving(session, options.id, instead, word);
     };
     if (!instead.card_uid.empty() && instead.given.guest_id.empty()) {
-        confirm_former_holder(context, session, preview(), options);
+        warn_of_former_holder(session, preview());
     }
+    options.require(context, [&] {
+        auto effect = preview().result;
+        effect.pour_id.clear();
+        return QuarantinePrinter(session, word).result_text(effect, true);
+    });
     auto result = options.dry_run ? preview().result
                                   : settle::resolve_quarantined(session, options.id, instead, word);
     if (options.dry_run && result.outcome == "settled") {

@@ -7,11 +7,13 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/web/data/people.hpp"
 #include "common/command_line.hpp"
 #include "common/json_mapping.hpp"
+#include "common/log.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::page {
@@ -22,7 +24,7 @@ namespace tapline::cli {
 
 namespace {
 
-struct PeopleFlags {
+struct PeopleFlags : Confirmation {
     std::string name;
     std::string role = "see";
     std::string server_user;
@@ -96,6 +98,22 @@ void change_password(const Context& context, pg::Session& session, const PeopleF
 }
 
 void remove_person(const Context& context, pg::Session& session, const PeopleFlags& flags) {
+    const auto effect = [&] {
+        const auto accounts = page::list_accounts(session);
+        if (std::ranges::count(accounts, flags.name, &page::Account::name) == 0) {
+            return fmt::format("No account is spelled {}.\n", printable(flags.name));
+        }
+        return fmt::format(
+            "This would remove the account {}.{}\n",
+            flags.name,
+            accounts.size() == 1
+                ? " It is the last, so a page on the loopback address would need no login."
+                : ""
+        );
+    };
+    if (!flags.allows(context, effect)) {
+        return;
+    }
     page::remove_account(session, flags.name, revision::who());
     const char* open =
         page::has_accounts(session)
@@ -161,8 +179,9 @@ void add_people_verbs(Command& app, Context& context) {
     Command* role = add("role", "change the role of an account", change_role);
     Command* password =
         add("password", "set a new password and end the account's sessions", change_password);
-    for (Command* verb :
-         {adding, role, password, add("remove", "remove an account", remove_person)}) {
+    Command* removing = add("remove", "remove an account", remove_person);
+    flags->add_to(*removing);
+    for (Command* verb : {adding, role, password, removing}) {
         verb->add_option("name", flags->name, "the person's name or e-mail address")->required();
     }
     for (Command* verb : {adding, password}) {
