@@ -68,11 +68,22 @@ void keep_only_bar(page::DashboardData& data, const std::string& name) {
 std::string schema_summary(pg::Session& session, const std::string& directory) {
     static_cast<void>(servable_revisions(session));
     revision::LineageOptions files;
-    files.directory = revision::LineageSelection{"", directory}.root();
     files.both = true;
+    revision::LineageSet lineages;
+    std::string unknown;
+    try {
+        const std::string named =
+            directory.empty() ? project_directory(Revisions::postgres) : directory;
+        files.directory = revision::LineageSelection{"", named}.root();
+        lineages = revision::load_lineages(files);
+    } catch (const Error& error) {
+        // A mistake in the developer's files must not hide the state of the bar.
+        unknown = fmt::format("; pending revisions are unknown: {}", error.what());
+        files.directory.reset();
+        lineages = revision::load_lineages(files);
+    }
     std::vector<std::string> parts;
-    for (const auto& each :
-         revision::without_foreign_app(revision::load_lineages(files), session)) {
+    for (const auto& each : revision::without_foreign_app(std::move(lineages), session)) {
         auto heads = revision::Ledger(session).heads(each.name);
         const bool is_known = revision::heads_with_files(each.lineage, heads) == heads;
         const std::size_t pending = each.lineage.revisions().size() -
@@ -85,7 +96,7 @@ std::string schema_summary(pg::Session& session, const std::string& directory) {
             joined(heads) + (is_known && pending > 0 ? fmt::format(" ({} pending)", pending) : "")
         );
     }
-    return joined(parts);
+    return joined(parts) + unknown;
 }
 
 StatusReport read_status(
@@ -281,7 +292,9 @@ void add_status_command(Command& app, Context& context) {
         "problem."
     );
     add_bar_filter(command, options->bar);
-    add_dir_option(command, options->directory, Revisions::postgres);
+    add_dir_option(command, options->directory, Revisions::postgres)->fallback([] {
+        return std::string();
+    });
     command.add_flag("--all", options->all, "list every problem");
     command
         .add_option(
