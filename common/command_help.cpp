@@ -232,6 +232,13 @@ Error usage_error(const Command& command, const Lines& unused, const std::string
             similar.push_back(name);
         }
     }
+    if (has_item(similar, typed)) {
+        return {
+            ErrorKind::usage,
+            "usage",
+            typed + " stands before the command",
+            "put it behind. " + hint};
+    }
     return {ErrorKind::usage, "usage", "there is no option " + typed, suggestion(similar) + hint};
 }
 

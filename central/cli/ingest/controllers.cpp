@@ -93,7 +93,10 @@ std::vector<pki::Certificate> chain_of(const Context& context, const ControllerF
     trust::Paths paths{tls.certificate, tls.key, tls.ca, {}};
     if (!flags.tls_directory.empty() || tls.certificate.empty()) {
         const auto& named = flags.tls_directory.empty() ? tls.directory : flags.tls_directory;
-        paths = trust::paths_in(named.empty() ? default_tls_directory : named);
+        std::error_code missing;
+        const auto beside = context.beside_config("tls");
+        const std::string usual = exists(beside, missing) ? beside.string() : default_tls_directory;
+        paths = trust::paths_in(named.empty() ? usual : named);
     }
     auto chain = pki::Certificate::all_from_pem(trust::load(paths).server_chain);
     const auto address = trust::parse_address(flags.url);
@@ -116,13 +119,13 @@ void enroll(const Context& context, const ControllerFlags& flags) {
     const auto chain = chain_of(context, flags);
     const pki::Certificate& root = chain.back();
     const auto hosts = chain.front().names();
+    const std::string host = hosts.empty() ? "HOST" : hosts.front();
     const std::string& listen = context.settings().listen;
     pg::Session session(context.connect_options());
     const std::string command = fleet::agent_setup_command(
         session,
-        hosts.empty() || listen.empty()
-            ? "https://HOST:PORT"
-            : trust::https_url(hosts.front(), parse_listen(listen, true).port)
+        listen.empty() ? "https://" + host + ":PORT"
+                       : trust::https_url(host, parse_listen(listen, true).port)
     );
     const std::string note = new_bar_note(session, flags.bar);
     const auto made = fleet::invite(

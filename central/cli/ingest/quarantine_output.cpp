@@ -15,6 +15,7 @@
 #include "common/json_mapping.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
+#include "common/pour.hpp"
 #include "common/strings.hpp"
 #include "common/system/clock.hpp"
 #include "common/system/terminal.hpp"
@@ -199,19 +200,21 @@ std::string QuarantinePrinter::list_text(const std::vector<settle::QuarantineIte
         {{"ID", 8, TextTable::right, 2},
          {"CODE", 26},
          {"DEVICE", 16},
-         {"SEQ", 8, TextTable::right, 2},
+         {"ARRIVED", 12},
          {"ML", 6, TextTable::right},
          {"AMOUNT", 11, TextTable::right, 2},
          {"DETAIL"}}
     );
+    const std::int64_t now_ms = system_clock().now_utc().time_since_epoch().count();
     std::string text = table.header();
     for (const auto& item : items) {
         const auto charge = estimate(item.id);
+        const auto arrived_us = parse_timestamp_us(item.created_at);
         text += table.row(
             item.id,
             item.code,
             item.controller,
-            item.seq,
+            arrived_us ? age_text((now_ms - *arrived_us / 1'000) / 1'000) : "-",
             charge.volume_ml ? std::to_string(*charge.volume_ml) : "-",
             estimated_amount_text(charge).value_or("-"),
             printable(item.detail, 100)

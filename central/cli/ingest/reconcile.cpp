@@ -122,7 +122,8 @@ reconcile::ReportRequest to_request(const ReconcileOptions& options) {
 std::string read_past_price(const std::string& text) {
     char* end = nullptr;
     const double price = std::strtod(text.c_str(), &end);
-    const bool is_number = !text.empty() && *end == '\0' && price >= 0 && price < 1e8;
+    const bool is_number = !text.empty() && *end == '\0' && price >= 0 && price < 1e8 &&
+                           text.find_first_of("xX") == std::string::npos;
     return is_number ? text : settle::money_text(parse_cents(text));
 }
 

@@ -54,6 +54,9 @@ class DailyUse(BooksCase):
             for line, version in (("upgrade", "nick"), ("downgrade -1", "0001_m1_baseline"), ("upgrade", "nick")):
                 self.type(line)
                 self.assertEqual(self.one("SELECT version_num FROM alembic_version"), version)
+        os.rename("migrations", "moved")
+        self.assertRegex(self.type("status", code=1), r"(?s)1 of 1 online.*nick.*revisions\s+are\s+unknown")
+        os.rename("moved", "migrations")
         os.remove("tapline-project.toml")
         forgotten = self.type("upgrade", code=3)
         self.assertNotIn("stamp", forgotten)
@@ -100,12 +103,21 @@ class DailyUse(BooksCase):
         self.assertIn("Go ahead?", self.at_terminal(correction, "n", code=3))
         self.assertEqual(self.one("SELECT count(*) FROM tapline.correction"), 0)
         self.assertIn("Guest 0", self.type("pours list --guest 'a, guest 0' --from 'yesterday 21:30'"))
+        self.rows("UPDATE guests SET last_name = 'Guest 00' WHERE guest_id = %s", (self.guests[1],))
         self.assertIn(self.guests[0], self.type("reconcile --guest 'A, Guest 0'"))
+        self.type(f"{past_price.replace('9,50', '0x10')} 2.2.2026", code=2)
+        self.type("bars set 'Łódź Süd'")
+        self.type("bars set 'łódź  süd'")
+        self.assertEqual(self.rows("SELECT name FROM tapline.bar WHERE name <> ''"), [("Łódź Süd",)])
 
     def test_what_is_final_is_shown_first_and_needs_a_yes(self):
         device = self.one("SELECT name FROM tapline.controller")
         self.pour("0BADCA4D")
         self.drain()
+        resolve = f"quarantine resolve 1 --card {shlex.quote(self.cards[0])} --reason test"
+        self.assertIn("would charge", self.at_terminal(resolve, "n", code=3))
+        self.type("people add anna --by-proxy")
+        self.assertIn("It is the last", self.at_terminal("people remove anna", "n", code=3))
         self.rows("UPDATE guests SET balance = 0 WHERE guest_id = %s", (self.guests[1],))
         self.assertIn("never be reported", self.at_terminal("reconcile --accept-repair --reason test", "y"))
         self.assertIn(self.guests[1], self.at_terminal("erase --guest 'A, Guest 1' --reason test", code=3))
