@@ -53,7 +53,7 @@ class Quarantine(unittest.TestCase):
         self.hand_card_to(self.guests[0])
         self.hand_card_to(self.guests[1])
         self.pour(3)
-        self.assertRegex(self.central("quarantine", "list"), r"assignment_uncertain +bar-1 +1 +250 +112.50 ")
+        self.assertRegex(self.central("quarantine", "list"), r"assignment_uncertain +bar-1 +\d+ \w+ ago +250 +112.50 ")
         shown = self.stage.verb("quarantine", "show", "1")
         self.assertEqual([(each["number"], each["guest"], each["amount"]) for each in shown["candidates"]],
                          [(1, "Guest 0 A", "112.50"), (2, "Guest 1 A", "112.50")])

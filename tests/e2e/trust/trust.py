@@ -311,7 +311,7 @@ class Trust(unittest.TestCase):
         listing = ["quarantine", "list", "--limit", "2"]
         self.assertEqual([one["seq"] for one in stage.verb(*listing)["quarantine"]], [1, 2])
         text = must("tapline-central", listing, env={"DATABASE_URL": stage.database_url}).stdout
-        self.assertEqual([line.split()[3] for line in text.splitlines()[1:3]], ["5", "4"])
+        self.assertEqual([line.split()[0] for line in text.splitlines()[1:3]], ["5", "4"])
 
         def said():
             return run_command("tapline-agent", ["status", "--status-file", agent.status_file]).stdout
