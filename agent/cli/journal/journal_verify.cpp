@@ -66,15 +66,14 @@ void print_verified(const journal::VerifiedRevision& result) {
 int run_verify(const VerifyArguments& arguments) {
     const revision::Lineage chain = read_revision_directory(arguments.directory);
     const auto statements = writer_statements(arguments.writer_sql);
+    const std::string shipped_sql = revision::read_tap_statements(arguments.directory);
     std::optional<std::filesystem::path> file;
     if (!arguments.file.empty()) {
         file = arguments.file;
         // This refuses damage or a foreign -wal before SQLite opens the file itself.
         static_cast<void>(journal::current(*file));
     }
-    auto results = journal::verify_user_revisions(
-        chain.revisions(), file, statements, revision::read_tap_statements(arguments.directory)
-    );
+    auto results = journal::verify_user_revisions(chain.revisions(), file, statements, shipped_sql);
     const bool passed = results.empty() || !results.back().failure;
     auto list = nlohmann::json::array();
     for (journal::VerifiedRevision& result : results) {
