@@ -61,6 +61,19 @@ const char* journal_type(const std::string& type) {
     return types.at(type);
 }
 
+/// In lower case, without quotes, and without the optional word COLUMN.
+std::vector<std::string> statement_words(
+    const revision::Statement& statement, revision::Dialect dialect
+) {
+    std::vector<std::string> words;
+    for (const auto& token : revision::tokenize(statement.text, dialect)) {
+        if (!token.is_trivia() && !revision::is_word(token, "COLUMN")) {
+            words.push_back(lower_case(trimmed(token.text, "\"`[]")));
+        }
+    }
+    return words;
+}
+
 /// The statement that has added the column to the journals. It is "" if they have lost the column
 /// again, and nullopt if they never had it.
 std::optional<std::string> adding_statement(
@@ -69,12 +82,7 @@ std::optional<std::string> adding_statement(
     std::optional<std::string> found;
     for (const revision::Revision& file : journal.revisions()) {
         for (const revision::Statement& statement : file.upgrade.statements) {
-            std::vector<std::string> words;
-            for (const auto& token : revision::tokenize(statement.text, file.dialect)) {
-                if (!token.is_trivia() && !revision::is_word(token, "COLUMN")) {
-                    words.push_back(lower_case(trimmed(token.text, "\"`[]")));
-                }
-            }
+            const auto words = statement_words(statement, file.dialect);
             if (words.size() > 4 && words[0] == "alter" && words[2] == "pours" &&
                 words[4] == name) {
                 found = words[3] == "add" ? statement.text : "";
