@@ -104,6 +104,13 @@ TEST_CASE("Damage is found beside an unreadable table, which the salvage names",
     create_as_newer_sqlite(file, create_calibration);
     flip_bit(file, (map.rows.begin()->first - 1) * map.page_size + 3, 7);
     CHECK_FALSE(found_damage(file).empty());
+    // SQLite may list the damage, or fail at it.
+    std::vector<std::string> errors;
+    const std::string code = code_of_refusal([&] {
+        journal::Database database(file);
+        errors = journal::integrity_errors(database, journal::CheckDepth::quick);
+    });
+    CHECK((code == "damaged" || !errors.empty()));
     CHECK(salvage::salvage(file).left_behind == std::vector<std::string>{"table calibration"});
 }
 
