@@ -99,6 +99,27 @@ apt_get() {
         -o Acquire::Retries=3 "$@"
 }
 
+# private_apt <absolute directory> <argument...>: apt-get with that directory's sources.list and a state of its own.
+# apt checks the index against Debian's keys, and each download against the index.
+private_apt() {
+    local directory=$1
+    shift
+    mkdir -p "$directory"/{lists/partial,cache,empty}
+    cat >"$directory/apt.conf" <<END_OF_FILE
+Dir::Etc::SourceList "$directory/sources.list";
+Dir::Etc::SourceParts "$directory/empty";
+Dir::State::Lists "$directory/lists";
+Dir::Cache "$directory/cache";
+Acquire::Retries "3";
+Acquire::AllowInsecureRepositories "false";
+APT::Get::AllowUnauthenticated "false";
+APT::Default-Release "";
+// The machine's hooks would act on the machine's own state.
+#clear APT::Update;
+END_OF_FILE
+    apt-get -q -c "$directory/apt.conf" "$@"
+}
+
 # debian_sources <architecture>: lines for mmdebstrap, from this machine's own sources. Security updates are taken
 # for arm64 only: armel has none any more, and what is built against armhf isn't shipped.
 debian_sources() {
