@@ -192,6 +192,31 @@ TEST_CASE("History records the commit, and the bar can alter a table it updated"
     }
 }
 
+TEST_CASE("Resent rows bound the next ones after the agent's notes are lost", "[assignment]") {
+    AssignmentFixture f;
+    f.boots = {{"boot", 1, true, {}}};
+    f.deliver(1'000);
+    f.boots.clear();
+    f.sent = 0;
+    f.deliver(10);
+    CHECK(
+        f.bar.text("SELECT time_quality FROM tapline.receipt WHERE seq = 2") ==
+        std::string("bounded")
+    );
+    CHECK(f.bar.text("SELECT count(DISTINCT poured_at) FROM pours") == "1");
+}
+
+TEST_CASE("A released pour isn't dated by a clock that was never set", "[assignment]") {
+    AssignmentFixture f;
+    const std::int64_t agent_start_ms = AssignmentFixture::start_ms + 2'000'000;
+    f.boots = {
+        {"boot", 2, true, {}, {}, wire::ObservedRows{1, {}, agent_start_ms, agent_start_ms}}};
+    f.hand_card_on(100);
+    f.deliver(10);
+    CHECK(f.resolve(settle::candidates_of(f.session, 1).at(1).assignment()) == "settled");
+    CHECK(f.session.query("SELECT poured_at >= $1 FROM pours", f.at(2'000))[0].boolean(0));
+}
+
 TEST_CASE("An older agent's slow request is corrected by its faster one", "[assignment]") {
     AssignmentFixture f;
     f.boots = {{"boot", 1, false, {}}};

@@ -260,7 +260,7 @@ class BatchDater {
     }
 
     /// The bounds include margins, but reports shouldn't list a pour before the previous one.
-    static void estimate(Row& row, std::int64_t previous_us) {
+    void estimate(Row& row, std::int64_t previous_us) const {
         PourTime& time = row.time;
         time.poured_us = *time.latest_us;
         if (!time.recorded_us) {
@@ -272,12 +272,22 @@ class BatchDater {
             time.poured_us = std::clamp(likely_us, *time.earliest_us, *time.latest_us);
             time.corrected_us = time.poured_us;
         } else if (plausible(*time.recorded_us) && *time.recorded_us <= *time.latest_us) {
-            time.poured_us = *time.recorded_us;
             // Nothing else limits the age of a row from before adoption. An unset clock is behind.
             if (row.stamp.is_legacy) {
                 time.earliest_us = *time.recorded_us - clocks_differ_us;
             }
+            // A later row keeps its upper bound, which can't precede the adoption. Without the
+            // agent's notes that bound is only the batch's arrival, which says less than the row.
+            if (row.stamp.is_legacy || !has_agent_notes()) {
+                time.poured_us = *time.recorded_us;
+            }
         }
+    }
+
+    [[nodiscard]] bool has_agent_notes() const {
+        return clock_.boots != nullptr && std::ranges::any_of(*clock_.boots, [](const auto& boot) {
+                   return boot.observed.has_value();
+               });
     }
 
     const ClockView& clock_;

@@ -1,6 +1,7 @@
 #include "central/ingest/settle/times/batch_times.hpp"
 
 #include <algorithm>
+#include <iterator>
 
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/core/clock_offset.hpp"
@@ -65,21 +66,36 @@ std::vector<PourTime> narrow_batch_times(
 ) {
     const wire::Batch& sent = batch.batch;
     const auto fresh = batch.rows.begin() + static_cast<std::ptrdiff_t>(first);
-    if (sent.first_seq == 1 || std::all_of(fresh, batch.rows.end(), is_well_dated)) {
+    if (std::all_of(fresh, batch.rows.end(), is_well_dated)) {
+        return {};
+    }
+    // After a power cut, an agent resends rows whose receipts know more than its own notes do.
+    const Seq first_seq = batch.stamps[first].seq;
+    if (first_seq == 1) {
         return {};
     }
     const bar::Rules* rules = chosen != nullptr ? chosen->rules : bar::choose_rules(session).rules;
     const pg::Result found =
         rules->has_charge_records
             ? session.exec(
-                  find_earlier_interval, sent.journal_id, sent.epoch, sent.first_seq, flag_legacy
+                  find_earlier_interval, sent.journal_id, sent.epoch, first_seq, flag_legacy
               )
-            : session.exec(find_earlier_time, sent.journal_id, sent.epoch, sent.first_seq);
+            : session.exec(find_earlier_time, sent.journal_id, sent.epoch, first_seq);
     if (found.empty()) {
         return {};
     }
     const EarlierPour earlier = decode_earlier_pour(found[0]);
-    return pour_times(batch.stamps, {&sent.boots, &sent.clock, batch.received_us, &earlier});
+    const std::vector<RowStamp> stamps(
+        batch.stamps.begin() + static_cast<std::ptrdiff_t>(first), batch.stamps.end()
+    );
+    const auto narrowed =
+        pour_times(stamps, {&sent.boots, &sent.clock, batch.received_us, &earlier});
+    std::vector<PourTime> times;
+    std::transform(batch.rows.begin(), fresh, std::back_inserter(times), [](const auto& row) {
+        return row.time;
+    });
+    times.insert(times.end(), narrowed.begin(), narrowed.end());
+    return times;
 }
 
 }  // namespace tapline::settle

@@ -319,6 +319,19 @@ TEST_CASE("A row from before adoption is no older than its own time") {
     CHECK(View{}.of(pour).earliest_us == start(now_us - hour_us) - 5 * s);
 }
 
+TEST_CASE("A row from between the adoption and the agent's start doesn't keep an unset clock") {
+    const std::int64_t behind_ms = 597 * 24 * hour_ms;
+    const std::int64_t clock_ms = now_us / 1'000 - behind_ms;
+    View view{{{"b2", 2, false, {}}}, {clock_ms, "b2"}};
+    view.boots[0].exchange = wire::ClockExchange{behind_ms, 0, clock_ms};
+    view.boots[0].observed = wire::ObservedRows{1, {}, clock_ms - 5'000, clock_ms};
+    auto pour = recorded(1, clock_ms * 1'000 - 10 * s);
+    CHECK(view.of(pour).quality == TimeQuality::unknown);
+    CHECK(view.of(pour).poured_us == now_us - 5 * s + 100'500);
+    pour.legacy_status = "new";
+    CHECK(view.of(pour).poured_us == start(*pour.recorded_us));
+}
+
 TEST_CASE("no correction leads to after the arrival of the batch") {
     const View view{{{"b2", 1, true, {{5, 24 * hour_ms}}}}};
     const auto time = view.of(recorded(5, now_us - 60 * s));
