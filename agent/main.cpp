@@ -11,6 +11,7 @@
 
 #include "agent/cli/diagnostics/bundle_verb.hpp"
 #include "agent/cli/diagnostics/doctor_verb.hpp"
+#include "agent/cli/diagnostics/history_verb.hpp"
 #include "agent/cli/diagnostics/record_verb.hpp"
 #include "agent/cli/diagnostics/status_verb.hpp"
 #include "agent/cli/endpoint_command.hpp"
@@ -42,6 +43,7 @@ int main(int argc, char** argv) {
     tapline::cli::add_endpoint_command(app, exit_code);
     tapline::cli::add_status_verb(app, exit_code);
     tapline::cli::add_doctor_verb(app, exit_code);
+    tapline::cli::add_history_verb(app, exit_code);
     tapline::cli::add_report_verb(app, exit_code);
     tapline::cli::add_bundle_verb(app, exit_code);
     tapline::cli::add_record_verb(app, exit_code);

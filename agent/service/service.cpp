@@ -28,6 +28,14 @@ constexpr int exit_for_restart = 5;
 constexpr std::chrono::milliseconds first_look_may_take = 60s;
 constexpr std::chrono::milliseconds look_pause = 20ms;
 
+void log_failure(const std::exception_ptr& failure) {
+    try {
+        std::rethrow_exception(failure);
+    } catch (const std::exception& error) {
+        spdlog::error("the agent is exiting: {}", error.what());
+    }
+}
+
 }  // namespace
 
 Service::Service(SettingsLoader loader, const LoadedSettings& first, const Environment& environment)
@@ -42,7 +50,8 @@ Service::Service(SettingsLoader loader, const LoadedSettings& first, const Envir
       watchdog_timer_(io_),
       shutdown_timer_(io_),
       settled_timer_(io_),
-      ready_timer_(io_) {
+      ready_timer_(io_),
+      history_(settings_.state_dir, clock_, raising_) {
     Access access = find_access(settings_, clock_);
     if (access.fault && !loader_.keeps_running()) {
         throw Error(*access.fault);
@@ -66,12 +75,17 @@ void Service::pause_in_a_storm() {
     settled_timer_.async_wait([this](const boost::system::error_code& cancelled) {
         if (!cancelled) {
             starts_.mark_stable();
+            history_.start_writing();
             first_pause_ = {};
         }
     });
 }
 
 int Service::run() {
+    // The first start of a restart loop is recorded with its warning. The others spare the card.
+    if (starts_.in_a_row() <= free_starts + 1) {
+        history_.start_writing();
+    }
     auto storage_work = asio::make_work_guard(storage_);
     std::thread storage([this] { storage_.run(); });
     watch_.start();
@@ -96,6 +110,7 @@ int Service::run() {
     storage.join();
     raising_.join();
     write_status();
+    history_.finish(!failure_);
     if (failure_) {
         std::rethrow_exception(failure_);
     }
@@ -213,6 +228,7 @@ void Service::ended(const std::exception_ptr& failure) {
     if (failure) {
         // Not one of ours: everything that can be expected is handled in the syncer's round.
         failure_ = failure;
+        log_failure(failure);
         io_.stop();
         return;
     }

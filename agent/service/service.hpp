@@ -13,6 +13,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/thread_pool.hpp>
 
+#include "agent/service/history_file.hpp"
 #include "agent/service/last_resort.hpp"
 #include "agent/service/recent_starts.hpp"
 #include "agent/service/run.hpp"
@@ -102,6 +103,7 @@ class Service {
     // Apart from the storage thread, which other journals and the watchdog wait for; joined before
     // what its jobs use is destroyed.
     boost::asio::thread_pool raising_{1};
+    HistoryRecorder history_;
     int generation_ = 1;  ///< grows when everything has to start anew by other settings
     std::chrono::milliseconds first_pause_{};
     bool reloading_ = false;

@@ -69,6 +69,9 @@ std::vector<Part> parts_of(
         asked.insert(asked.end(), {"--journal", journal});
     }
     parts.push_back(maker.verb("status.json", asked, verb_limit));
+    parts.push_back(maker.verb(
+        "history.json", {"history", "--json", "--state-dir", settings.state_dir}, verb_limit
+    ));
     parts.push_back(maker.program(
         "agent.log",
         {"/usr/bin/journalctl",

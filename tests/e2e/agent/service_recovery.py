@@ -66,6 +66,10 @@ class Recovery(unittest.TestCase):
         self.config.write_text(self.good)
         self.assert_recovers()
         self.assertEqual(os.stat(self.state / "last-good.toml").st_mtime_ns, saved)
+        events = json.loads(self.command("history", "--json")[1])["events"]
+        self.assertEqual([event["kind"] for event in events if event["kind"] not in ("warning", "error")],
+                         ["start", "start_after_crash", "stop"])
+        self.assertRegex(self.command("history")[1], r"(warning|error): .*agent\.toml:1")
 
     @only_long(SHORT)
     def test_a_device_that_never_had_valid_settings_or_an_identity_catches_up(self) -> None:

@@ -1,0 +1,52 @@
+// Keeps the agent's History in its state directory, and feeds it from the log.
+#pragma once
+
+#include <filesystem>
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include <boost/asio/thread_pool.hpp>
+
+#include "agent/service/history.hpp"
+
+namespace tapline::service {
+
+/// An agent that has never run has an empty history. Throws Error{storage, "read_history"}.
+[[nodiscard]] History read_history(const std::filesystem::path& state_dir);
+
+/// Records this start, and then the log's warnings and errors for as long as it exists. Create and
+/// destroy it while no other thread logs. A file that can't be written is no reason to stop.
+class HistoryRecorder {
+  public:
+    /// `writer` waits for the card, so that no other thread has to.
+    HistoryRecorder(
+        std::filesystem::path state_dir, Clock& clock, boost::asio::thread_pool& writer
+    );
+    ~HistoryRecorder();
+    HistoryRecorder(const HistoryRecorder&) = delete;
+    HistoryRecorder& operator=(const HistoryRecorder&) = delete;
+
+    /// Until this call, events are only collected.
+    void start_writing();
+    /// Call it after `writer` has been joined.
+    void finish(bool stopped_cleanly);
+
+  private:
+    class Sink;
+
+    void add_problem(const char* kind, std::string text);
+    void schedule_write();
+    void write();
+
+    std::filesystem::path state_dir_;
+    Clock& clock_;
+    boost::asio::thread_pool& writer_;
+    std::shared_ptr<Sink> sink_;
+    std::mutex mutex_;  ///< guards the members below
+    History history_;
+    bool writing_ = false;
+    bool write_scheduled_ = false;
+};
+
+}  // namespace tapline::service
