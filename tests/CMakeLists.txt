@@ -126,7 +126,7 @@ if(TAPLINE_CENTRAL)
     endforeach()
     # These run programs and scripts, and are there once: not in the second tree.
     if(NOT TAPLINE_TEST_SET STREQUAL sanitized)
-        foreach(folder IN ITEMS e2e packages tidy)
+        foreach(folder IN ITEMS e2e packages pi tidy)
             add_subdirectory(${folder})
         endforeach()
     endif()

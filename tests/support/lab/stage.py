@@ -26,7 +26,8 @@ class Stage:
 
     GATEWAY_ROLE = "tapline_gateway"
 
-    def __init__(self, *, central_url=None, tls=False, central_toml="", network=None, kept=None, **bar_options):
+    def __init__(self, *, central_url=None, tls=False, central_toml="", network=None, kept=None, host_name="localhost",
+                 **bar_options):
         """kept: a directory of keep_in(). This bar is that one, with its guests, journals and pours."""
         self.kept = kept
         if kept:
@@ -41,6 +42,7 @@ class Stage:
         self.central_url = central_url
         self.directory = work_directory()
         self.tls = self.path("tls") if tls else None
+        self.host_name = host_name
         self.central_toml = central_toml
         self.network = network
         self.before_agent = network.at(network.device) if network else []
@@ -81,7 +83,7 @@ class Stage:
             with open(config, "w", encoding="utf-8") as file:
                 file.write(self.central_toml)
             if self.tls:
-                names = ["--name", "127.0.0.1", "--name", "localhost"]
+                names = ["--name", "127.0.0.1", "--name", self.host_name]
                 names += ["--name", self.network.central_address] if self.network else []
                 must("tapline-central", ["tls", "init", *names, "--dir", self.tls])
             self.central = Central(self.directory, url, tls=self.tls, config=config, network=self.network)
