@@ -101,7 +101,7 @@ int Service::run() {
     spdlog::info(
         "serving {} as {} to {}",
         counted(served_.size(), "journal"),
-        settings_.name,
+        trust_ ? trust_->renewer.identity().name : settings_.name,
         offline_ ? "nobody yet" : settings_.central
     );
     io_.run();
