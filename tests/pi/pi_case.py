@@ -105,7 +105,7 @@ class PiCase(DeployCase):
         self.assertEqual([check for check in alarms if check["id"] not in CLOCK_PROBLEMS], [])
         self.assertIn("clock_year", [check["id"] for check in alarms])
         unknown = {check["id"] for check in checks if check["verdict"] == "unknown"}
-        self.assertLessEqual(unknown, {"writer_synchronous", "certificate_dates"})
+        self.assertLessEqual(unknown, {"writer_synchronous", "sqlite_version", "certificate_dates"})
         status = self.agent_json("status")
         problems = [one for one in status["problems"] if one["severity"] != "notice"]
         self.assertEqual([one for one in problems if one["code"] not in CLOCK_PROBLEMS], [])

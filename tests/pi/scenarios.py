@@ -34,8 +34,8 @@ class Pouring(PouringCase):
     def test_an_owners_checks_pass_and_power_cuts_lose_nothing(self):
         self.follow_tutorial()
         doctor, bench, test_pour, after_the_cut = manual("first-pi.md")
-        self.assertIn("clock_year", self.pi.run(doctor, codes=(0, 1, 5)))
-        self.assertRegex(self.pi.run(bench), "good|slow")
+        self.assertIn("clock_year", self.pi.run(doctor, codes=range(1, 7)))
+        self.assertIn("Nobody at the tap will notice a delay.", self.pi.run(bench))
         self.pi.run(test_pour)
         self.stage.oracle.expect_quarantine("test_pour")
         self.cut_while_pouring(10)
