@@ -276,17 +276,17 @@ class BatchDater {
             if (row.stamp.is_legacy) {
                 time.earliest_us = *time.recorded_us - clocks_differ_us;
             }
-            // A later row keeps its upper bound, which can't precede the adoption. Without the
-            // agent's notes that bound is only the batch's arrival, which says less than the row.
-            if (row.stamp.is_legacy || !has_agent_notes()) {
+            // A later row keeps its upper bound, which can't precede the adoption. Without a dated
+            // boot that bound is only the batch's arrival, which says less than the row.
+            if (row.stamp.is_legacy || !has_dated_boot()) {
                 time.poured_us = *time.recorded_us;
             }
         }
     }
 
-    [[nodiscard]] bool has_agent_notes() const {
+    [[nodiscard]] bool has_dated_boot() const {
         return clock_.boots != nullptr && std::ranges::any_of(*clock_.boots, [](const auto& boot) {
-                   return boot.observed.has_value();
+                   return boot.observed && (boot.exchange || boot.synchronized);
                });
     }
 

@@ -39,10 +39,9 @@ PourTime time_for(const WaitingRow& item, const std::variant<CleanPour, Rejectio
     PourTime time = pour_time(*clean, view);
     time.earliest_us = item.time.earliest_us;
     time.latest_us = item.time.latest_us;
-    // The row's own time may precede the adoption, so a known upper bound is the better estimate.
-    const std::int64_t latest_us = time.latest_us.value_or(item.received_us);
-    if (item.time.recorded_us && !clean->legacy_status && latest_us < item.received_us) {
-        time.poured_us = latest_us;
+    // Such a time may precede the adoption, which the upper bound never does.
+    if (item.predates_first_contact && !clean->legacy_status) {
+        time.poured_us = time.latest_us.value_or(item.received_us);
     }
     return time;
 }

@@ -23,6 +23,8 @@ struct WaitingRow {
     std::string code;
     PourTime time;
     std::int64_t received_us = 0;
+    /// By its recorded time, it is older than central's first contact with its journal.
+    bool predates_first_contact = false;
 };
 
 /// Returns nullopt if the pour doesn't wait. Takes no lock.

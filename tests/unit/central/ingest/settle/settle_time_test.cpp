@@ -328,7 +328,13 @@ TEST_CASE("A row from between the adoption and the agent's start doesn't keep an
     auto pour = recorded(1, clock_ms * 1'000 - 10 * s);
     CHECK(view.of(pour).quality == TimeQuality::unknown);
     CHECK(view.of(pour).poured_us == now_us - 5 * s + 100'500);
-    pour.legacy_status = "new";
+    SECTION("but a row from before the adoption does") {
+        pour.legacy_status = "new";
+    }
+    SECTION("but that of a device that never learnt the time does") {
+        view.boots[0].exchange.reset();
+        view.sample = {};
+    }
     CHECK(view.of(pour).poured_us == start(*pour.recorded_us));
 }
 
