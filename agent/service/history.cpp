@@ -11,10 +11,16 @@ namespace {
 
 constexpr int history_format = 1;
 
-/// A repeated message differs only in its counts and delays.
-std::string without_digits(std::string text) {
-    std::erase_if(text, [](char c) { return c >= '0' && c <= '9'; });
-    return text;
+/// A repeated message differs only in its counts and delays. Digits inside a name stay.
+std::string without_numbers(const std::string& text) {
+    std::string rest;
+    for (const char c : text) {
+        const bool starts_word = rest.empty() || rest.back() == ' ' || rest.back() == '(';
+        if (!starts_word || c < '0' || c > '9') {
+            rest += c;
+        }
+    }
+    return rest;
 }
 
 }  // namespace
@@ -65,7 +71,7 @@ bool History::add_problem(HistoryEvent problem, MonoTime now) {
     std::erase_if(last_seen_, [now](const auto& seen) {
         return now - seen.second >= repeat_window;
     });
-    const std::string key = without_digits(problem.text);
+    const std::string key = without_numbers(problem.text);
     if (const auto known = last_seen_.find(key); known != last_seen_.end()) {
         known->second = now;
         return false;

@@ -34,6 +34,7 @@ History read_history(const std::filesystem::path& state_dir) {
         return {};
     }
     const auto text = file ? read_up_to(file.get(), default_max_file_bytes) : std::nullopt;
+    const bool denied = !text && errno == EACCES;
     const char* cause = text ? "it is damaged, or from a later version" : std::strerror(errno);
     auto history = text ? History::decode(*text) : std::nullopt;
     if (!history) {
@@ -41,7 +42,7 @@ History read_history(const std::filesystem::path& state_dir) {
             ErrorKind::storage,
             "read_history",
             fmt::format("can't read {}: {}", path.string(), cause),
-            text ? "the agent replaces it at its next start" : "run this as root"
+            denied ? "run this as root" : "remove it; the agent begins a new one"
         );
     }
     return std::move(*history);
@@ -67,13 +68,8 @@ class HistoryRecorder::Sink final : public spdlog::sinks::base_sink<spdlog::deta
     HistoryRecorder& recorder_;
 };
 
-HistoryRecorder::HistoryRecorder(
-    std::filesystem::path state_dir, Clock& clock, boost::asio::thread_pool& writer
-)
-    : state_dir_(std::move(state_dir)),
-      clock_(clock),
-      writer_(writer),
-      sink_(std::make_shared<Sink>(*this)) {
+HistoryRecorder::HistoryRecorder(std::filesystem::path state_dir, Clock& clock)
+    : state_dir_(std::move(state_dir)), clock_(clock), sink_(std::make_shared<Sink>(*this)) {
     try {
         history_ = read_history(state_dir_);
     } catch (const Error& failure) {
@@ -95,6 +91,7 @@ void HistoryRecorder::start_writing() {
 }
 
 void HistoryRecorder::finish(bool stopped_cleanly) {
+    writer_.join();
     if (stopped_cleanly) {
         history_.add_stop(clock_.now_utc());
     }

@@ -19,17 +19,14 @@ namespace tapline::service {
 /// destroy it while no other thread logs. A file that can't be written is no reason to stop.
 class HistoryRecorder {
   public:
-    /// `writer` waits for the card, so that no other thread has to.
-    HistoryRecorder(
-        std::filesystem::path state_dir, Clock& clock, boost::asio::thread_pool& writer
-    );
+    HistoryRecorder(std::filesystem::path state_dir, Clock& clock);
     ~HistoryRecorder();
     HistoryRecorder(const HistoryRecorder&) = delete;
     HistoryRecorder& operator=(const HistoryRecorder&) = delete;
 
     /// Until this call, events are only collected.
     void start_writing();
-    /// Call it after `writer` has been joined.
+    /// Waits for the last write. No other thread may log any more.
     void finish(bool stopped_cleanly);
 
   private:
@@ -41,12 +38,13 @@ class HistoryRecorder {
 
     std::filesystem::path state_dir_;
     Clock& clock_;
-    boost::asio::thread_pool& writer_;
     std::shared_ptr<Sink> sink_;
     std::mutex mutex_;  ///< guards the members below
     History history_;
     bool writing_ = false;
     bool write_scheduled_ = false;
+    /// Nobody waits for this thread, and it doesn't wait for a migration or a salvage.
+    boost::asio::thread_pool writer_{1};
 };
 
 }  // namespace tapline::service

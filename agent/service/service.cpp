@@ -51,7 +51,7 @@ Service::Service(SettingsLoader loader, const LoadedSettings& first, const Envir
       shutdown_timer_(io_),
       settled_timer_(io_),
       ready_timer_(io_),
-      history_(settings_.state_dir, clock_, raising_) {
+      history_(settings_.state_dir, clock_) {
     Access access = find_access(settings_, clock_);
     if (access.fault && !loader_.keeps_running()) {
         throw Error(*access.fault);

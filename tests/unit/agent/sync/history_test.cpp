@@ -45,6 +45,12 @@ TEST_CASE("A lasting problem is recorded once, and again after it has paused", "
     CHECK(history.add_problem(warning("no answer; next try in 1 s"), now + History::repeat_window));
 }
 
+TEST_CASE("The same problem of two journals is recorded for each", "[history]") {
+    History history;
+    CHECK(history.add_problem(warning("tap1.db is missing"), {}));
+    CHECK(history.add_problem(warning("tap2.db is missing"), {}));
+}
+
 TEST_CASE("A flood of problems is bounded in writes and in size", "[history]") {
     History history;
     std::string text;
