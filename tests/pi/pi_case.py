@@ -60,7 +60,7 @@ class PiCase(DeployCase):
         self.pi.run(set_up, stdin=self.stage.token(name, 1))
         self.pour(1)
         self.wait_until_sent()
-        self.assertRegex(self.shell(on_the_server.removeprefix("sudo ")), r"\d+ rows?, [\d,]+ ml")
+        self.assertRegex(self.shell(on_the_server.removeprefix("sudo ")), r"\b[1-9]\d* rows?, [1-9][\d,]* ml")
 
     def wait_until_booted(self):
         self.pi.run("until [ -e /run/beer-tap/display-runtime.json ] && grep -q usb0 /proc/net/route; do sleep 1; done")

@@ -34,7 +34,7 @@ class Pouring(PouringCase):
     def test_an_owners_checks_pass_and_power_cuts_lose_nothing(self):
         self.follow_tutorial()
         doctor, bench, test_pour, after_the_cut = manual("first-pi.md")
-        self.assertIn("clock_year", self.pi.run(doctor, codes=range(1, 7)))
+        self.assertRegex(self.pi.run(doctor, codes=range(1, 7)), "fail.* clock_year")
         self.assertIn("Nobody at the tap will notice a delay.", self.pi.run(bench))
         self.pi.run(test_pour)
         self.stage.oracle.expect_quarantine("test_pour")
@@ -65,6 +65,7 @@ class Changes(PiCase):
         for number in range(len(self.COLUMNS)):
             self.pi.wait_for_log("revision order: running", start)
             self.cut_power(within_s=number)
+            self.assertNotIn("revision order: applied", self.pi.log(), "the cut came too late")
             start = len(self.pi.log())
             self.pi.power_on()
             self.open_bar()
