@@ -221,7 +221,7 @@ asio::awaitable<void> SimulatedController::run(int port, std::chrono::seconds re
     sync::HttpsTransport transport(sync::parse_central_url(trust_.address), {}, trust);
     sync::Client client(transport, name_, simulated_version);
     const UtcTime first_try = replay_outage(return_spread);
-    fleet_.first_try_s.push_back(seconds_after_outage(first_try));
+    fleet_.first_try_s.push_back(seconds_after_outage(std::max(first_try, clock_.now_utc())));
     milliseconds pause = first_try - clock_.now_utc();
     while (!fleet_.measured || acked_ < std::ssize(poured_at_)) {
         if (pause.count() > 0) {

@@ -7,6 +7,7 @@
 
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -23,6 +24,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 constexpr int spare_connections = 500;
+constexpr std::size_t starts_per_turn = 16;
 
 class OutageRun {
   public:
@@ -98,11 +100,18 @@ class OutageRun {
         for (int i = 0; i < options_.centrals; ++i) {
             centrals_.emplace_back(lab_, database_.url(), tls_, settings);
         }
-        for (SimulatedController& controller : controllers_) {
-            const int port = centrals_[running_++ % centrals_.size()].port();
+        running_ = controllers_.size();
+        start_controllers(0, return_spread);
+    }
+
+    /// Each turn of the event loop starts a few. If one turn started all, this thread would keep
+    /// their connections silent for longer than central waits, which no real fleet does.
+    void start_controllers(std::size_t first, std::chrono::seconds return_spread) {
+        const std::size_t end = std::min(first + starts_per_turn, controllers_.size());
+        for (std::size_t i = first; i < end; ++i) {
             boost::asio::co_spawn(
                 io_,
-                controller.run(port, return_spread),
+                controllers_[i].run(centrals_[i % centrals_.size()].port(), return_spread),
                 [this](std::exception_ptr failure) {
                     --running_;
                     if (failure) {
@@ -110,6 +119,11 @@ class OutageRun {
                     }
                 }
             );
+        }
+        if (end < controllers_.size()) {
+            boost::asio::post(io_, [this, end, return_spread] {
+                start_controllers(end, return_spread);
+            });
         }
     }
 
