@@ -32,18 +32,39 @@ Reservation Grouping::reserved() {
 }
 
 Jobs Grouping::take(std::deque<JobPtr>& queue) {
+    Jobs taken;
+    if (!took_only_live_ && is_backlog(queue)) {
+        taken = take_up_to(queue, 0);
+    }
+    took_only_live_ = !taken.empty();
+    if (taken.empty()) {
+        const bool stay_small = small_groups_left_ > 0;
+        taken =
+            take_up_to(queue, stay_small ? std::min(max_rows_, max_rows_beside_live) : max_rows_);
+        small_groups_left_ -= stay_small && !taken.empty() ? 1 : 0;
+    }
+    const auto is_live = [](const JobPtr& job) {
+        return job->batch.rows.size() <= live_batch_rows;
+    };
+    if (std::ranges::any_of(taken, is_live)) {
+        small_groups_left_ = small_groups_after_live;
+    }
+    return taken;
+}
+
+Jobs Grouping::take_up_to(std::deque<JobPtr>& queue, std::int64_t max_rows) {
     Reservation blocked = reserved();
     const auto is_blocked = [&blocked](std::int64_t tap) { return blocked.taps.contains(tap); };
     const auto own = std::make_shared<Reservation>();
     Jobs taken;
     std::int64_t rows = 0;
-    bool is_full = false;
+    bool is_full = max_rows == 0;
     for (JobPtr& job : queue) {
         const Prepared& batch = job->batch;
         if (!blocked.journals.insert(batch.batch.journal_id).second) {
             continue;
         }
-        is_full = is_full || (!taken.empty() && rows + std::ssize(batch.rows) > max_rows_);
+        is_full = is_full || (!taken.empty() && rows + std::ssize(batch.rows) > max_rows);
         if (is_full && batch.rows.size() > live_batch_rows) {
             continue;
         }

@@ -51,6 +51,23 @@ TEST_CASE("Grouping: a live pour overtakes backlogs, but not its own journal") {
     CHECK(queue.empty());
 }
 
+TEST_CASE("Grouping: in a backlog, live pours get every second group and keep the others small") {
+    auto queue = queue_of({{"a", 1, 500}, {"b", 2, 500}, {"c", 3, 500}, {"x", 4, 1}});
+    const auto append = [&queue](std::deque<JobPtr> more) {
+        std::ranges::move(more, std::back_inserter(queue));
+    };
+    Grouping grouping(4'000);
+    CHECK(journals_in(grouping.take(queue)) == "x");
+    append(queue_of({{"y", 5, 1}}));
+    CHECK(journals_in(grouping.take(queue)) == "aby");
+    for (int group = 0; group < Grouping::small_groups_after_live; ++group) {
+        queue = queue_of({{"a", 1, 500}, {"b", 2, 500}, {"c", 3, 500}});
+        CHECK(journals_in(grouping.take(queue)) == "ab");
+    }
+    append(queue_of({{"a", 1, 500}, {"b", 2, 500}}));
+    CHECK(journals_in(grouping.take(queue)) == "cab");
+}
+
 TEST_CASE("Grouping: a journal or tap is in one running group at a time") {
     auto queue = queue_of({{"a", 1, 10}, {"a", 2, 5}, {"b", 1, 5}, {"c", 3, 5}});
     Grouping grouping(10);
