@@ -27,7 +27,7 @@ struct ServerLimits {
     std::size_t max_requests = 256;
     std::size_t max_stranger_requests = 32;
 
-    std::chrono::milliseconds handshake_deadline{10'000};  ///< from accept, waiting included
+    std::chrono::milliseconds handshake_deadline{10'000};  ///< the queue may take twice as long
     std::chrono::milliseconds read_deadline{10'000};       ///< of a request, from its first byte
     std::chrono::milliseconds write_deadline{10'000};      ///< of a whole answer
     std::chrono::milliseconds idle_timeout{90'000};        ///< longer than an agent's heartbeat

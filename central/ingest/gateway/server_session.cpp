@@ -37,6 +37,9 @@ constexpr std::size_t scratch_bytes = std::size_t{16} * 1024;
 constexpr int max_stall_factor = 3;
 constexpr std::chrono::milliseconds max_deadline_extension = 10min;
 
+/// With the default deadline, the queue and the handshake together fit into an agent's 30 s.
+constexpr int handshake_queue_factor = 2;
+
 /// One more while it lives.
 class Counted {
   public:
@@ -127,18 +130,21 @@ asio::awaitable<bool> Server::Impl::shake_hands(Place session) {
     if (session->stream.tls() == nullptr) {
         co_return true;
     }
-    const auto until = std::chrono::steady_clock::now() + options_.handshake_deadline;
-    session->stream.expires_at(until);
+    const auto accepted = std::chrono::steady_clock::now();
+    session->stream.expires_at(accepted + options_.handshake_deadline);
     const bool heard = co_await hear_hello(session);
     if (!heard) {
         co_return false;
     }
-    const bool entered = co_await handshakes_.enter(until);
+    const bool entered =
+        co_await handshakes_.enter(accepted + handshake_queue_factor * options_.handshake_deadline);
     if (!entered) {
         tally_.count(Refusal::handshakes);
         co_return false;
     }
     const Inside inside(handshakes_);
+    // The wait wasn't the client's fault, and a handshake that is cut short has cost just as much.
+    session->stream.expires_after(options_.handshake_deadline);
     auto foreign = std::make_shared<bool>(false);
     auto judge = [foreign](bool good, asio::ssl::verify_context& chain) {
         return look_at(good, chain, *foreign);

@@ -243,6 +243,25 @@ TEST_CASE("Limits: who waits for a handshake is gone when its time is over") {
     CHECK(gateway.tally().handshakes == 0);
 }
 
+TEST_CASE("Limits: the wait for a handshake doesn't count against its deadline") {
+    const Fleet fleet;
+    auto options = with_tls(fleet);
+    options.max_handshakes = 1;
+    options.handshake_deadline = 1s;
+    Gateway gateway(options);
+    const auto began = std::chrono::steady_clock::now();
+    std::list<RawClient> stuck;
+    for (int i = 0; i < 2; ++i) {
+        stuck.emplace_back(gateway.server.port()).say(std::string("\x16\x03\x01\x02\x00\x01", 6));
+    }
+    const auto gone = [&] {
+        const auto tally = gateway.tally();
+        return of(tally, Refusal::handshakes) + of(tally, HandshakeFault::too_slow);
+    };
+    REQUIRE(within(20s, [&] { return gone() == 2; }));
+    CHECK(std::chrono::steady_clock::now() - began >= 2 * options.handshake_deadline);
+}
+
 TEST_CASE("Limits: plain HTTP at the TLS port costs no handshake") {
     const Fleet fleet;
     Gateway gateway(with_tls(fleet));
