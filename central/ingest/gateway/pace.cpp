@@ -14,7 +14,9 @@ std::chrono::seconds whole_seconds(milliseconds wait) {
 
 }  // namespace
 
-std::optional<std::chrono::seconds> Pace::ask(const std::string& journal, MonoTime now) {
+std::optional<std::chrono::seconds> Pace::ask(
+    const std::string& journal, MonoTime now, bool has_room
+) {
     if (rules_.per_second <= 0) {
         return std::nullopt;
     }
@@ -24,8 +26,12 @@ std::optional<std::chrono::seconds> Pace::ask(const std::string& journal, MonoTi
         if (!entry.inside && entry.turn > now) {
             return whole_seconds(entry.turn - now);  // too early: the promise stands
         }
-        remember(journal, {.inside = true, .until = now + rules_.session, .turn = {}, .place = {}});
-        return std::nullopt;
+        if (entry.inside || has_room) {
+            remember(
+                journal, {.inside = true, .until = now + rules_.session, .turn = {}, .place = {}}
+            );
+            return std::nullopt;
+        }
     }
     // Turns that nobody took are not kept for later.
     next_free_ = std::max(next_free_, std::chrono::time_point_cast<Tick>(now));
@@ -34,7 +40,7 @@ std::optional<std::chrono::seconds> Pace::ask(const std::string& journal, MonoTi
         return whole_seconds(rules_.farthest);
     }
     next_free_ += Tick(1'000'000 / rules_.per_second);
-    if (wait <= rules_.burst) {
+    if (wait <= rules_.burst && has_room) {
         remember(journal, {.inside = true, .until = now + rules_.session, .turn = {}, .place = {}});
         return std::nullopt;
     }

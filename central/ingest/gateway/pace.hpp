@@ -2,7 +2,7 @@
 //
 // A journal that has not been heard of for a while takes a turn; a second has `per_second` of them.
 // When the turns of this moment are taken, the next free one is promised to it and it is told when
-// to come; so whoever is turned away once is let in the second time.
+// to come; so whoever is turned away once is let in the second time, if settling has room.
 #pragma once
 
 #include <chrono>
@@ -33,8 +33,11 @@ class Pace {
   public:
     explicit Pace(PaceRules rules) : rules_(rules) {}
 
-    /// nullopt: let in. Else how long to stay away; at least a second.
-    [[nodiscard]] std::optional<std::chrono::seconds> ask(const std::string& journal, MonoTime now);
+    /// nullopt: let in. Else how long to stay away; at least a second. Without room, a journal
+    /// that isn't in yet gets another turn, so the waiting ones ask `per_second` times in all.
+    [[nodiscard]] std::optional<std::chrono::seconds> ask(
+        const std::string& journal, MonoTime now, bool has_room = true
+    );
 
     [[nodiscard]] std::size_t remembered() const noexcept { return entries_.size(); }
 

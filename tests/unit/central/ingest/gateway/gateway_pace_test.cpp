@@ -46,6 +46,17 @@ TEST_CASE("Pace.WhoComesAtItsTurnIsLetInAndWhoComesTooEarlyKeepsIt") {
     CHECK(pace.ask(journal(3), start + 2'000ms) == 1s);
 }
 
+TEST_CASE("Without room, a journal gets another turn unless it is in already") {
+    Pace pace({.per_second = 1, .burst = 0ms});
+    CHECK_FALSE(pace.ask(journal(0), start));
+    CHECK(pace.ask(journal(1), start) == 1s);
+    CHECK(pace.ask(journal(2), start) == 2s);
+    CHECK(pace.ask(journal(1), start + 1s, false) == 2s);
+    CHECK_FALSE(pace.ask(journal(0), start + 1s, false));
+    CHECK_FALSE(pace.ask(journal(1), start + 3s));
+    CHECK(pace.ask(journal(3), start + 60s, false) == 1s);
+}
+
 TEST_CASE("Pace.AHeartbeatTakesNoTurn") {
     Pace pace({.per_second = 1, .burst = 0ms, .session = 60s});
     CHECK_FALSE(pace.ask(journal(1), start));
