@@ -151,10 +151,8 @@ Outcome SimBackend::with_session(Ask ask) {
     }
 }
 
-asio::awaitable<gateway::HelloOutcome> SimBackend::hello(
-    std::string controller, wire::Hello hello, std::int64_t journals_per_s
-) {
-    if (hello.depth > 0) {
+asio::awaitable<gateway::HelloOutcome> SimBackend::hello(fleet::HelloRequest request) {
+    if (request.hello.depth > 0) {
         hellos_.add(clock_.now_mono());
     }
     auto& session = *std::min_element(hello_free_.begin(), hello_free_.end());
@@ -162,7 +160,9 @@ asio::awaitable<gateway::HelloOutcome> SimBackend::hello(
     auto working = clock_.sleep(session - clock_.now_mono());
     co_await std::move(working);
     const auto ask = [&](pg::Session& db) {
-        auto outcome = fleet::hello(db, controller, hello, journals_per_s);
+        auto heartbeat = responder_.answer_heartbeat(db, request, {});
+        auto outcome =
+            heartbeat ? gateway::HelloOutcome(*heartbeat) : responder_.answer(db, request, {});
         if (auto* reply = std::get_if<wire::HelloReply>(&outcome)) {
             reply->server_utc_ms = clock_.now_utc().time_since_epoch().count();
         }

@@ -12,6 +12,7 @@
 #include <boost/asio/any_io_executor.hpp>
 
 #include "agent/sync/signal.hpp"
+#include "central/ingest/fleet/hello_responder.hpp"
 #include "central/ingest/gateway/backend.hpp"
 #include "central/ingest/gateway/problem.hpp"
 #include "central/ingest/settle/lanes.hpp"
@@ -35,8 +36,7 @@ class SimBackend final : public gateway::Backend {
     [[nodiscard]] boost::asio::awaitable<settle::Outcome> pours(
         std::string controller, wire::Batch batch
     ) override;
-    [[nodiscard]] boost::asio::awaitable<gateway::HelloOutcome> hello(
-        std::string controller, wire::Hello hello, std::int64_t journals_per_s
+    [[nodiscard]] boost::asio::awaitable<gateway::HelloOutcome> hello(fleet::HelloRequest request
     ) override;
     [[nodiscard]] boost::asio::awaitable<gateway::EpochOutcome> epoch(
         std::string controller, std::string journal_id, wire::EpochRequest request
@@ -137,6 +137,7 @@ class SimBackend final : public gateway::Backend {
     std::deque<settle::JobPtr> queue_;
     sync::Signal queued_;
     std::deque<MonoTime> hello_free_;
+    fleet::HelloResponder responder_{clock_};
     std::int64_t groups_ = 0;
     Arrivals hellos_;
     std::size_t longest_queue_ = 0;

@@ -52,12 +52,11 @@ class FakeBackend : public gateway::Backend {
         co_return ack;
     }
 
-    [[nodiscard]] boost::asio::awaitable<gateway::HelloOutcome> hello(
-        std::string, wire::Hello hello, std::int64_t per_s
+    [[nodiscard]] boost::asio::awaitable<gateway::HelloOutcome> hello(fleet::HelloRequest request
     ) override {
         ++calls;
-        said = std::move(hello);
-        journals_per_s = per_s;
+        said = std::move(request.hello);
+        journals_per_s = request.journals_per_s;
         wire::HelloReply reply;
         reply.cursor = 7;
         reply.directives.hold = hold;

@@ -88,7 +88,11 @@ constexpr pg::Statement find_cursor{
     "hello_cursor",
     "SELECT c.cursor, c.hash, c.prunable_through,"
     " (SELECT v.version_num FROM tapline.alembic_version v ORDER BY v.version_num LIMIT 1),"
-    " tapline.hold_reason(), tapline.release_wait_s(c.journal_id),"
+    " tapline.hold_reason(),"
+    // PostgreSQL plans this function at each call, so it is asked only soon after a hold.
+    " CASE WHEN EXISTS (SELECT FROM tapline.hold h"
+    "  WHERE least(h.closed_at, h.ends_at) > now() - make_interval(secs => h.spread_s))"
+    "  THEN tapline.release_wait_s(c.journal_id) END,"
     // Unknown before the first ANALYZE, which fifty journals bring about.
     " (SELECT CASE WHEN t.reltuples < 0 THEN (SELECT count(*) FROM tapline.journal)"
     "  ELSE t.reltuples::bigint END FROM pg_class t WHERE t.oid = 'tapline.journal'::regclass),"
@@ -205,7 +209,123 @@ std::int64_t return_s(std::int64_t journals, std::int64_t journals_per_s) {
     return std::min(journals / (journals_per_s > 0 ? journals_per_s : unlimited_per_s), longest_s);
 }
 
-HelloOutcome reply_to(pg::Session& session, const wire::Hello& hello, std::int64_t journals_per_s) {
+/// Returns nullopt if PostgreSQL refused a statement, which aborts the transaction.
+std::optional<rollout::Activity> try_rollout(
+    pg::Session& session,
+    const std::string& controller,
+    const wire::Hello& hello,
+    wire::HelloReply* reply
+) {
+    try {
+        return rollout::handle_hello(session, hello, reply);
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::pg) {
+            throw;
+        }
+        spdlog::warn(
+            "hello of {}: answering without the rollout: {}",
+            controller,
+            printable_message(error.what())
+        );
+        return std::nullopt;
+    }
+}
+
+HelloOutcome compose_reply(
+    pg::Session& session,
+    const std::string& controller,
+    const wire::Hello& hello,
+    std::int64_t journals_per_s,
+    std::optional<wire::Problem> refused
+) {
+    auto compatible = judge(session, controller, hello);
+    if (compatible.refused || refused) {
+        return compatible.refused ? *compatible.refused : *refused;
+    }
+    HelloOutcome outcome = reply_from_cursor(session, hello, journals_per_s);
+    if (auto* reply = std::get_if<wire::HelloReply>(&outcome)) {
+        reply->released =
+            settle::read_releases(session, hello.journal_id, hello.epoch, hello.released_through);
+        reply->journal_minimum = std::move(compatible.journal_minimum);
+        for (const auto row : session.exec(select_taps, controller)) {
+            reply->taps.push_back(row.integer(0));
+        }
+    }
+    return outcome;
+}
+
+struct HelloAnswer {
+    HelloOutcome outcome;
+    std::optional<HelloState> idle_state{};
+};
+
+/// Returns nullopt, with nothing committed, if the rollout's part failed.
+std::optional<HelloAnswer> answer_hello(
+    pg::Session& session,
+    const std::string& controller,
+    const wire::Hello& hello,
+    std::int64_t journals_per_s,
+    bool with_rollout
+) {
+    // The cursor that it tells counts as an ack.
+    pg::Transaction transaction(session, "SET LOCAL synchronous_commit = on");
+    session.set_local_timeouts(hello_lock_timeout, hello_statement_timeout);
+    if (!share_contract_lock(session)) {
+        return HelloAnswer{
+            settle::problems::try_later("being_changed", "a contract migration is being applied")};
+    }
+    note_agent(session, controller, hello);
+    const HelloJournal journal = lock_hello_journal(session, controller, hello);
+    if (journal.controller != controller) {
+        wire::Problem problem = refuse_foreign(session, controller, hello, journal);
+        transaction.commit();
+        return HelloAnswer{problem};
+    }
+    if (journal.has_fleet_columns) {
+        update_fleet_columns(session, hello, journal);
+    }
+    const auto tables = bar::optional_tables(session);
+    const bool records_gaps = tables.charge_records;
+    if (records_gaps) {
+        note_clock(session, controller, hello);
+        settle::notice_gap(
+            session, {hello.journal_id, hello.epoch, hello.acked_through, hello.acked_before}
+        );
+    }
+    auto refused = check_side(session, controller, hello);
+    // What a side says that an operator didn't choose isn't the journal's state.
+    const bool is_current = !refused || refused->code != "epoch_closed";
+    if (is_current) {
+        note_report(session, hello);
+    }
+    const bool has_rollouts = with_rollout && tables.rollouts && is_current;
+    std::optional<HelloState> state;
+    if (has_rollouts && journal.has_fleet_columns) {
+        state = read_hello_state(session, hello);
+    }
+    HelloAnswer answer{compose_reply(session, controller, hello, journals_per_s, refused)};
+    auto* reply = std::get_if<wire::HelloReply>(&answer.outcome);
+    if (reply != nullptr && !records_gaps && hello.acked_through > reply->cursor) {
+        settle::log_gap(hello.journal_id, reply->cursor, hello.acked_through);
+    }
+    if (has_rollouts) {
+        const auto activity = try_rollout(session, controller, hello, reply);
+        if (!activity) {
+            return std::nullopt;
+        }
+        if (activity == rollout::Activity::idle && reply != nullptr && reply->released.empty()) {
+            answer.idle_state = std::move(state);
+        }
+    }
+    transaction.commit();
+    return answer;
+}
+
+}  // namespace
+
+HelloOutcome reply_from_cursor(
+    pg::Session& session, const wire::Hello& hello, std::int64_t journals_per_s
+) {
     const auto cursor = session.exec(find_cursor, hello.journal_id, hello.epoch);
     if (cursor.empty()) {
         return unknown_epoch(hello);
@@ -242,117 +362,31 @@ HelloOutcome reply_to(pg::Session& session, const wire::Hello& hello, std::int64
     if (forked(hello, reply)) {
         return settle::problems::fork(reply.cursor);
     }
-    reply.released =
-        settle::read_releases(session, hello.journal_id, hello.epoch, hello.released_through);
     const SystemClock clock;
     reply.server_utc_ms = clock.now_utc().time_since_epoch().count();
     return reply;
 }
 
-/// Returns false if PostgreSQL refused a statement, which aborts the transaction.
-bool try_rollout(
-    pg::Session& session,
-    const std::string& controller,
-    const wire::Hello& hello,
-    wire::HelloReply* reply
-) {
-    try {
-        rollout::handle_hello(session, hello, reply);
-        return true;
-    } catch (const Error& error) {
-        if (error.kind() != ErrorKind::pg) {
-            throw;
-        }
-        spdlog::warn(
-            "hello of {}: answering without the rollout: {}",
-            controller,
-            printable_message(error.what())
-        );
-        return false;
-    }
-}
-
-/// Returns nullopt, with nothing committed, if the rollout's part failed.
-std::optional<HelloOutcome> answer_hello(
-    pg::Session& session,
-    const std::string& controller,
-    const wire::Hello& hello,
-    std::int64_t journals_per_s,
-    bool with_rollout
-) {
-    // The cursor that it tells counts as an ack.
-    pg::Transaction transaction(session, "SET LOCAL synchronous_commit = on");
-    session.set_local_timeouts(hello_lock_timeout, hello_statement_timeout);
-    if (!share_contract_lock(session)) {
-        return settle::problems::try_later(
-            "being_changed", "a contract migration is being applied"
-        );
-    }
-    note_agent(session, controller, hello);
-    const HelloJournal journal = lock_hello_journal(session, controller, hello);
-    if (journal.controller != controller) {
-        wire::Problem problem = refuse_foreign(session, controller, hello, journal);
-        transaction.commit();
-        return problem;
-    }
-    if (journal.has_fleet_columns) {
-        update_fleet_columns(session, hello, journal);
-    }
-    const auto tables = bar::optional_tables(session);
-    const bool records_gaps = tables.charge_records;
-    if (records_gaps) {
-        note_clock(session, controller, hello);
-        settle::notice_gap(
-            session, {hello.journal_id, hello.epoch, hello.acked_through, hello.acked_before}
-        );
-    }
-    auto refused = check_side(session, controller, hello);
-    // What a side says that an operator didn't choose isn't the journal's state.
-    const bool is_current = !refused || refused->code != "epoch_closed";
-    if (is_current) {
-        note_report(session, hello);
-    }
-    auto compatible = judge(session, controller, hello);
-    if (compatible.refused) {
-        refused = std::move(compatible.refused);
-    }
-    auto outcome =
-        refused ? HelloOutcome(std::move(*refused)) : reply_to(session, hello, journals_per_s);
-    auto* reply = std::get_if<wire::HelloReply>(&outcome);
-    if (reply != nullptr) {
-        if (!records_gaps && hello.acked_through > reply->cursor) {
-            settle::log_gap(hello.journal_id, reply->cursor, hello.acked_through);
-        }
-        reply->journal_minimum = std::move(compatible.journal_minimum);
-        for (const auto row : session.exec(select_taps, controller)) {
-            reply->taps.push_back(row.integer(0));
-        }
-    }
-    if (with_rollout && tables.rollouts && is_current &&
-        !try_rollout(session, controller, hello, reply)) {
-        return std::nullopt;
-    }
-    transaction.commit();
-    return outcome;
-}
-
-}  // namespace
-
 HelloOutcome hello(
     pg::Session& session,
     const std::string& controller,
     const wire::Hello& hello,
-    std::int64_t journals_per_s
+    std::int64_t journals_per_s,
+    std::optional<HelloState>* idle_state
 ) {
     if (auto problem = check_hello(controller, hello)) {
         return std::move(*problem);
     }
-    if (auto outcome = answer_hello(session, controller, hello, journals_per_s, true)) {
-        return std::move(*outcome);
+    auto answer = answer_hello(session, controller, hello, journals_per_s, true);
+    if (!answer) {
+        // A fault in a rollout must not stop pours. Unlike a savepoint, this costs other hellos
+        // nothing.
+        answer = answer_hello(session, controller, hello, journals_per_s, false).value();
     }
-    // A fault in a rollout must not stop pours. Unlike a savepoint, this costs other hellos
-    // nothing.
-    return answer_hello(session, controller, hello, journals_per_s, false).value();
+    if (idle_state != nullptr) {
+        *idle_state = std::move(answer->idle_state);
+    }
+    return std::move(answer->outcome);
 }
 
 }  // namespace tapline::fleet

@@ -2,10 +2,12 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <variant>
 
 #include "central/db/pg/session.hpp"
+#include "central/ingest/fleet/heartbeat_store.hpp"
 #include "common/wire/wire.hpp"
 
 namespace tapline::fleet {
@@ -20,11 +22,18 @@ using HelloOutcome = std::variant<wire::HelloReply, wire::Problem>;
 /// agent reports, records a gap that it reveals, and tells the cursor, releases and directives.
 /// controller: who the connection says it is. journals_per_s: as many are let in after an outage;
 /// 0: no limit. Throws Error{pg | unreachable}; saying hello again is always safe.
+/// idle_state is set if the same hello needs no other reply while that state lasts.
 [[nodiscard]] HelloOutcome hello(
     pg::Session& session,
     const std::string& controller,
     const wire::Hello& hello,
-    std::int64_t journals_per_s = 50
+    std::int64_t journals_per_s = 50,
+    std::optional<HelloState>* idle_state = nullptr
+);
+
+/// The part of the reply that tells the cursor, holds and quarantine. Runs in a transaction.
+[[nodiscard]] HelloOutcome reply_from_cursor(
+    pg::Session& session, const wire::Hello& hello, std::int64_t journals_per_s
 );
 
 }  // namespace tapline::fleet

@@ -8,6 +8,7 @@
 #include <boost/asio/awaitable.hpp>
 
 #include "central/ingest/fleet/devices/caller.hpp"
+#include "central/ingest/fleet/hello_request.hpp"
 #include "central/ingest/settle/settler.hpp"
 #include "common/wire/wire.hpp"
 #include "common/wire/wire_findings.hpp"
@@ -15,7 +16,6 @@
 namespace tapline::gateway {
 
 using HelloOutcome = std::variant<wire::HelloReply, wire::Problem>;
-using TrustOutcome = std::variant<std::optional<wire::TrustUpdate>, wire::Problem>;
 using AdmitOutcome = std::variant<fleet::Standing, wire::Problem>;
 using EnrollOutcome = std::variant<wire::Enrolled, wire::Problem>;
 /// JSON, as `GET /v1/status` gives it.
@@ -37,20 +37,8 @@ class Backend {
     [[nodiscard]] virtual boost::asio::awaitable<settle::Outcome> pours(
         std::string controller, wire::Batch batch
     ) = 0;
-    /// journals_per_s: as many are let in after an outage; 0: no limit.
-    [[nodiscard]] virtual boost::asio::awaitable<HelloOutcome> hello(
-        std::string controller, wire::Hello hello, std::int64_t journals_per_s
+    [[nodiscard]] virtual boost::asio::awaitable<HelloOutcome> hello(fleet::HelloRequest request
     ) = 0;
-
-    /// For a hello over TLS; see fleet::exchange_trust(). A backend without roots has no update.
-    [[nodiscard]] virtual boost::asio::awaitable<TrustOutcome> exchange_trust(
-        [[maybe_unused]] fleet::Caller caller,
-        [[maybe_unused]] std::optional<wire::TrustReport> report,
-        [[maybe_unused]] std::string host
-    ) {
-        co_return TrustOutcome();
-    }
-
     [[nodiscard]] virtual boost::asio::awaitable<EpochOutcome> epoch(
         std::string controller, std::string journal_id, wire::EpochRequest request
     ) = 0;

@@ -40,8 +40,10 @@ SELECT json_build_object(
         AND coalesce(nullif(value::json ->> 'until', '')::timestamptz > clock_timestamp(), true)))
 )sql"};
 
-/// Hellos that may wait for a thread; one more is told to come back.
+/// Questions that may wait for a thread; one more is told to come back.
 constexpr int max_waiting_hellos = 1'000;
+/// An agent gives up after 30 s.
+constexpr std::chrono::seconds max_turn_wait{5};
 /// A revoked device is refused this much later at the most; hello always asks.
 constexpr std::chrono::milliseconds standing_lifetime{5'000};
 constexpr std::size_t max_standings = 20'000;
@@ -72,6 +74,7 @@ EnrollOutcome with_roots_recorded(pg::Session& session, EnrollOutcome outcome) {
 PgBackend::PgBackend(settle::Settler& settler, PgBackendOptions options)
     : settler_(settler),
       options_(std::move(options)),
+      turns_(options_.hello_sessions),
       readiness_(options_.database_url, options_.schema_check),
       threads_(options_.hello_sessions) {}
 
@@ -101,6 +104,20 @@ asio::awaitable<Outcome> PgBackend::ask(std::string what, Work work) {
 }
 
 template <typename Outcome, typename Work>
+asio::awaitable<Outcome> PgBackend::ask_in_turn(std::string what, Work work) {
+    const unsigned failures = failed_connects_;
+    const bool entered = co_await turns_.enter(std::chrono::steady_clock::now() + max_turn_wait);
+    if (!entered) {
+        co_return too_many_requests(max_turn_wait);
+    }
+    const Inside inside(turns_);
+    if (failed_connects_ != failures) {
+        co_return not_ready();
+    }
+    co_return co_await ask<Outcome>(std::move(what), std::move(work));
+}
+
+template <typename Outcome, typename Work>
 Outcome PgBackend::with_session(const std::string& what, Work& work) {
     try {
         auto session = take_session();
@@ -122,26 +139,24 @@ Outcome PgBackend::with_session(const std::string& what, Work& work) {
     }
 }
 
-asio::awaitable<HelloOutcome> PgBackend::hello(
-    std::string controller, wire::Hello hello, std::int64_t journals_per_s
-) {
-    const std::string what = "hello of " + controller;
-    auto work = [controller = std::move(controller),
-                 hello = std::move(hello),
-                 journals_per_s](pg::Session& session) -> HelloOutcome {
-        return fleet::hello(session, controller, hello, journals_per_s);
+asio::awaitable<HelloOutcome> PgBackend::hello(fleet::HelloRequest request) {
+    using HeartbeatOutcome = std::optional<HelloOutcome>;
+    const std::string what = "hello of " + request.hello.controller;
+    const auto shared = std::make_shared<const fleet::HelloRequest>(std::move(request));
+    // An agent sends no pour before its heartbeat is answered.
+    if (hellos_.is_repetition(*shared, served_trust())) {
+        auto heartbeat = [this, shared](pg::Session& session) -> HeartbeatOutcome {
+            return hellos_.answer_heartbeat(session, *shared, served_trust());
+        };
+        HeartbeatOutcome outcome = co_await ask<HeartbeatOutcome>(what, std::move(heartbeat));
+        if (outcome) {
+            co_return std::move(*outcome);
+        }
+    }
+    auto work = [this, shared](pg::Session& session) -> HelloOutcome {
+        return hellos_.answer(session, *shared, served_trust());
     };
-    co_return co_await ask<HelloOutcome>(what, std::move(work));
-}
-
-asio::awaitable<TrustOutcome> PgBackend::exchange_trust(
-    fleet::Caller caller, std::optional<wire::TrustReport> report, std::string host
-) {
-    const std::string what = "roots of " + caller.name;
-    auto work = [this, caller, report, host](pg::Session& session) -> TrustOutcome {
-        return fleet::exchange_trust(session, served_trust(), caller, report, host);
-    };
-    co_return co_await ask<TrustOutcome>(what, std::move(work));
+    co_return co_await ask_in_turn<HelloOutcome>(what, std::move(work));
 }
 
 asio::awaitable<EpochOutcome> PgBackend::epoch(
@@ -153,7 +168,7 @@ asio::awaitable<EpochOutcome> PgBackend::epoch(
                  request = std::move(request)](pg::Session& session) -> EpochOutcome {
         return fleet::ask_epoch(session, controller, journal_id, request);
     };
-    co_return co_await ask<EpochOutcome>(what, std::move(work));
+    co_return co_await ask_in_turn<EpochOutcome>(what, std::move(work));
 }
 
 asio::awaitable<AdmitOutcome> PgBackend::admit(fleet::Caller caller, bool fresh) {
@@ -180,7 +195,7 @@ asio::awaitable<EnrollOutcome> PgBackend::enroll(wire::EnrollRequest request, st
                  address = std::move(address)](pg::Session& session) -> EnrollOutcome {
         return with_roots_recorded(session, fleet::enroll(session, *by, request, address));
     };
-    co_return co_await ask<EnrollOutcome>(what, std::move(work));
+    co_return co_await ask_in_turn<EnrollOutcome>(what, std::move(work));
 }
 
 asio::awaitable<EnrollOutcome> PgBackend::renew(fleet::Caller caller, wire::RenewRequest request) {
@@ -193,14 +208,14 @@ asio::awaitable<EnrollOutcome> PgBackend::renew(fleet::Caller caller, wire::Rene
                 ) -> EnrollOutcome {
         return with_roots_recorded(session, fleet::renew(session, *by, caller, request));
     };
-    co_return co_await ask<EnrollOutcome>(what, std::move(work));
+    co_return co_await ask_in_turn<EnrollOutcome>(what, std::move(work));
 }
 
 asio::awaitable<FindingsOutcome> PgBackend::findings(std::string controller, wire::Findings found) {
     const std::string what = "findings of " + controller;
     auto work = [controller = std::move(controller), found = std::move(found)](pg::Session& session
                 ) -> FindingsOutcome { return fleet::store_findings(session, controller, found); };
-    co_return co_await ask<FindingsOutcome>(what, std::move(work));
+    co_return co_await ask_in_turn<FindingsOutcome>(what, std::move(work));
 }
 
 asio::awaitable<RevisionFileOutcome> PgBackend::revision_file(std::string id) {
@@ -213,7 +228,7 @@ asio::awaitable<RevisionFileOutcome> PgBackend::revision_file(std::string id) {
         }
         return unknown_revision(id);
     };
-    co_return co_await ask<RevisionFileOutcome>(what, std::move(work));
+    co_return co_await ask_in_turn<RevisionFileOutcome>(what, std::move(work));
 }
 
 void PgBackend::use(std::shared_ptr<const fleet::Issuer> issuer) {

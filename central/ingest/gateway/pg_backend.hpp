@@ -14,8 +14,10 @@
 #include "central/db/pg/session.hpp"
 #include "central/ingest/fleet/devices/device_trust.hpp"
 #include "central/ingest/fleet/devices/enrollment.hpp"
+#include "central/ingest/fleet/hello_responder.hpp"
 #include "central/ingest/gateway/backend.hpp"
 #include "central/ingest/gateway/readiness.hpp"
+#include "central/ingest/gateway/turnstile.hpp"
 
 namespace tapline::gateway {
 
@@ -36,12 +38,7 @@ class PgBackend final : public Backend {
     [[nodiscard]] boost::asio::awaitable<settle::Outcome> pours(
         std::string controller, wire::Batch batch
     ) override;
-    [[nodiscard]] boost::asio::awaitable<HelloOutcome> hello(
-        std::string controller, wire::Hello hello, std::int64_t journals_per_s
-    ) override;
-    [[nodiscard]] boost::asio::awaitable<TrustOutcome> exchange_trust(
-        fleet::Caller caller, std::optional<wire::TrustReport> report, std::string host
-    ) override;
+    [[nodiscard]] boost::asio::awaitable<HelloOutcome> hello(fleet::HelloRequest request) override;
     [[nodiscard]] boost::asio::awaitable<EpochOutcome> epoch(
         std::string controller, std::string journal_id, wire::EpochRequest request
     ) override;
@@ -63,7 +60,7 @@ class PgBackend final : public Backend {
 
     /// Questions to the database, but for batches, that wait or are being answered.
     [[nodiscard]] std::size_t waiting() const noexcept {
-        return static_cast<std::size_t>(waiting_.load());
+        return static_cast<std::size_t>(waiting_.load()) + turns_.waiting();
     }
 
     /// For requests that come from now on.
@@ -79,6 +76,10 @@ class PgBackend final : public Backend {
     /// Runs work(session) on a thread; not_ready while PostgreSQL is away.
     template <typename Outcome, typename Work>
     [[nodiscard]] boost::asio::awaitable<Outcome> ask(std::string what, Work work);
+    /// The same for work that no live pour waits for. It queues outside the threads, so that ask()
+    /// overtakes it, and is refused long before its client would give up.
+    template <typename Outcome, typename Work>
+    [[nodiscard]] boost::asio::awaitable<Outcome> ask_in_turn(std::string what, Work work);
     template <typename Outcome, typename Work>
     [[nodiscard]] Outcome with_session(const std::string& what, Work& work);
     [[nodiscard]] std::shared_ptr<const fleet::Issuer> issuer();
@@ -97,6 +98,8 @@ class PgBackend final : public Backend {
     std::vector<std::unique_ptr<pg::Session>> sessions_;
     std::atomic<int> waiting_{0};
     std::atomic<unsigned> failed_connects_{0};
+    fleet::HelloResponder hellos_;
+    Turnstile turns_;  ///< of the I/O thread
     Readiness readiness_;
     boost::asio::thread_pool threads_;  // last: its jobs use everything above
 };

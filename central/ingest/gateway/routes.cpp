@@ -21,6 +21,9 @@ namespace tapline::gateway {
 namespace {
 
 constexpr std::size_t journal_id_chars = 36;  ///< of a UUID
+/// So many batches keep settling busy. More would only wait, until their agents give up on them.
+constexpr std::size_t busy_journals = 32;
+constexpr std::int64_t small_backlog_pours = 20;
 
 http::Response json(std::string body) {
     http::Response response(200);
@@ -334,35 +337,32 @@ asio::awaitable<http::Response> Routes::hello(http::Request request) {
         co_return to_response(*problem);
     }
     const auto& admitted = std::get<Admitted>(admission);
-    std::string controller = admitted.controller;
     auto decoded =
         co_await decode_on<wire::Hello>(parsers_, std::move(request.body), &wire::decode_hello);
     if (const auto* problem = std::get_if<wire::Problem>(&decoded)) {
         co_return to_response(*problem);
     }
     auto message = std::get<wire::Hello>(std::move(decoded));
-    message.controller = controller;
+    message.controller = admitted.controller;
     if (message.journal_id.size() == journal_id_chars) {
-        if (const auto wait = pace_.ask(message.journal_id, clock_.now_mono())) {
+        // Turning a hello away costs next to nothing. A batch would be built, sent and parsed
+        // first.
+        const bool has_room =
+            settling_.size() < busy_journals || message.depth <= small_backlog_pours;
+        if (const auto wait = pace_.ask(message.journal_id, clock_.now_mono(), has_room)) {
             co_return to_response(not_your_turn(*wait));
         }
     }
-    auto report = message.trust;
-    HelloOutcome outcome =
-        co_await backend_.hello(std::move(controller), std::move(message), rules_.pace.per_second);
+    fleet::HelloRequest asked{std::move(message), rules_.pace.per_second};
+    if (request.peer.tls) {
+        asked.caller = caller_of(request.peer);
+        asked.host = http::find(request.headers, "Host");
+    }
+    HelloOutcome outcome = co_await backend_.hello(std::move(asked));
     if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
         co_return to_response(*problem);
     }
     auto& reply = std::get<wire::HelloReply>(outcome);
-    if (request.peer.tls) {
-        const std::string host(http::find(request.headers, "Host"));
-        auto exchanging = backend_.exchange_trust(caller_of(request.peer), std::move(report), host);
-        TrustOutcome update = co_await std::move(exchanging);
-        if (const auto* problem = std::get_if<wire::Problem>(&update)) {
-            co_return to_response(*problem);
-        }
-        reply.trust = std::get<std::optional<wire::TrustUpdate>>(std::move(update));
-    }
     std::int64_t heartbeat_s = rules_.heartbeat.count();
     // The backend shortens the heartbeat of a device that is queued in a rollout.
     if (reply.directives.heartbeat_s < wire::Directives().heartbeat_s) {

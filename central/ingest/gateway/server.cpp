@@ -19,7 +19,6 @@ namespace tapline::gateway {
 
 namespace {
 
-constexpr int listen_backlog = 1'024;
 constexpr std::chrono::milliseconds accept_pause = 100ms;  ///< after EMFILE and the like
 /// Connections over the limit that are told so at one time; more are closed without a word.
 constexpr std::size_t max_turned_away = 64;
@@ -43,13 +42,13 @@ Server::Impl::Impl(asio::any_io_executor executor, ServerOptions options, Handle
       acceptor_(executor),
       drained_(executor),
       tls_(options_.tls ? make_context(*options_.tls) : nullptr),
-      handshakes_(executor, options_.max_handshakes) {
+      handshakes_(options_.max_handshakes) {
     const auto endpoint = endpoint_of(options_);
     try {
         acceptor_.open(endpoint.protocol());
         acceptor_.set_option(asio::ip::tcp::acceptor::reuse_address(true));
         acceptor_.bind(endpoint);
-        acceptor_.listen(listen_backlog);
+        acceptor_.listen(asio::socket_base::max_listen_connections);
         port_ = acceptor_.local_endpoint().port();
     } catch (const boost::system::system_error& failure) {
         throw Error(

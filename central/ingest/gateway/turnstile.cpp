@@ -1,6 +1,7 @@
 #include "central/ingest/gateway/turnstile.hpp"
 
 #include <boost/asio/redirect_error.hpp>
+#include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
 namespace asio = boost::asio;
@@ -31,7 +32,8 @@ asio::awaitable<bool> Turnstile::enter(std::chrono::steady_clock::time_point unt
         ++inside_;
         co_return true;
     }
-    Waiter waiter{asio::steady_timer(executor_, until)};
+    auto executor = co_await asio::this_coro::executor;
+    Waiter waiter{asio::steady_timer(executor, until)};
     const Queued queued(waiting_, waiter);
     boost::system::error_code woken;  // by leave(), close() or the time: `entered` tells
     auto token = asio::redirect_error(asio::use_awaitable, woken);

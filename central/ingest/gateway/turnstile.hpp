@@ -13,8 +13,7 @@ namespace tapline::gateway {
 
 class Turnstile {
   public:
-    Turnstile(boost::asio::any_io_executor executor, std::size_t places)
-        : executor_(std::move(executor)), places_(places) {}
+    explicit Turnstile(std::size_t places) : places_(places) {}
 
     /// True: inside, leave() is owed. False: `until` came first, or close().
     [[nodiscard]] boost::asio::awaitable<bool> enter(std::chrono::steady_clock::time_point until);
@@ -35,7 +34,6 @@ class Turnstile {
     /// A place in the queue that goes with the coroutine's frame.
     class Queued;
 
-    boost::asio::any_io_executor executor_;
     std::size_t places_;
     std::size_t inside_ = 0;
     bool closed_ = false;

@@ -225,10 +225,10 @@ Transition advance_journal(pg::Session& session, const wire::Hello& hello, std::
 
 }  // namespace
 
-void handle_hello(pg::Session& session, const wire::Hello& hello, wire::HelloReply* reply) {
+Activity handle_hello(pg::Session& session, const wire::Hello& hello, wire::HelloReply* reply) {
     if (!hello.user_revisions) {
         session.exec(record_old_agent, hello.journal_id, hello.epoch);
-        return;
+        return Activity::idle;
     }
     const wire::UserRevisionReport& report = *hello.user_revisions;
     std::optional<std::int64_t> reported_attempt;
@@ -246,7 +246,7 @@ void handle_hello(pg::Session& session, const wire::Hello& hello, wire::HelloRep
         reported_attempt
     );
     if (reply == nullptr || recorded.empty()) {
-        return;
+        return Activity::idle;
     }
     const auto answer = pg::decode<ReportAnswer>(recorded[0]);
     wire::UserRevisionDirectives& directives = reply->user_revisions.emplace();
@@ -255,7 +255,7 @@ void handle_hello(pg::Session& session, const wire::Hello& hello, wire::HelloRep
         directives.app_revisions = split_at(answer.app_revisions, '\n');
     }
     if (!answer.may_have_work) {
-        return;
+        return Activity::idle;
     }
     Transition transition = advance_journal(session, hello, reply->server_utc_ms);
     directives.order = std::move(transition.order);
@@ -265,6 +265,7 @@ void handle_hello(pg::Session& session, const wire::Hello& hello, wire::HelloRep
             std::max(shortest_heartbeat_s, reply->directives.return_s.value_or(0));
         reply->directives.heartbeat_s = std::min(reply->directives.heartbeat_s, soon_s);
     }
+    return Activity::may_have_work;
 }
 
 }  // namespace tapline::rollout

@@ -6,8 +6,11 @@
 
 namespace tapline::rollout {
 
+/// An idle journal gets no order until its report or the rollouts change.
+enum class Activity { idle, may_have_work };
+
 /// Runs in the hello's transaction. `reply` is nullptr if the hello is refused, and the report is
 /// then only recorded. A journal that has nothing to do costs one statement.
-void handle_hello(pg::Session& session, const wire::Hello& hello, wire::HelloReply* reply);
+Activity handle_hello(pg::Session& session, const wire::Hello& hello, wire::HelloReply* reply);
 
 }  // namespace tapline::rollout

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "central/ingest/fleet/devices/retire.hpp"
+#include "central/ingest/fleet/hello_responder.hpp"
 #include "central/ingest/rollout/control.hpp"
 #include "central/ingest/rollout/overview.hpp"
 #include "central/ingest/rollout/removals.hpp"
@@ -60,9 +61,12 @@ struct RolloutFixture {
     TestDatabase database;
     pg::Session session = database.connect();
     std::map<int, wire::Hello> hellos;
+    fleet::HelloResponder
+        responder;  ///< so that every case also shows that heartbeats miss no order
 
     explicit RolloutFixture(int devices) {
         for (int number = 1; number <= devices; ++number) {
+            reply(number);
             reply(number);
         }
     }
@@ -71,13 +75,16 @@ struct RolloutFixture {
         if (!hellos.contains(number)) {
             hellos[number] = FakeJournal(number, fmt::format("tap-{}", number)).hello_message();
             hellos[number].user_revisions.emplace();
+            hellos[number].clock.utc_ms = 1;
         }
         return hellos[number];
     }
 
     wire::HelloReply reply(int number) {
-        const wire::Hello& message = hello(number);
-        return std::get<wire::HelloReply>(fleet::hello(session, message.controller, message));
+        const fleet::HelloRequest request{hello(number), 50};
+        const auto heartbeat = responder.answer_heartbeat(session, request, {});
+        return heartbeat ? *heartbeat
+                         : std::get<wire::HelloReply>(responder.answer(session, request, {}));
     }
 
     std::optional<wire::RevisionOrder> order(int number) {

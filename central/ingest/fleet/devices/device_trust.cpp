@@ -127,6 +127,11 @@ void record_issued(pg::Session& session, const wire::Enrolled& enrolled) {
     });
 }
 
+bool lags_in_trust(const wire::TrustReport& report, const ServedTrust& served) {
+    return report.roots != served.root_ids ||
+           (!served.issuer_id.empty() && report.issuer != served.issuer_id);
+}
+
 std::optional<wire::TrustUpdate> exchange_trust(
     pg::Session& session,
     const ServedTrust& served,
@@ -157,8 +162,7 @@ std::optional<wire::TrustUpdate> exchange_trust(
             address
         );
         // Otherwise a device would renew each time that it reaches the other central.
-        const bool has_news = !update.roots.empty() || !update.issuer.empty();
-        if (report && has_news && centrals_differ_in_trust(session)) {
+        if (report && lags_in_trust(*report, served) && centrals_differ_in_trust(session)) {
             update = {};
         }
     });

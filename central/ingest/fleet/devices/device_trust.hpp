@@ -28,6 +28,9 @@ void record_served(pg::Session& session, const ServedTrust& served);
 /// Stores the roots that were sent with a certificate. Older agents report none, but have those.
 void record_issued(pg::Session& session, const wire::Enrolled& enrolled);
 
+/// Whether the device lacks roots, or a certificate from the CA that signs now.
+[[nodiscard]] bool lags_in_trust(const wire::TrustReport& report, const ServedTrust& served);
+
 /// Stores a hello's report and returns what the device lacks, if anything. An older agent sends no
 /// report, so its certificate and its `host` header are used.
 [[nodiscard]] std::optional<wire::TrustUpdate> exchange_trust(

@@ -128,6 +128,48 @@ TEST_CASE("Routes: a fleet that comes at once is told when its turns are") {
     CHECK(gateway.ask(post_request("/v1/hello", wire::encode(hello()))).status == 200);
 }
 
+TEST_CASE("Routes: while settling is busy, a backlog gets a later turn and a few pours don't") {
+    RoutesOnly gateway;
+    const auto run_until = [&gateway](const auto& done) {
+        while (!done()) {
+            REQUIRE(gateway.io.run_one_for(std::chrono::seconds(60)) == 1);
+        }
+    };
+    int journals = 0;
+    const auto status_of_hello = [&](std::int64_t depth) {
+        auto said = hello();
+        said.journal_id.replace(0, 2, std::to_string(90 + journals++));
+        said.depth = depth;
+        int status = 0;
+        boost::asio::co_spawn(
+            gateway.io,
+            gateway.routes.handle(post_request("/v1/hello", wire::encode(said))),
+            [&status](const std::exception_ptr&, const http::Response& answer) {
+                status = answer.status;
+            }
+        );
+        run_until([&status] { return status != 0; });
+        return status;
+    };
+    gateway.backend.stalls = true;
+    for (int batches = 1; batches <= 32; ++batches) {
+        const auto path =
+            "/v1/journals/" + std::to_string(10 + batches) + journal_id.substr(2) + "/1/pours";
+        boost::asio::co_spawn(
+            gateway.io,
+            gateway.routes.handle(post_request(path, wire::encode(batch_of(1)))),
+            [](const std::exception_ptr&, const http::Response&) {}
+        );
+        run_until([&] { return gateway.backend.stalled == batches; });
+        if (batches >= 31) {
+            CHECK(status_of_hello(21) == (batches == 32 ? 503 : 200));
+        }
+    }
+    CHECK(status_of_hello(20) == 200);
+    gateway.backend.stalls = false;
+    gateway.io.run();
+}
+
 TEST_CASE("Routes: hello reaches the backend with the name of the header") {
     RoutesOnly gateway;
     const auto response = gateway.ask(post_request("/v1/hello", wire::encode(hello())));

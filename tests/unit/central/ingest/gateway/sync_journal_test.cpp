@@ -52,7 +52,7 @@ class Counting final : public tapline::test::FakeBackend {
     }
 
     [[nodiscard]] boost::asio::awaitable<tapline::gateway::HelloOutcome> hello(
-        std::string, tapline::wire::Hello, std::int64_t
+        tapline::fleet::HelloRequest
     ) override {
         tapline::wire::HelloReply reply;
         reply.cursor = cursor;

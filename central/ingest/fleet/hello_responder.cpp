@@ -1,0 +1,113 @@
+#include "central/ingest/fleet/hello_responder.hpp"
+
+#include <fmt/format.h>
+
+#include "common/error.hpp"
+#include "common/hex.hpp"
+#include "common/sha256.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::fleet {
+
+namespace {
+
+/// Leaves out the numbers that ordinary pours change, which a heartbeat stores.
+RowHash hash_of_request(const HelloRequest& request, const ServedTrust& served) {
+    wire::Hello hello = request.hello;
+    hello.acked_through = hello.acked_before = hello.max_seq = 0;
+    hello.depth = hello.free_bytes = hello.clock.utc_ms = 0;
+    hello.acked_hash = {};
+    Sha256 hash;
+    hash.add(fmt::format(
+        "{}\n{}\n{}\n{}\n{}",
+        wire::encode(hello),
+        request.caller ? to_hex(request.caller->fingerprint) : "",
+        request.host,
+        joined(served.root_ids),
+        served.issuer_id
+    ));
+    return hash.finish();
+}
+
+}  // namespace
+
+bool HelloResponder::is_repetition(const HelloRequest& request, const ServedTrust& served) {
+    const RowHash hash = hash_of_request(request, served);
+    const std::lock_guard lock(mutex_);
+    const auto found = entries_.find(request.hello.journal_id);
+    return found != entries_.end() && found->second.request_hash == hash;
+}
+
+std::optional<HelloResponder::Entry> HelloResponder::take(
+    const HelloRequest& request, const ServedTrust& served
+) {
+    const RowHash hash = hash_of_request(request, served);
+    const std::lock_guard lock(mutex_);
+    const auto found = entries_.find(request.hello.journal_id);
+    if (found == entries_.end() || found->second.request_hash != hash) {
+        return std::nullopt;
+    }
+    Entry entry = std::move(entries_.extract(found).mapped());
+    return clock_.now_mono() < entry.expires_at ? std::optional(std::move(entry)) : std::nullopt;
+}
+
+void HelloResponder::put(const std::string& journal_id, Entry entry) {
+    const std::lock_guard lock(mutex_);
+    if (entries_.size() >= max_journals) {
+        entries_.clear();
+    }
+    entries_.insert_or_assign(journal_id, std::move(entry));
+}
+
+std::optional<wire::HelloReply> HelloResponder::answer_heartbeat(
+    pg::Session& session, const HelloRequest& request, const ServedTrust& served
+) {
+    auto entry = take(request, served);
+    if (!entry) {
+        return std::nullopt;
+    }
+    std::optional<wire::HelloReply> reply;
+    try {
+        reply = store_heartbeat(session, request.hello, request.journals_per_s, entry->state);
+    } catch (const Error& error) {
+        // After a downgrade or a change of grants, the full hello finds out what it may still use.
+        if (error.code() != "statement_unfit" && error.code() != "insufficient_privilege") {
+            throw;
+        }
+    }
+    if (reply) {
+        reply->journal_minimum = entry->journal_minimum;
+        reply->taps = entry->taps;
+        reply->user_revisions = entry->user_revisions;
+        put(request.hello.journal_id, std::move(*entry));
+    }
+    return reply;
+}
+
+HelloOutcome HelloResponder::answer(
+    pg::Session& session, const HelloRequest& request, const ServedTrust& served
+) {
+    const wire::Hello& said = request.hello;
+    std::optional<HelloState> state;
+    HelloOutcome outcome = hello(session, said.controller, said, request.journals_per_s, &state);
+    auto* reply = std::get_if<wire::HelloReply>(&outcome);
+    if (reply != nullptr && request.caller) {
+        reply->trust = exchange_trust(session, served, *request.caller, said.trust, request.host);
+        // An update may also be held back, until the other centrals agree.
+        if (reply->trust || (said.trust && lags_in_trust(*said.trust, served))) {
+            state.reset();
+        }
+    }
+    if (reply != nullptr && state) {
+        put(said.journal_id,
+            {hash_of_request(request, served),
+             clock_.now_mono() + max_age,
+             std::move(*state),
+             reply->journal_minimum,
+             reply->taps,
+             reply->user_revisions});
+    }
+    return outcome;
+}
+
+}  // namespace tapline::fleet

@@ -1,0 +1,184 @@
+// A heartbeat must tell and store exactly what the full hello would.
+#include <functional>
+#include <set>
+
+#include <boost/asio/awaitable.hpp>
+#include <catch2/catch.hpp>
+#include <fmt/format.h>
+
+#include "central/ingest/fleet/hello_responder.hpp"
+#include "tests/pg/ingest/bar.hpp"
+#include "tests/support/pg_cluster.hpp"
+
+namespace tapline::test {
+
+namespace {
+
+/// The journal has said hello often enough for its next one to be a heartbeat.
+struct HeartbeatFixture {
+    struct ShiftedClock final : Clock {
+        std::chrono::minutes shift{0};
+
+        [[nodiscard]] UtcTime now_utc() const override { return system_clock().now_utc(); }
+
+        [[nodiscard]] MonoTime now_mono() const override { return MonoTime(shift); }
+
+        [[nodiscard]] Sleep sleep(std::chrono::milliseconds) override { co_return; }
+    };
+
+    TestDatabase database;
+    pg::Session session = database.connect();
+    Bar bar{session};
+    FakeJournal journal{1};
+    ShiftedClock clock;
+    fleet::HelloResponder responder{clock};
+    fleet::HelloRequest request{journal.hello_message(), 50};
+    fleet::ServedTrust served;
+
+    HeartbeatFixture() {
+        request.hello.user_revisions.emplace();
+        request.hello.clock = {1'795'197'600'000, "boot"};
+        full();
+        full();
+        REQUIRE(heartbeat());
+    }
+
+    wire::HelloReply full() {
+        return std::get<wire::HelloReply>(responder.answer(session, request, served));
+    }
+
+    std::optional<wire::HelloReply> heartbeat() {
+        return responder.answer_heartbeat(session, request, served);
+    }
+
+    /// Times are reduced to whether they are later than `since`.
+    std::string stored(const std::string& since) {
+        return bar.text(fmt::format(
+            R"sql(SELECT jsonb_build_array(
+    to_jsonb(c) - 'last_seen' - 'clock_offset_ms', c.last_seen > '{0}', c.clock_offset_ms / 3600000,
+    to_jsonb(j) - 'reported_at', j.reported_at > '{0}', to_jsonb(s) - 'last_seen', s.last_seen > '{0}',
+    to_jsonb(r) - 'reported_at', r.reported_at > '{0}')
+FROM tapline.controller c, tapline.journal j, tapline.journal_side s, tapline.journal_report r)sql",
+            since
+        ));
+    }
+
+    std::set<std::string> tables_read_by(const std::function<void()>& work) {
+        session.run("SELECT pg_stat_force_next_flush()");
+        session.run("SELECT pg_stat_reset()");
+        work();
+        session.run("SELECT pg_stat_force_next_flush()");
+        std::set<std::string> tables;
+        for (const auto row : session.run("SELECT relname FROM pg_stat_user_tables WHERE seq_scan "
+                                          "+ coalesce(idx_scan, 0) > 0")) {
+            tables.emplace(row.text(0));
+        }
+        return tables;
+    }
+};
+
+std::string without_time(wire::HelloReply reply) {
+    reply.server_utc_ms = 0;
+    return wire::encode(reply);
+}
+
+}  // namespace
+
+TEST_CASE("A heartbeat follows pours, quarantine and holds like a full hello", "[heartbeat]") {
+    HeartbeatFixture f;
+    furnish(f.bar);
+    f.session.run("INSERT INTO tapline.controller_tap (controller, tap_id) VALUES ('tap-1', 1)");
+    f.full();
+    f.journal.add(pour(1, "a", 100));
+    f.journal.add(pour(2, "b", -100));
+    settle::Settler settler(options_for(f.database.url()));
+    wait_ready(settler);
+    std::ignore = ack(send(settler, "tap-1", f.journal.all()));
+    f.session.run("INSERT INTO tapline.hold (reason, opened_by) VALUES ('a change', 'anna')");
+    wire::Hello& hello = f.request.hello;
+    hello.acked_through = hello.acked_before = 2;
+    hello.acked_hash = f.journal.hash_at(2);
+    hello.max_seq = 5;
+    hello.depth = 3;
+    hello.free_bytes = 77;
+    hello.clock.utc_ms -= 86'400'000;
+
+    const std::string before = f.bar.text("SELECT clock_timestamp()");
+    const wire::HelloReply reply = f.heartbeat().value();
+    CHECK((reply.directives.hold && reply.quarantine_waiting == 1 && reply.taps.size() == 1));
+    const std::string stored = f.stored(before);
+    CHECK(without_time(reply) == without_time(f.full()));
+    CHECK(stored == f.stored(before));
+}
+
+TEST_CASE("News in the database needs a full hello", "[heartbeat]") {
+    HeartbeatFixture f;
+    for (const char* change : {
+             "INSERT INTO tapline.controller_tap (controller, tap_id) VALUES ('tap-1', 1)",
+             "UPDATE tapline.controller SET status = 'retired'",
+             "UPDATE tapline.journal SET last_release = 1",
+             "UPDATE tapline.journal SET contested_at = now()",
+             "UPDATE tapline.journal SET reported_at = reported_at - interval '1 s'",
+             "UPDATE tapline.journal_report SET attempt = 7",
+             "UPDATE tapline.wire_window SET max_version = max_version + 1",
+             "INSERT INTO tapline.setting VALUES ('announced_address', 'https://new.example')",
+             "UPDATE public.alembic_version SET version_num = 'next'",
+             "INSERT INTO tapline.journal_side (journal_id, controller, fingerprint, boot_id, "
+             "epoch,"
+             " acked, max_seq, depth) SELECT journal_id, controller, 'a clone', 'boot', 1, 0, 0, 0"
+             " FROM tapline.journal",
+         }) {
+        INFO(change);
+        f.session.run(change);
+        CHECK_FALSE(f.heartbeat());
+        f.session.run("DELETE FROM tapline.journal_side WHERE fingerprint = 'a clone'");
+        f.full();
+        f.full();
+        REQUIRE(f.heartbeat());
+    }
+    SECTION("a closed epoch") {
+        f.session.run("UPDATE tapline.cursor SET closed_at = now()");
+    }
+    SECTION("a downgrade") {
+        f.session.run("ALTER TABLE tapline.rollout RENAME TO gone");
+    }
+    CHECK_FALSE(f.heartbeat());
+}
+
+TEST_CASE("News from the device or of the CA needs a full hello, and so does age", "[heartbeat]") {
+    HeartbeatFixture f;
+    wire::Hello& hello = f.request.hello;
+    const std::vector<std::function<void()>> changes{
+        [&] { hello.agent_version = "next"; },
+        [&] { hello.clock.boot_id = "next"; },
+        [&] { hello.acked_through = hello.max_seq = 1; },
+        [&] { hello.acked_before = 1; },
+        [&] { hello.acked_hash[0] = 1; },
+        [&] { hello.clock.utc_ms = 0; },
+        [&] { f.served.root_ids = {"next"}; },
+        [&] { f.clock.shift = fleet::HelloResponder::max_age; }};
+    const wire::Hello usual = hello;
+    for (const auto& change : changes) {
+        INFO(&change - changes.data());
+        const std::string before = f.bar.text("SELECT clock_timestamp()");
+        const std::string stored = f.stored(before);
+        change();
+        CHECK_FALSE(f.heartbeat());
+        CHECK(f.stored(before) == stored);
+        hello = usual;
+        f.full();
+        REQUIRE(f.heartbeat());
+    }
+}
+
+TEST_CASE("A heartbeat watches each table that the full hello reads", "[heartbeat]") {
+    HeartbeatFixture f;
+    auto unwatched = f.tables_read_by([&] { f.full(); });
+    for (const auto& table : f.tables_read_by([&] { REQUIRE(f.heartbeat()); })) {
+        unwatched.erase(table);
+    }
+    // A grant comes with a new epoch, and a release raises journal.last_release.
+    CHECK(unwatched == std::set<std::string>{"epoch_grant", "release"});
+}
+
+}  // namespace tapline::test
