@@ -43,15 +43,17 @@ class EmulatedPi:
         return output("mtype", "-i", f"{self.card}@@4M", f"::{name}")
 
     def power_on(self):
-        forwards = "".join(f",guestfwd=tcp:{SERVER_ADDRESS}:{inside}-cmd:socat -lf/dev/null STDIO TCP4:127.0.0.1:{outside}"
-                           for inside, outside in self.ports.items())
+        forwards = "".join(
+            f",guestfwd=tcp:{SERVER_ADDRESS}:{inside}-cmd:socat -lf/dev/null STDIO TCP4:127.0.0.1:{outside}"
+            for inside, outside in self.ports.items())
         self.shell, guest_end = socket.socketpair()
         self.unread = b""
         with guest_end:
             self.qemu = subprocess.Popen([
                 "setpriv", "--pdeathsig", "KILL", "qemu-system-aarch64", "-M", "raspi3b", "-display", "none",
                 "-monitor", "none", "-accel", "tcg,thread=single", "-icount", "shift=1",
-                "-kernel", self.boot_files / "vmlinuz", "-initrd", self.boot_files / "initrd", "-dtb", self.boot_files / "dtb",
+                "-kernel", self.boot_files / "vmlinuz", "-initrd", self.boot_files / "initrd",
+                "-dtb", self.boot_files / "dtb",
                 "-append", f"{self.read_boot_file('cmdline.txt')} {KERNEL_OPTIONS}",
                 "-drive", f"file={self.card},if=sd,format=raw,cache=unsafe",
                 "-device", "usb-net,netdev=usb", "-netdev", f"user,id=usb,restrict=on,ipv6=off{forwards}",
@@ -88,7 +90,8 @@ class EmulatedPi:
     def start(self, commands, stdin=""):
         """Returns the pattern that follows their output. The guest has no sudo, and its shell is root's."""
         end = f"end-{next(self.commands)}"
-        self.shell.sendall(f"(set -e; sudo() {{ \"$@\"; }}\n{commands}\n) <<'{end}'\n{stdin}\n{end}\necho \"{end} $?\"\n".encode())
+        subshell = f'(set -e; sudo() {{ "$@"; }}\n{commands}\n)'
+        self.shell.sendall(f"{subshell} <<'{end}'\n{stdin}\n{end}\necho \"{end} $?\"\n".encode())
         return rf"{end} (\d+)\n"
 
     def run(self, commands, codes=(0,), stdin=""):

@@ -12,6 +12,7 @@ from lab.deploy_case import DeployCase
 from lab.programs import ROOT
 
 JOURNAL = "/home/tap/controller/local_journal.db"
+DISPLAY = "/run/beer-tap/display-runtime.json"
 AGENT, ENDPOINT = "tapline-agent.service", "tapline-endpoint.service"
 COMMIT = r"tap COMMIT \{.*\}"
 # Units that crash or fail are logged like this, and so are those that their watchdog kills.
@@ -35,7 +36,8 @@ class PiCase(DeployCase):
     def setUp(self):
         self.began = time.time()
         self.stage = stage = self.enterContext(Stage(
-            tls=True, host_name="central.example", taps=2, spellings=("lower",), central_toml="[fleet]\nheartbeat_s = 5\n"))
+            tls=True, host_name="central.example", taps=2, spellings=("lower",),
+            central_toml="[fleet]\nheartbeat_s = 5\n"))
         self.create_project()
         self.backend = OldEndpoint(stage.cluster)
         self.addCleanup(self.backend.close)
@@ -63,7 +65,7 @@ class PiCase(DeployCase):
         self.assertRegex(self.shell(on_the_server.removeprefix("sudo ")), r"\b[1-9]\d* rows?, [1-9][\d,]* ml")
 
     def wait_until_booted(self):
-        self.pi.run("until [ -e /run/beer-tap/display-runtime.json ] && grep -q usb0 /proc/net/route; do sleep 1; done")
+        self.pi.run(f"until [ -e {DISPLAY} ] && grep -q usb0 /proc/net/route; do sleep 1; done")
 
     def open_bar(self):
         """Returns the console's position before the first pour."""
@@ -73,7 +75,7 @@ class PiCase(DeployCase):
 
     def pour(self, count):
         self.pi.wait_for_log(COMMIT, self.open_bar(), count)
-        self.pi.run("rm /run/guest; until grep -q idle /run/beer-tap/display-runtime.json; do sleep 0.5; done")
+        self.pi.run(f"rm /run/guest; until grep -q idle {DISPLAY}; do sleep 0.5; done")
 
     def boot_and_pour(self):
         """Guests wait from the first moment. Returns the console's position at the boot, once one of them has poured."""

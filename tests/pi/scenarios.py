@@ -52,7 +52,8 @@ class Armhf(PouringCase):
 
 class Changes(PiCase):
     COLUMNS = ("glass", "foam", "size", "note")
-    UPGRADE_STEPS = ("Preparing to unpack", "Unpacking tapline-agent", "Setting up tapline-agent", "Stopping tapline-agent")
+    UPGRADE_STEPS = ("Preparing to unpack", "Unpacking tapline-agent", "Setting up tapline-agent",
+                     "Stopping tapline-agent")
 
     def cut_during_revisions(self):
         self.configure('[deploy]\nstages = ["100%"]')
@@ -84,7 +85,8 @@ class Changes(PiCase):
             self.boot_and_pour()
             self.pi.run("dpkg --configure -a", codes=(0, 1))
         self.pi.run(install)
-        self.assertRegex(self.pi.run("dpkg-query -W -f='${Status} ${Version}' tapline-agent"), r"ok installed .*later3$")
+        installed = self.pi.run("dpkg-query -W -f='${Status} ${Version}' tapline-agent")
+        self.assertRegex(installed, r"ok installed .*later3$")
 
     def test_power_cuts_during_journal_revisions_and_package_upgrades_lose_nothing(self):
         for number in range(len(self.UPGRADE_STEPS)):

@@ -19,7 +19,8 @@ TABLE = """CREATE TABLE IF NOT EXISTS pours (
     duration_ms INTEGER, volume_ml INTEGER, tail_volume_ml INTEGER DEFAULT 0, price_cents INTEGER,
     status TEXT DEFAULT 'new', attempts INTEGER DEFAULT 0, price_per_ml_at_pour REAL)"""
 INSERT = """INSERT INTO pours (client_tx_id, short_id, card_uid, tap_id, duration_ms, volume_ml, price_cents,
-    price_per_ml_at_pour) VALUES (:id, upper(substr(:id, 1, 8)), :card, :tap, 200, :volume_ml, :volume_ml * :price, :price)"""
+    price_per_ml_at_pour)
+    VALUES (:id, upper(substr(:id, 1, 8)), :card, :tap, 200, :volume_ml, :volume_ml * :price, :price)"""
 
 
 def report(step, pour):
