@@ -78,7 +78,7 @@ class PiCase(DeployCase):
         self.pi.run(f"rm /run/guest; until grep -q idle {DISPLAY}; do sleep 0.5; done")
 
     def boot_and_pour(self):
-        """Guests wait from the first moment. Returns the console's position at the boot, once one of them has poured."""
+        """Guests wait from the first moment. Once one has poured, returns the console's position at the boot."""
         start = len(self.pi.log())
         self.pi.power_on()
         self.open_bar()
