@@ -112,6 +112,10 @@ TEST_CASE("A heartbeat follows pours, quarantine and holds like a full hello", "
 }
 
 TEST_CASE("News in the database needs a full hello", "[heartbeat]") {
+    const char* const add_clone =
+        "INSERT INTO tapline.journal_side"
+        " (journal_id, controller, fingerprint, boot_id, epoch, acked, max_seq, depth)"
+        " SELECT journal_id, controller, 'a clone', 'boot', 1, 0, 0, 0 FROM tapline.journal";
     HeartbeatFixture f;
     for (const char* change : {
              "INSERT INTO tapline.controller_tap (controller, tap_id) VALUES ('tap-1', 1)",
@@ -123,10 +127,7 @@ TEST_CASE("News in the database needs a full hello", "[heartbeat]") {
              "UPDATE tapline.wire_window SET max_version = max_version + 1",
              "INSERT INTO tapline.setting VALUES ('announced_address', 'https://new.example')",
              "UPDATE public.alembic_version SET version_num = 'next'",
-             "INSERT INTO tapline.journal_side (journal_id, controller, fingerprint, boot_id, "
-             "epoch,"
-             " acked, max_seq, depth) SELECT journal_id, controller, 'a clone', 'boot', 1, 0, 0, 0"
-             " FROM tapline.journal",
+             add_clone,
          }) {
         INFO(change);
         f.session.run(change);
