@@ -70,13 +70,17 @@ class HistoryRecorder::Sink final : public spdlog::sinks::base_sink<spdlog::deta
 
 HistoryRecorder::HistoryRecorder(std::filesystem::path state_dir, Clock& clock)
     : state_dir_(std::move(state_dir)), clock_(clock), sink_(std::make_shared<Sink>(*this)) {
+    std::string unreadable;
     try {
         history_ = read_history(state_dir_);
     } catch (const Error& failure) {
-        spdlog::debug("the history begins anew: {}", failure.what());
+        unreadable = failure.what();
     }
     history_.add_start(clock_.now_utc(), boot_id(), version);
     spdlog::default_logger()->sinks().push_back(sink_);
+    if (!unreadable.empty()) {
+        spdlog::warn("the history begins anew: {}", unreadable);
+    }
 }
 
 HistoryRecorder::~HistoryRecorder() {
@@ -123,7 +127,10 @@ void HistoryRecorder::write() {
         write_secret_file(state_dir_ / history_file_name, text);
         give_to_directory_owner(state_dir_ / history_file_name);
     } catch (const Error& failure) {
-        spdlog::debug("the history isn't saved: {}", failure.what());
+        // Said once, because the warning is itself an event to be saved.
+        if (!std::exchange(write_failed_, true)) {
+            spdlog::warn("`tapline-agent history` will miss events: {}", failure.what());
+        }
     }
 }
 

@@ -39,6 +39,7 @@ class HistoryRecorder {
     std::filesystem::path state_dir_;
     Clock& clock_;
     std::shared_ptr<Sink> sink_;
+    bool write_failed_ = false;
     std::mutex mutex_;  ///< guards the members below
     History history_;
     bool writing_ = false;

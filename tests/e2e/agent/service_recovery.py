@@ -71,6 +71,16 @@ class Recovery(unittest.TestCase):
                          ["start", "start_after_crash", "stop"])
         self.assertRegex(self.command("history")[1], r"(warning|error): .*agent\.toml:1")
 
+    def test_a_history_that_cannot_be_read_or_saved_is_reported_and_stops_no_pour(self) -> None:
+        self.stage.enroll("bar-1")
+        (self.state / "history.json").mkdir()
+        self.agent.start()
+        self.pour_until("confirmed")
+        self.assertEqual(self.agent.stop(), 0)
+        self.assertIn("the history begins anew", self.agent.log_text())
+        self.assertEqual(self.agent.log_text().count("`tapline-agent history` will miss events"), 1)
+        self.assertEqual(self.command("history")[0], 5)
+
     @only_long(SHORT)
     def test_a_device_that_never_had_valid_settings_or_an_identity_catches_up(self) -> None:
         self.config.write_text(self.good + 'log_level = "loud"\nkeep_dais = 90\nname = "a b"\n')
