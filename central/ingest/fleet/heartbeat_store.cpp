@@ -60,8 +60,8 @@ RETURNING reported_at
 
 // The device already knows the cursor that it is told, so the commit needn't wait for the disk.
 constexpr pg::Statement heartbeat_settings{"heartbeat_settings", R"sql(
-SELECT set_config('synchronous_commit', 'off', true), set_config('lock_timeout', '1s', true),
-    set_config('statement_timeout', '10s', true)
+SELECT set_config('synchronous_commit', 'off', true), set_config('lock_timeout', $1::text, true),
+    set_config('statement_timeout', $2::text, true)
 )sql"};
 
 }  // namespace
@@ -76,11 +76,13 @@ std::optional<wire::HelloReply> store_heartbeat(
     pg::Session& session, const wire::Hello& hello, std::int64_t journals_per_s, HelloState& state
 ) {
     static const std::string update_sql = fmt::format(heartbeat_update_sql, hello_inputs_sql);
-    if (hello.clock.utc_ms <= 0 || hello.clock.utc_ms > wire::max_clock_ms) {
+    if (!has_usable_clock(hello)) {
         return std::nullopt;
     }
     pg::Transaction transaction(session, pg::QueuedBegin{});
-    pg::enqueue(session, heartbeat_settings);
+    pg::enqueue(
+        session, heartbeat_settings, hello_lock_timeout.count(), hello_statement_timeout.count()
+    );
     if (!share_contract_lock(session)) {
         return std::nullopt;
     }

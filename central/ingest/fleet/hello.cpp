@@ -35,8 +35,6 @@ namespace {
 
 constexpr std::size_t max_name_bytes = 100;
 constexpr std::size_t max_note_bytes = 200;
-constexpr std::chrono::milliseconds hello_lock_timeout{1'000};
-constexpr std::chrono::milliseconds hello_statement_timeout{10'000};
 
 // A controller that nobody enrolled is "loopback": until certificates exist only this machine
 // reaches central at all.
@@ -192,7 +190,7 @@ void note_report(pg::Session& session, const wire::Hello& hello) {
 }
 
 void note_clock(pg::Session& session, const std::string& controller, const wire::Hello& hello) {
-    if (hello.clock.utc_ms > 0 && hello.clock.utc_ms <= wire::max_clock_ms) {
+    if (has_usable_clock(hello)) {
         session.exec(note_clock_offset, controller, hello.clock.utc_ms);
     }
 }

@@ -1,6 +1,7 @@
 // Answers an agent's hello, which reports its identity and its journal's position.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -17,6 +18,13 @@ namespace tapline::fleet {
 /// two_alive (409: two devices show this journal at once), fork (409: the journal ends before
 /// central's cursor, or its chain differs).
 using HelloOutcome = std::variant<wire::HelloReply, wire::Problem>;
+
+inline constexpr std::chrono::milliseconds hello_lock_timeout{1'000};
+inline constexpr std::chrono::milliseconds hello_statement_timeout{10'000};
+
+[[nodiscard]] inline bool has_usable_clock(const wire::Hello& hello) {
+    return hello.clock.utc_ms > 0 && hello.clock.utc_ms <= wire::max_clock_ms;
+}
 
 /// Blocks: one short transaction. Registers a controller and a journal that are new, notes what the
 /// agent reports, records a gap that it reveals, and tells the cursor, releases and directives.
