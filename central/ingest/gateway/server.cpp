@@ -22,6 +22,7 @@ namespace {
 constexpr std::chrono::milliseconds accept_pause = 100ms;  ///< after EMFILE and the like
 /// Connections over the limit that are told so at one time; more are closed without a word.
 constexpr std::size_t max_turned_away = 64;
+constexpr int max_accepts_per_turn = 100;
 
 std::string hint_for(const error_code& failure, const std::string& option) {
     if (failure == boost::system::errc::permission_denied) {
@@ -49,6 +50,7 @@ Server::Impl::Impl(asio::any_io_executor executor, ServerOptions options, Handle
         acceptor_.set_option(asio::ip::tcp::acceptor::reuse_address(true));
         acceptor_.bind(endpoint);
         acceptor_.listen(asio::socket_base::max_listen_connections);
+        acceptor_.non_blocking(true);
         port_ = acceptor_.local_endpoint().port();
     } catch (const boost::system::system_error& failure) {
         throw Error(
@@ -91,6 +93,7 @@ asio::awaitable<void> Server::Impl::run() {
             continue;
         }
         welcome(std::move(socket));
+        accept_pending();
     }
     drained_.expires_after(options_.drain_deadline);
     if (!sessions_.empty()) {
@@ -98,6 +101,19 @@ asio::awaitable<void> Server::Impl::run() {
     }
     for (auto& session : sessions_) {
         session.stream.tcp().close();
+    }
+}
+
+/// Under load a turn of the event loop is long. With one connection a turn, a returning fleet would
+/// wait in the kernel's queue until it gives up. The next async_accept reports any failure.
+void Server::Impl::accept_pending() {
+    error_code failure;
+    for (int count = 1; count < max_accepts_per_turn && !failure; ++count) {
+        asio::ip::tcp::socket socket(executor_);
+        acceptor_.accept(socket, failure);
+        if (!failure) {
+            welcome(std::move(socket));
+        }
     }
 }
 

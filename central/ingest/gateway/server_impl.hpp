@@ -55,6 +55,7 @@ class Server::Impl {
     using Request = HttpStream::Request;
     using Parser = boost::beast::http::request_parser<boost::beast::http::string_body>;
 
+    void accept_pending();
     void welcome(boost::asio::ip::tcp::socket socket);
     void start(boost::asio::ip::tcp::socket socket, http::Peer peer, std::string place);
     void turn_away(boost::asio::ip::tcp::socket socket);

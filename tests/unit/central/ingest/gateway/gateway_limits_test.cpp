@@ -421,3 +421,23 @@ TEST_CASE("Limits: stop ends handshakes that wait or were begun") {
     gateway.stop();
     CHECK(gateway.drained.get_future().wait_for(20s) == std::future_status::ready);
 }
+
+TEST_CASE("Limits: one turn of the event loop accepts up to 100 waiting connections") {
+    asio::io_context io;
+    const auto answer = [](tapline::http::Request) -> asio::awaitable<tapline::http::Response> {
+        co_return tapline::http::Response(200);
+    };
+    tapline::gateway::Server server(io.get_executor(), {}, answer);
+    std::list<RawClient> clients;
+    while (clients.size() < 101) {
+        clients.emplace_back(server.port());
+    }
+    asio::co_spawn(io, server.run(), [](const std::exception_ptr& failure) { CHECK(!failure); });
+    while (server.connections() == 0) {
+        REQUIRE(io.run_one_for(60s) == 1);
+    }
+    CHECK(server.connections() == 100);
+    clients.clear();
+    server.stop();
+    io.run();
+}
