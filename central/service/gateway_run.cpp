@@ -58,7 +58,10 @@ GatewayRun::GatewayRun(
       server_(
           io_.get_executor(),
           server_options(material),
-          [this](http::Request request) { return measured(routes_, metrics_, std::move(request)); }
+          [this](http::Request request) {
+              routes_.set_handshakes_queued(server_.load().handshakes_waiting > 0);
+              return measured(routes_, metrics_, std::move(request));
+          }
       ),
       signals_(io_, SIGTERM, SIGINT),
       hangups_(io_) {

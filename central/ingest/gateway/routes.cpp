@@ -347,8 +347,8 @@ asio::awaitable<http::Response> Routes::hello(http::Request request) {
     if (message.journal_id.size() == journal_id_chars) {
         // Turning a hello away costs next to nothing. A batch would be built, sent and parsed
         // first.
-        const bool has_room =
-            settling_.size() < busy_journals || message.depth <= small_backlog_pours;
+        const bool is_busy = handshakes_queued_ || settling_.size() >= busy_journals;
+        const bool has_room = !is_busy || message.depth <= small_backlog_pours;
         if (const auto wait = pace_.ask(message.journal_id, clock_.now_mono(), has_room)) {
             co_return to_response(not_your_turn(*wait));
         }

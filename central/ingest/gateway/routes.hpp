@@ -52,6 +52,10 @@ class Routes {
 
     void watch(BatchObserver observer) { observer_ = std::move(observer); }
 
+    /// While this is true, backlogs get a later turn. A queued handshake can't be told to come
+    /// back, so it needs the processor first.
+    void set_handshakes_queued(bool queued) noexcept { handshakes_queued_ = queued; }
+
     /// Never throws for what the request holds.
     [[nodiscard]] boost::asio::awaitable<http::Response> handle(http::Request request);
 
@@ -96,6 +100,7 @@ class Routes {
     /// Over how long the fleet comes back, as of the last hello.
     std::int64_t return_s_ = 60;
     BatchObserver observer_;
+    bool handshakes_queued_ = false;
     std::set<std::string> settling_;  ///< journals with a batch that isn't answered yet
 };
 

@@ -128,7 +128,7 @@ TEST_CASE("Routes: a fleet that comes at once is told when its turns are") {
     CHECK(gateway.ask(post_request("/v1/hello", wire::encode(hello()))).status == 200);
 }
 
-TEST_CASE("Routes: while settling is busy, a backlog gets a later turn and a few pours don't") {
+TEST_CASE("Routes: while central is busy, a backlog gets a later turn and a few pours don't") {
     RoutesOnly gateway;
     const auto run_until = [&gateway](const auto& done) {
         while (!done()) {
@@ -151,6 +151,10 @@ TEST_CASE("Routes: while settling is busy, a backlog gets a later turn and a few
         run_until([&status] { return status != 0; });
         return status;
     };
+    gateway.routes.set_handshakes_queued(true);
+    CHECK(status_of_hello(21) == 503);
+    CHECK(status_of_hello(20) == 200);
+    gateway.routes.set_handshakes_queued(false);
     gateway.backend.stalls = true;
     for (int batches = 1; batches <= 32; ++batches) {
         const auto path =
