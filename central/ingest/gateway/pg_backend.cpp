@@ -42,7 +42,7 @@ SELECT json_build_object(
 
 /// Questions that may wait for a thread; one more is told to come back.
 constexpr int max_waiting_hellos = 1'000;
-/// An agent gives up after 30 s.
+/// An agent gives up after 30 s. The server's limits on requests bound the length of this queue.
 constexpr std::chrono::seconds max_turn_wait{5};
 /// A revoked device is refused this much later at the most; hello always asks.
 constexpr std::chrono::milliseconds standing_lifetime{5'000};

@@ -7,6 +7,7 @@ import socket
 import ssl
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from lab import Stage
 from lab.stranger import HELLO
@@ -82,6 +83,20 @@ class SlowRequests(unittest.TestCase):
                 time.sleep(1.5 * READ_S / PIECES)
             self.assertEqual({name: upload.status() for name, upload in uploads.items()},
                              {"slow body": 200, "last slot": None, "slow header": 200, "stranger": None})
+
+    def test_hellos_that_queue_for_a_slow_database_are_told_to_come_back(self):
+        with Stage(taps=0) as stage, contextlib.closing(stage.cluster.connect()) as blocker:
+            def say_hello(_):
+                status, text = stage.central.request("POST", "/v1/hello", json.dumps(HELLO), timeout_s=60,
+                                                     headers={"Tapline-Controller": "bar-1"})
+                return status, json.loads(text).get("code")
+
+            # Each hello that reaches the database now takes a second to fail, and two run at a time.
+            blocker.cursor().execute("BEGIN; LOCK tapline.controller")
+            with ThreadPoolExecutor(40) as pool:
+                self.assertEqual(set(pool.map(say_hello, range(40))), {(503, "not_ready"), (503, "overloaded")})
+            blocker.cursor().execute("ROLLBACK")
+            self.assertEqual(say_hello(0), (200, None))
 
 
 if __name__ == "__main__":
