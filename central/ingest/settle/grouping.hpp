@@ -27,7 +27,7 @@ class Grouping {
     explicit Grouping(std::int64_t max_rows) : max_rows_(max_rows) {}
 
     /// A live pour waits for the groups that are running, so these stay small while taps pour.
-    static constexpr std::int64_t max_rows_beside_live = 1'000;
+    static constexpr std::int64_t max_rows_beside_live = 500;
     static constexpr int small_groups_after_live = 8;
 
     /// Takes the oldest batches of distinct journals up to max_rows, and live batches beyond that.

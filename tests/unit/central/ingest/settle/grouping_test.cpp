@@ -52,7 +52,7 @@ TEST_CASE("Grouping: a live pour overtakes backlogs, but not its own journal") {
 }
 
 TEST_CASE("Grouping: in a backlog, live pours get every second group and keep the others small") {
-    auto queue = queue_of({{"a", 1, 500}, {"b", 2, 500}, {"c", 3, 500}, {"x", 4, 1}});
+    auto queue = queue_of({{"a", 1, 250}, {"b", 2, 250}, {"c", 3, 250}, {"x", 4, 1}});
     const auto append = [&queue](std::deque<JobPtr> more) {
         std::ranges::move(more, std::back_inserter(queue));
     };
@@ -61,10 +61,10 @@ TEST_CASE("Grouping: in a backlog, live pours get every second group and keep th
     append(queue_of({{"y", 5, 1}}));
     CHECK(journals_in(grouping.take(queue)) == "aby");
     for (int group = 0; group < Grouping::small_groups_after_live; ++group) {
-        queue = queue_of({{"a", 1, 500}, {"b", 2, 500}, {"c", 3, 500}});
+        queue = queue_of({{"a", 1, 250}, {"b", 2, 250}, {"c", 3, 250}});
         CHECK(journals_in(grouping.take(queue)) == "ab");
     }
-    append(queue_of({{"a", 1, 500}, {"b", 2, 500}}));
+    append(queue_of({{"a", 1, 250}, {"b", 2, 250}}));
     CHECK(journals_in(grouping.take(queue)) == "cab");
 }
 
