@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 
+#include <sched.h>
 #include <unistd.h>
 
 #include <boost/asio/co_spawn.hpp>
@@ -99,6 +100,11 @@ class OutageRun {
         );
         for (int i = 0; i < options_.centrals; ++i) {
             centrals_.emplace_back(lab_, database_.url(), tls_, settings);
+        }
+        // Real controllers have processors of their own, so they never wait for the server's work.
+        const sched_param lowest_real_time{1};
+        if (::sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &lowest_real_time) != 0) {
+            say("without root, the simulator waits for CPU time too, which adds to the latencies");
         }
         running_ = controllers_.size();
         start_controllers(0, return_spread);
