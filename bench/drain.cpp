@@ -299,6 +299,14 @@ double median_speed_ratio(const std::vector<Side>& sides, const std::vector<Side
     return rounded(median(ratios));
 }
 
+/// Estimates the runs with agents on machines of their own: the time shrinks with the CPU time.
+std::vector<Side> without_agents(std::vector<Side> sides) {
+    for (Side& side : sides) {
+        side.rows_per_s *= 1 + side.agents_cpu_s / (side.postgresql_cpu_s + side.central_cpu_s);
+    }
+    return sides;
+}
+
 }  // namespace
 
 double drain_once(const Lab& lab, const DrainOptions& options, int round) {
@@ -333,11 +341,15 @@ Json measure_drain(const Lab& lab, const DrainOptions& options) {
     result["journals"] = options.journals;
     result["agents"] = options.agents;
     result["ratio_median"] = median_speed_ratio(runs["tapline"], runs["bare"]);
+    result["ratio_without_agents_median"] =
+        median_speed_ratio(without_agents(runs["tapline"]), runs["bare"]);
     if (options.tls) {
         result["tls_ratio_median"] = median_speed_ratio(runs["tls"], runs["tapline"]);
     }
     if (before) {
         result["before_ratio_median"] = median_speed_ratio(runs["before"], runs["bare"]);
+        result["before_ratio_without_agents_median"] =
+            median_speed_ratio(without_agents(runs["before"]), runs["bare"]);
     }
     for (const auto& [name, sides] : runs) {
         result[name + "_median"] = medians(sides);
