@@ -328,7 +328,7 @@ def main():
     options = parse_options()
     seed = options.seed if options.seed is not None else random.SystemRandom().randrange(1 << 31)
     interrupt_on_stop_signals()
-    site = Site(progress_to_stderr=options.json)
+    site = Site(progress_to_stderr=options.json, on_disk=options.live)
     failed = True
     try:
         site.say(f"seed {seed}, files in {site.directory}")

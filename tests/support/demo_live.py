@@ -150,6 +150,9 @@ class LiveDemo:
                 f". {shlex.quote(str(self.site.env_file))}",
                 "tapline-central status",
                 "tapline-central takings --by week"],
+            "Ask a tap's agent, as a technician does on the Pi": [
+                f"tapline-agent status --config taps/{TAPS[0].device}.toml",
+                f"tapline-agent journal tail taps/{TAPS[0].device}.db"],
             f"Refund {disputed.volume_ml / 1000} litres of foam (or on the page: Pours, card {disputed.card})": [
                 f"tapline-central pours show {disputed.id}",
                 f"tapline-central pours void {disputed.id} --reason 'the meter counted foam'"],

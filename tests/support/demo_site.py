@@ -27,6 +27,7 @@ COMMIT = "git -C migrations add . && git -C migrations commit -qm glass"
 DEPLOY = "tapline-central deploy --dir migrations"
 
 SETTINGS = """\
+listen = "127.0.0.1:{port}"
 [fleet]
 heartbeat_s = 5
 [backup]
@@ -68,8 +69,8 @@ class Site:
     central: Central
     database_url: str
 
-    def __init__(self, progress_to_stderr: bool) -> None:
-        self.directory = Path(work_directory("tapline-demo-")).absolute()
+    def __init__(self, progress_to_stderr: bool, on_disk: bool = False) -> None:
+        self.directory = Path(work_directory("tapline-demo-", on_disk)).absolute()
         self.logs = self.directory / "logs"
         self.config = self.directory / "etc/central.toml"
         self.env_file = self.directory / "env"
@@ -93,8 +94,9 @@ class Site:
         """Also prepares the operator's shell: the env file, the example's SQL and a repository for revisions."""
         tls = str(self.directory / "etc/tls")
         must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--dir", tls])
-        self.config.write_text(SETTINGS.format(directory=self.directory) + f'[tls]\ndir = "{tls}"\n' + more_settings)
         self.central = Central(self.logs, embedded=str(self.directory / "pg"), config=str(self.config), tls=tls)
+        settings = SETTINGS.format(directory=self.directory, port=self.central.port)
+        self.config.write_text(settings + f'[tls]\ndir = "{tls}"\n' + more_settings)
         self.start(self.central)
         self.central.wait_ready(120)
         self.database_url = (self.directory / "pg/database_url").read_text().strip()
@@ -110,6 +112,7 @@ class Site:
         self.shell("tapline-central init migrations && git init -q migrations")
         with open(self.directory / "migrations/.git/config", "a", encoding="utf-8") as git_config:
             git_config.write(GIT_SETTINGS)
+        self.shell("git -C migrations add . && git -C migrations commit -qm start")
 
     def journal(self, device: str) -> str:
         return str(self.directory / f"taps/{device}.db")
@@ -118,11 +121,13 @@ class Site:
         """Enrols the device for one tap, or else for all. Its journal must exist."""
         state = str(self.directory / f"taps/{device}.state")
         settings = self.directory / f"taps/{device}.toml"
-        settings.write_text("revision_probation_s = 1\n")
         env = {"TAPLINE_CONFIG": str(settings)}
+        agent = Agent(self.logs, self.journal(device), self.central.url, device, env=env, state_dir=state)
+        # With the paths in its settings, a technician's commands need no options, as on a Pi.
+        settings.write_text(f'revision_probation_s = 1\njournal = "{self.journal(device)}"\n'
+                            f'state_dir = "{state}"\nstatus_file = "{agent.status_file}"\n')
         token = self.call("controllers", "enroll", device, *(["--tap", str(tap)] if tap else []))["token"]
         must("tapline-agent", ["enroll", self.central.url, "--state-dir", state], stdin=token + "\n", env=env)
-        agent = Agent(self.logs, self.journal(device), self.central.url, device, env=env, state_dir=state)
         self.start(agent)
         return agent
 
