@@ -10,10 +10,10 @@ import subprocess
 import unittest
 
 from selenium import webdriver
-from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.keys import Keys
 
 from lab import wait_until
+from lab.browser import start_browser
 from lab.chain import CARD, Sender, add_guest, furnish, hand_card_over, plant_seven_problems
 from lab.change_case import revision
 from lab.long_run import LONG, only_long
@@ -24,8 +24,6 @@ from lab.stopped_rollout import plant_stopped_rollout
 LISTS = ("/", "/takings", "/pours", "/bars", "/kegs", "/devices", "/quarantine", "/changes")
 DETAILS = ("/device?name=pi-3", "/quarantine?code=unknown_card", "/pour?id=1")
 NOTE = revision("aaaa", "0001_m1_baseline", "ALTER TABLE kegs ADD note text;", "ALTER TABLE kegs DROP note;")
-FLAGS = ("--headless", "--disable-gpu", "--disable-quic", "--disable-background-networking",
-         "--disable-component-update", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
 RUN_AXE = """;axe.run({preload: false}).then(found => arguments[0](
     found.violations.map(one => one.id + ': ' + one.nodes[0].html)))"""
 
@@ -33,13 +31,7 @@ RUN_AXE = """;axe.run({preload: false}).then(found => arguments[0](
 class Browser(PageCase):
     @classmethod
     def setUpClass(cls):
-        options = webdriver.ChromeOptions()
-        options.binary_location = "/usr/bin/chromium"
-        for flag in FLAGS + (("--no-sandbox",) if os.geteuid() == 0 else ()):
-            options.add_argument(flag)
-        options.add_experimental_option("prefs", {"intl.accept_languages": "en"})
-        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-        cls.browser = webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options)
+        cls.browser = start_browser()
         cls.addClassCleanup(cls.browser.quit)
         cls.browser.set_script_timeout(300)
         if LONG:

@@ -1,15 +1,12 @@
 """The commands of docs/runbooks, and a terminal to type them at."""
 
 import os
-import pty
 import re
-import select
 import shlex
-import subprocess
-import time
 
 from .change_case import ChangeCase
 from .programs import ROOT, clean_environment, program
+from .terminal import confirm_at_terminal
 
 PAGES = os.path.join(ROOT, "docs", "runbooks")
 LIMIT_S = 120
@@ -52,24 +49,6 @@ class AtTerminal(ChangeCase):
         return path
 
     def at_terminal(self, command, codes=(0,)):
-        master, slave = pty.openpty()
-        process = subprocess.Popen(["/bin/sh", "-ec", command], cwd=self.stage.directory, env=self.environment,
-                                   stdin=slave, stdout=slave, stderr=slave, start_new_session=True)
-        os.close(slave)
-        shown, answered, end = "", 0, time.monotonic() + LIMIT_S
-        while time.monotonic() < end:
-            if not select.select([master], [], [], 0.2)[0]:
-                if process.poll() is not None:
-                    break
-                continue
-            try:
-                shown += os.read(master, 65536).decode(errors="replace")
-            except OSError:  # the last one has closed the terminal
-                break
-            asked = re.findall(r"Type (\S+) to continue: ", shown)
-            if len(asked) > answered:
-                answered += 1
-                os.write(master, (asked[-1] + "\n").encode())
-        os.close(master)
-        self.assertIn(process.wait(10), codes, f"{command}\n{shown}")
+        code, shown = confirm_at_terminal(command, self.stage.directory, self.environment, LIMIT_S)
+        self.assertIn(code, codes, f"{command}\n{shown}")
         return shown
