@@ -2,7 +2,7 @@ cmake_minimum_required(VERSION 3.25)
 if(NOT DEFINED CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE Release CACHE STRING "For whoever builds without a preset")
 endif()
-project(tapline VERSION 0.2.0 LANGUAGES CXX DESCRIPTION "Keeps a fleet of beer-tap journals and one PostgreSQL in step")
+project(tapline VERSION 0.3.0 LANGUAGES CXX DESCRIPTION "Keeps a fleet of beer-tap journals and one PostgreSQL in step")
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
