@@ -4,7 +4,7 @@
 manual.py PROGRAM OUTPUT_DIR writes OUTPUT_DIR/man1/<program>.1 and
 OUTPUT_DIR/bash-completion/completions/<program>. The date is that of SOURCE_DATE_EPOCH, else there is none.
 
-manual.py --reference PROGRAM... prints docs/commands.md.
+manual.py --reference PROGRAM... prints docs/reference/commands.md.
 """
 
 import os
@@ -218,7 +218,7 @@ def completion(program, verbs):
     return text.replace("GRAMMAR", "\n".join(grammar))
 
 
-REFERENCE = """<!-- cmake/packages/manual.py --reference build/bin/tapline-{central,agent,tap-sim} >docs/commands.md -->
+REFERENCE = """<!-- cmake/packages/manual.py --reference build/bin/tapline-{central,agent,tap-sim} >docs/reference/commands.md -->
 # Commands
 
 This list is generated from `--help`. For each option's meaning and default, and for examples, run the command with

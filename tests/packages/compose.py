@@ -21,7 +21,7 @@ from lab.existing_bar import BASELINE, OPEN_VISITS, TO_0016, VERSION_TABLE
 from lab.programs import ROOT, Finished
 
 FILE = Path(ROOT, "examples/compose/compose.yaml")
-PAGE = Path(ROOT, "docs/containers.md").read_text(encoding="utf-8")
+PAGE = Path(ROOT, "docs/reference/containers.md").read_text(encoding="utf-8")
 FIRST_START, OPERATE, EDIT, UPGRADE = re.findall(r"^```sh\n(.*?)^```$", PAGE, re.S | re.M)
 PAGE_PASSWORD = "correct-horse-battery"
 setUpModule = container.setUpModule

@@ -244,7 +244,7 @@ class Installed(Case):
             self.assertEqual(missing, [], name)
             documents = self.machine.path(f"/usr/share/doc/{name}/docs")
             for place, _, files in os.walk(documents):
-                for file in (one for one in files if one.endswith(".md")):
+                for file in (one for one in files if one.endswith(".md") and not os.path.islink(f"{place}/{one}")):
                     with open(os.path.join(place, file), encoding="utf-8") as document:
                         links = re.findall(r"\]\(([^):#]+)[)#]", document.read())
                     self.assertEqual([link for link in links if not os.path.exists(os.path.join(place, link))], [], file)

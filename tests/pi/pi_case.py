@@ -21,9 +21,10 @@ UNIT_TROUBLE = r".*(?:Watchdog timeout|Scheduled restart job|Failed with result)
 CLOCK_PROBLEMS = {"clock_year", "clock_synchronized", "clock_offset"}
 
 
-def manual(page):
+def manual(page, language="sh"):
     """The page's blocks of shell commands."""
-    return re.findall(r"^```sh\n(.*?)\n```$", Path(ROOT, "docs", page).read_text(encoding="utf-8"), re.S | re.M)
+    text = Path(ROOT, "docs/guides", page).read_text(encoding="utf-8")
+    return re.findall(rf"^```{language}\n(.*?)\n```$", text, re.S | re.M)
 
 
 def newest_package(architecture):

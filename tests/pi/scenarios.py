@@ -6,6 +6,7 @@ import re
 import unittest
 
 from lab import wait_until
+from lab.shown_output import assert_shows
 from pi_case import COMMIT, JOURNAL, PiCase, manual
 
 
@@ -35,7 +36,7 @@ class Pouring(PouringCase):
         self.follow_tutorial()
         doctor, bench, test_pour, after_the_cut = manual("first-pi.md")
         self.assertRegex(self.pi.run(doctor, codes=range(1, 7)), "fail.* clock_year")
-        self.assertIn("Nobody at the tap will notice a delay.", self.pi.run(bench))
+        assert_shows(manual("first-pi.md", "text")[0], self.pi.run(bench))
         self.pi.run(test_pour)
         self.stage.oracle.expect_quarantine("test_pour")
         self.cut_while_pouring(10)

@@ -110,7 +110,7 @@ def main():
     broken += script_rule(scripts)
     broken += long_rule({path.stem: text for path, text in scripts.items()})
     broken += check_modules((ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8"), includes)
-    for page in [*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), ROOT / "tests/README.md"]:
+    for page in [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), ROOT / "tests/README.md"]:
         broken += path_rule(page.name, page.read_text(encoding="utf-8"))
     print("\n".join(notes + broken))
     print(f"{len(broken)} broken rules")

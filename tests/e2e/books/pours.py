@@ -197,7 +197,7 @@ class Pours(unittest.TestCase):
         return self.central(f"rules add {path} --card {CARD} --tap 1", code)
 
     def test_own_rules_settle_without_the_new_sections_and_correct_with_them(self):
-        with open(os.path.join(ROOT, "docs", "settling.md"), encoding="utf-8") as page:
+        with open(os.path.join(ROOT, "docs/reference/settling.md"), encoding="utf-8") as page:
             example = page.read().split("## A bar with tables of its own")[1]
         tables, id_column, rules = re.findall(r"^```(?:sql|rules)\n(.*?)^```$", example, re.S | re.M)[:3]
         self.cluster.rows(tables + id_column + OWN_BAR)

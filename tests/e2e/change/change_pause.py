@@ -281,7 +281,7 @@ class Pause(ChangeCase):
         self.add_visits()
         self.stage.cluster.rows("UPDATE guests SET balance = 200")
         self.is_backed_up()
-        manual = pathlib.Path(ROOT, "docs/hold.md").read_text(encoding="utf-8")
+        manual = pathlib.Path(ROOT, "docs/reference/hold.md").read_text(encoding="utf-8")
         for prices, warns in ((REPRICE.format("* 100"), True), (manual.split("```sql")[1].split("```")[0], False)):
             self.write_cents(prices)
             plan = self.good("change", "plan", "--title", "cents", "--dir", self.files)

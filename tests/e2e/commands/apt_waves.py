@@ -54,7 +54,7 @@ class Pi:
         (root / "usr/bin").mkdir(parents=True)
         (root / "usr/bin/dpkg").symlink_to("/usr/bin/dpkg")  # python3-apt looks for it there
         shutil.copy(repository / "tapline.gpg", root / "etc/apt/keyrings")
-        page = (ROOT / "docs/install.md").read_text(encoding="utf-8")
+        page = (ROOT / "docs/reference/install.md").read_text(encoding="utf-8")
         for path, text in re.findall(r"^sudo tee /(etc/apt/\S+) <<'END'\n(.*?)^END$", page, re.M | re.S):
             text = text.replace("canary", wave).replace("/etc/", f"{root}/etc/")
             write(root / path, re.sub("URIs: .*", f"URIs: file:{repository}", text))

@@ -20,7 +20,7 @@ from lab.programs import ROOT, clean_environment
 
 class Demo(unittest.TestCase):
     def setUp(self):
-        self.directory = pathlib.Path(work_directory())
+        self.directory = pathlib.Path(work_directory(on_disk="login" in self.id()))
         self.addCleanup(shutil.rmtree, self.directory)
         self.output = self.directory / "output"
 
@@ -88,12 +88,13 @@ class Demo(unittest.TestCase):
         self.assertGreaterEqual(int(days), 14)
         reconnect = commands.pop(commands.index("  rm club-2.offline"))
         status, *prepare, roll_out, _ = commands
+        self.assertIn("All is well.", self.paste(enter, *(line for line in prepare if "tapline-agent" in line)))
         self.assertIn("club-2 is silent", self.paste(enter, f"{status} || test $? = 5"))
         self.assertIn("gets back 43.20", self.paste(enter, *prepare))
         self.assertRegex(self.paste(enter, f"{roll_out} || test $? = 6"), r"offline.*\n +club-2")
         self.paste(enter, reconnect)
         wait_until(lambda: "offline" not in self.paste(enter, "tapline-central rollout status"), 60, "it is back", 1)
-        manual = pathlib.Path(ROOT, "docs/demo.md").read_text(encoding="utf-8")
+        manual = pathlib.Path(ROOT, "docs/guides/demo.md").read_text(encoding="utf-8")
         self.paste(enter, roll_out, re.search(r"^sqlite3 [^`]+", manual, re.M)[0])
         wait_until(lambda: "stein" in self.paste(enter, commands[-1]), 60, "the pour by hand arrives", 1)
         wait_until(lambda: re.search("pint|half|tulip", self.paste(enter, commands[-1])), 60, "a glass arrives", 1)

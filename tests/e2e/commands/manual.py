@@ -15,10 +15,14 @@ from lab.programs import ROOT
 
 PROGRAMS = ("tapline-agent", "tapline-central", "tapline-tap-sim")
 DOCS = Path(ROOT, "docs").resolve()
-# The programs of commits 6ccdcec and 067108c3 name these. They are listed because a shallow clone lacks those commits.
-RELEASED_PAGES = """backups changes diagnostics doctor forks handover install journal-format lint page reconcile rekey
-    revision-file revisions room runbooks/failed-step runbooks/hotfix runbooks/onboarding runbooks/partial-state salvage
-    service settling trust wire""".split()
+PAGES = [page for page in DOCS.rglob("*.md") if not page.is_symlink()]
+# The programs of released commits name these. They are listed because a shallow clone lacks those commits.
+RELEASED_PAGES = """added-values alerts backups bars capacity central-doctor changes cluster commands containers
+    diagnostics doctor forks handover hold images import-alembic install journal-format journal-revisions lint network
+    onboarding own-alembic page pour-time pours rebuild reconcile rekey restore-needs retention revision-file revisions
+    rollouts room runbooks/failed-step runbooks/failover runbooks/hotfix runbooks/lost-server runbooks/onboarding
+    runbooks/partial-state runbooks/point-in-time runbooks/restore salvage service settling shared-records sql-settings
+    tap-migrations timeouts trust undo wire""".split()
 
 # Outside of a real completion bash refuses compopt; here it tells what it was asked for.
 COMPLETE = """
@@ -144,7 +148,7 @@ class Reference(unittest.TestCase):
         self.assertRegex(made, r"- `devices revoke NAME --reason=WHY .*`: \w")
         self.assertRegex(made, r"- `setup .*\[--listen=HOST:PORT\] .*\[--team\] .*\[--tap=N\]\.\.\. ")
         self.assertEqual((DOCS / "commands.md").read_text(encoding="utf-8").splitlines(), made.splitlines(),
-                         "run the command in the first line of docs/commands.md")
+                         "run the command in the first line of docs/reference/commands.md")
 
 
 def prose(page):
@@ -153,7 +157,7 @@ def prose(page):
 
 def links(page):
     """The file and the anchor of each link that isn't a URL."""
-    return [((page.parent / path).resolve() if path else page, anchor)
+    return [(Path(os.path.normpath(page.parent / path)) if path else page, anchor)
             for path, anchor in re.findall(r"\]\(([^):#]*)(?:#([^)]*))?\)", prose(page))]
 
 
@@ -172,19 +176,19 @@ class Links(unittest.TestCase):
     maxDiff = None
 
     def test_docs_link_only_to_files_that_are_packaged_with_them(self):
-        packaged = set(DOCS.rglob("*"))
-        self.assertEqual([f"{page.name}: {file}" for page in DOCS.rglob("*.md")
+        packaged = {file for file in DOCS.rglob("*") if not file.is_symlink()}
+        self.assertEqual([f"{page.name}: {file}" for page in PAGES
                           for file, _ in links(page) if file not in packaged], [])
 
     def test_every_link_leads_to_a_file_and_its_heading(self):
-        pages = [*DOCS.rglob("*.md"), *DOCS.parent.glob("*.md"), DOCS.parent / "bench/README.md"]
+        pages = [*PAGES, *DOCS.parent.glob("*.md"), DOCS.parent / "bench/README.md"]
         self.assertEqual([f"{page.name}: {file.name}#{anchor}" for page in pages
                           for file, anchor in links(page) if not exists(file, anchor)], [])
 
     def test_the_index_lists_every_page_or_the_index_of_its_folder(self):
         listed = {DOCS / "README.md", *(file for file, _ in links(DOCS / "README.md"))}
         listed |= {file for index in listed if index.name == "README.md" for file, _ in links(index)}
-        self.assertEqual(set(DOCS.rglob("*.md")) - listed, set())
+        self.assertEqual(set(PAGES) - listed, set())
 
     def test_the_pages_that_the_sources_name_exist(self):
         folders = ("agent", "central", "common", "systemd", "monitoring", "migrations", "cmake", "examples")

@@ -90,7 +90,7 @@ class CentralDoctor(unittest.TestCase):
         self.set_postgres("fsync", "on")
         self.expect(0)
         self.set_postgres("fsync", "off")
-        manual = Path(ROOT, "docs", "central-doctor.md").read_text(encoding="utf-8")
+        manual = Path(ROOT, "docs/reference/central-doctor.md").read_text(encoding="utf-8")
         ids = re.findall(r"^\| `(\w+)` \|", manual, re.M)
         self.assertEqual([one["id"] for one in self.checks], ids)
 

@@ -40,7 +40,7 @@ class Doctor(DoctorCase):
         self.assertEqual(ids[0], ids[2])
 
     def test_the_documentation_lists_exactly_these_checks_in_this_order(self):
-        with open(os.path.join(ROOT, "docs", "doctor.md"), encoding="utf-8") as file:
+        with open(os.path.join(ROOT, "docs/reference/doctor.md"), encoding="utf-8") as file:
             rows = [line.split("|")[1] for line in file if line.startswith("| `")]
         self.assertEqual([name for row in rows for name in re.findall(r"`(\w+)`", row)], list(self.doctor()))
 

@@ -133,7 +133,7 @@ class CutRequests(unittest.TestCase):
 
     def documented(self, port):
         """docs/metrics.md names what is there."""
-        page = pathlib.Path(__file__).resolve().parents[3] / "docs" / "metrics.md"
+        page = pathlib.Path(__file__).resolve().parents[3] / "docs/reference/metrics.md"
         named = set(re.findall(r"`((?:tapline|process)_[a-z_]+)`", page.read_text(encoding="utf-8")))
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=10) as answer:
             there = set(re.findall(r"^# TYPE (\S+)", answer.read().decode(), flags=re.M))

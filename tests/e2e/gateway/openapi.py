@@ -22,7 +22,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 FINDINGS, NONE_FOUND = "/v1/findings", {"findings": []}
 REVISION = "/v1/journal-revisions/{revision}"
 CONTRACT_LOCK = 0x7461706C00000002  # central/db/compat/lock.hpp
-WIRE = (ROOT / "docs" / "wire.md").read_text(encoding="utf-8")
+WIRE = (ROOT / "docs/reference/wire.md").read_text(encoding="utf-8")
 # What the test can't make a running server say: each with the place that proves it instead.
 NOT_MADE = {
     ("any", "500", "internal"): "no request is known that does it; gateway_routes_test.cpp",

@@ -22,7 +22,7 @@ class Cookbook(unittest.TestCase):
         self.cluster.start()
 
     def blocks(self):
-        with open(os.path.join(ROOT, "docs", "revisions.md"), encoding="utf-8") as page:
+        with open(os.path.join(ROOT, "docs/reference/revisions.md"), encoding="utf-8") as page:
             text = page.read()
         day = re.search(r"^## Everyday workflow$(.*?)^### ", text, re.S | re.M).group(1)
         return re.findall(r"^```sh\n(.*?)^```$", day, re.S | re.M)

@@ -120,7 +120,7 @@ class PullRequest(unittest.TestCase):
         self.assertEqual(self.lint("--since main migrations", 2)["error"]["kind"], "git_history")
 
     def test_the_recipe_of_the_manual(self):
-        lint, verify = re.findall(r"- run: (.*)", pathlib.Path(ROOT, "docs/lint.md").read_text())
+        lint, verify = re.findall(r"- run: (.*)", pathlib.Path(ROOT, "docs/reference/lint.md").read_text())
         self.revision("r002", "r001", "ALTER TABLE t ADD c int;", "ALTER TABLE t DROP c;")
         self.assertIn("::warning file=migrations/r002.sql,line=8,title=data_loss::", self.shell(f"{lint}\n{verify}"))
         path = self.revision("r003", "r002", 'DROP VIEW "5%\nx";')

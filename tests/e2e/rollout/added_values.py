@@ -105,7 +105,7 @@ class Values(BooksCase):
         self.assertEqual(self.accounts(), accounts)
 
     def check_the_backfill_of_the_manual(self):
-        manual = pathlib.Path(ROOT, "docs/added-values.md").read_text(encoding="utf-8")
+        manual = pathlib.Path(ROOT, "docs/reference/added-values.md").read_text(encoding="utf-8")
         files = self.stage.path("migrations")
         self.central("init", files)
         self.stage.verb("revision", "--dir", files, "--lineage", "app", "-m", "glass", "--sql", "-",

@@ -75,7 +75,7 @@ class OwnTables(unittest.TestCase):
         self.environment["PATH"] = f"{programs}:{os.environ['PATH']}"
 
     def connect_by_the_page(self):
-        with open(os.path.join(ROOT, "docs", "settling.md"), encoding="utf-8") as page:
+        with open(os.path.join(ROOT, "docs/reference/settling.md"), encoding="utf-8") as page:
             text = page.read()
         section = re.search(r"^## A bar with tables of its own$(.*?)^## ", text, re.S | re.M).group(1)
         blocks = re.findall(r"^```(\w+)\n(.*?)^```$", section, re.S | re.M)

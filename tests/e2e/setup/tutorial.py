@@ -18,11 +18,13 @@ from lab.existing_bar import ExistingBar
 from lab.old_endpoint import OldEndpoint
 from lab.pi import Pi
 from lab.programs import ROOT, Central, TapSim, clean_environment, program
+from lab.shown_output import assert_shows
 from lab.waiting import free_port, wait_until
 from planting.trees import write
 
-PAGE = pathlib.Path(ROOT, "docs/tutorial.md").read_text(encoding="utf-8")
+PAGE = pathlib.Path(ROOT, "docs/guides/tutorial.md").read_text(encoding="utf-8")
 COMMANDS = "".join(re.findall(r"^```sh\n(.*?)^```$", PAGE, re.S | re.M)).splitlines()
+OUTPUTS = re.findall(r"^```text\n(.*?)^```$", PAGE, re.S | re.M)
 ANSWERS = re.findall(r"^\| (.+) \| `(.+)` \|$", PAGE, re.M)
 LIMIT_S = 120
 PRELUDE = 'apt() { :; }; sudo() { "$@"; }; '
@@ -111,14 +113,18 @@ class Tutorial(ExistingBar):
         self.assertRegex(shown, "(?s)own Alembic.*rollback: `tapline-central uninstall`.*Type bar-PROD-OK")
         self.assertIn(f"sudo tapline-agent setup 'https://127.0.0.1:{self.port}'", shown)
         self.assertNotIn("s3cret", shown)
+        assert_shows(self.localised(OUTPUTS[0]), shown)
         self.start_service()
         self.at_terminal(install_agent)
-        self.at_terminal(set_up_agent, ("Token", re.findall(r"TAP1-\S+", shown)[0]))
+        shown = self.at_terminal(set_up_agent, ("Token", re.findall(r"TAP1-\S+", shown)[0]))
+        assert_shows(self.localised(OUTPUTS[1]), shown)
 
         [card], [balance], [keg_ml] = self.bar.cards, self.bar.balances.values(), self.bar.volumes.values()
         pour = self.pi.pour(card, 300)
         wait_until(lambda: self.cluster.one("SELECT count(*) FROM tapline.receipt"), LIMIT_S, "the pour settles")
-        self.assertIn("1 row, 300 ml", self.at_terminal(check))
+        shown = self.at_terminal(check)
+        self.assertIn("1 row, 300 ml", shown)
+        assert_shows(OUTPUTS[2], shown)
         cents = self.bar.amount_cents(1, 300)
         self.assertEqual(self.cluster.rows("SELECT client_tx_id, volume_ml, amount_charged * 100 FROM pours"),
                          [(pour, 300, cents)])

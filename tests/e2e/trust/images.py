@@ -142,7 +142,7 @@ class Recipe(ImageCase):
         stage = self.start_stage(taps=self.DEVICES, central_toml="[fleet]\nheartbeat_s = 5\n")
         if not IS_ROOT or not may_mount(stage.directory):
             self.skipTest("needs root and overlay mounts")
-        manual = Path(ROOT, "docs/images.md").read_text(encoding="utf-8")
+        manual = Path(ROOT, "docs/guides/images.md").read_text(encoding="utf-8")
         manual = re.sub(r"^(systemctl|apt) .*\n", "", manual, flags=re.M)
         steps = re.findall(r"```sh\n(.*?)```", manual, re.S)
         self.prepare, self.make_read_only, self.create_token, self.approve = steps

@@ -9,7 +9,7 @@ from concurrent import futures
 from .programs import ROOT
 from .waiting import wait_until
 
-PAGE = pathlib.Path(ROOT, "docs/add-a-column.md").read_text(encoding="utf-8")
+PAGE = pathlib.Path(ROOT, "docs/guides/add-a-column.md").read_text(encoding="utf-8")
 UNKNOWN_CARD = "feedbeef"
 FIRST_INSERT = "INSERT INTO pours (client_tx_id, card_uid, tap_id, volume_ml, duration_ms) VALUES (?, ?, ?, ?, ?)"
 

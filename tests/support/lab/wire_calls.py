@@ -24,7 +24,7 @@ JSON = {"Content-Type": "application/json"}
 
 
 def document():
-    return yaml.safe_load((ROOT / "docs" / "openapi.yaml").read_text(encoding="utf-8"))
+    return yaml.safe_load((ROOT / "docs/reference/openapi.yaml").read_text(encoding="utf-8"))
 
 
 def value_bytes(value):
