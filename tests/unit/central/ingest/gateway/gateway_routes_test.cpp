@@ -131,6 +131,7 @@ TEST_CASE("Routes: a fleet that comes at once is told when its turns are") {
 TEST_CASE("Routes: while central is busy, a backlog gets a later turn and a few pours don't") {
     RoutesOnly gateway;
     const auto run_until = [&gateway](const auto& done) {
+        gateway.io.restart();
         while (!done()) {
             REQUIRE(gateway.io.run_one_for(std::chrono::seconds(60)) == 1);
         }
