@@ -208,14 +208,10 @@ std::int64_t return_s(std::int64_t journals, std::int64_t journals_per_s) {
 }
 
 /// Returns nullopt if PostgreSQL refused a statement, which aborts the transaction.
-std::optional<rollout::Activity> try_rollout(
-    pg::Session& session,
-    const std::string& controller,
-    const wire::Hello& hello,
-    wire::HelloReply* reply
-) {
+template <typename Step>
+std::optional<std::invoke_result_t<Step>> try_rollout(const std::string& controller, Step step) {
     try {
-        return rollout::handle_hello(session, hello, reply);
+        return step();
     } catch (const Error& error) {
         if (error.kind() != ErrorKind::pg) {
             throw;
@@ -299,7 +295,10 @@ std::optional<HelloAnswer> answer_hello(
     const bool has_rollouts = with_rollout && tables.rollouts && is_current;
     std::optional<HelloState> state;
     if (has_rollouts && journal.has_fleet_columns) {
-        state = read_hello_state(session, hello);
+        state = try_rollout(controller, [&] { return read_hello_state(session, hello); });
+        if (!state) {
+            return std::nullopt;
+        }
     }
     HelloAnswer answer{compose_reply(session, controller, hello, journals_per_s, refused)};
     auto* reply = std::get_if<wire::HelloReply>(&answer.outcome);
@@ -307,7 +306,8 @@ std::optional<HelloAnswer> answer_hello(
         settle::log_gap(hello.journal_id, reply->cursor, hello.acked_through);
     }
     if (has_rollouts) {
-        const auto activity = try_rollout(session, controller, hello, reply);
+        const auto activity =
+            try_rollout(controller, [&] { return rollout::handle_hello(session, hello, reply); });
         if (!activity) {
             return std::nullopt;
         }

@@ -70,8 +70,8 @@ std::optional<wire::HelloReply> HelloResponder::answer_heartbeat(
     try {
         reply = store_heartbeat(session, request.hello, request.journals_per_s, entry->state);
     } catch (const Error& error) {
-        // After a downgrade or a change of grants, the full hello finds out what it may still use.
-        if (error.code() != "statement_unfit" && error.code() != "insufficient_privilege") {
+        // The full hello finds out what it may still use, and can do without the rollout's tables.
+        if (error.kind() != ErrorKind::pg) {
             throw;
         }
     }
@@ -92,9 +92,10 @@ HelloOutcome HelloResponder::answer(
     HelloOutcome outcome = hello(session, said.controller, said, request.journals_per_s, &state);
     auto* reply = std::get_if<wire::HelloReply>(&outcome);
     if (reply != nullptr && request.caller) {
-        reply->trust = exchange_trust(session, served, *request.caller, said.trust, request.host);
+        auto exchange = exchange_trust(session, served, *request.caller, said.trust, request.host);
+        reply->trust = std::move(exchange.update);
         // An update may also be held back, until the other centrals agree.
-        if (reply->trust || (said.trust && lags_in_trust(*said.trust, served))) {
+        if (exchange.failed || reply->trust || (said.trust && lags_in_trust(*said.trust, served))) {
             state.reset();
         }
     }

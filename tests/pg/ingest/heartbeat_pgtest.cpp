@@ -146,6 +146,27 @@ TEST_CASE("News in the database needs a full hello", "[heartbeat]") {
     CHECK_FALSE(f.heartbeat());
 }
 
+TEST_CASE("A locked table of the rollouts doesn't keep a device from its pours", "[heartbeat]") {
+    HeartbeatFixture f;
+    pg::Session other = f.database.connect();
+    other.run("BEGIN; LOCK tapline.rollout");
+    CHECK_FALSE(f.heartbeat());
+    CHECK(f.full().cursor == 0);
+    CHECK_FALSE(f.responder.is_repetition(f.request, f.served));
+}
+
+TEST_CASE("A device's roots that couldn't be stored are stored by its next hello", "[heartbeat]") {
+    HeartbeatFixture f;
+    f.request.caller.emplace().name = f.request.hello.controller;
+    pg::Session other = f.database.connect();
+    other.run("BEGIN; LOCK tapline.device_trust");
+    f.full();
+    CHECK_FALSE(f.responder.is_repetition(f.request, f.served));
+    other.run("ROLLBACK");
+    f.full();
+    CHECK(f.responder.is_repetition(f.request, f.served));
+}
+
 TEST_CASE("News from the device or of the CA needs a full hello, and so does age", "[heartbeat]") {
     HeartbeatFixture f;
     wire::Hello& hello = f.request.hello;

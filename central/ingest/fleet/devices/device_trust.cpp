@@ -82,16 +82,18 @@ ORDER BY d.name
 
 /// Calls work(can_record) in a short transaction.
 template <typename Work>
-void in_trust_transaction(pg::Session& session, Work work) {
+bool in_trust_transaction(pg::Session& session, Work work) {
     try {
         pg::Transaction transaction(session, trust_timeouts_sql);
         work(session.exec(may_use_trust, "INSERT")[0].boolean(0));
         transaction.commit();
+        return true;
     } catch (const Error& error) {
         if (error.kind() != ErrorKind::pg) {
             throw;
         }
         spdlog::warn("the roots in use could not be recorded: {}", printable(error.what()));
+        return false;
     }
 }
 
@@ -132,7 +134,7 @@ bool lags_in_trust(const wire::TrustReport& report, const ServedTrust& served) {
            (!served.issuer_id.empty() && report.issuer != served.issuer_id);
 }
 
-std::optional<wire::TrustUpdate> exchange_trust(
+TrustExchange exchange_trust(
     pg::Session& session,
     const ServedTrust& served,
     const Caller& caller,
@@ -145,7 +147,7 @@ std::optional<wire::TrustUpdate> exchange_trust(
     update.roots = stored.roots == served.root_ids ? "" : served.roots;
     update.issuer = stored.issuer == served.issuer_id ? "" : served.issuer_id;
     std::string announced;
-    in_trust_transaction(session, [&](bool can_record) {
+    const bool committed = in_trust_transaction(session, [&](bool can_record) {
         announced = announced_address(session);
         if (!can_record) {
             return;
@@ -168,9 +170,9 @@ std::optional<wire::TrustUpdate> exchange_trust(
     });
     update.address = address == announced ? "" : announced;
     if (!report || (update.roots.empty() && update.issuer.empty() && update.address.empty())) {
-        return std::nullopt;
+        return {std::nullopt, !committed};
     }
-    return update;
+    return {update, !committed};
 }
 
 std::optional<std::vector<DeviceTrust>> read_device_trust(pg::Session& session) {

@@ -31,9 +31,14 @@ void record_issued(pg::Session& session, const wire::Enrolled& enrolled);
 /// Whether the device lacks roots, or a certificate from the CA that signs now.
 [[nodiscard]] bool lags_in_trust(const wire::TrustReport& report, const ServedTrust& served);
 
+struct TrustExchange {
+    std::optional<wire::TrustUpdate> update;
+    bool failed = false;  ///< PostgreSQL refused a statement, so the report isn't stored
+};
+
 /// Stores a hello's report and returns what the device lacks, if anything. An older agent sends no
 /// report, so its certificate and its `host` header are used.
-[[nodiscard]] std::optional<wire::TrustUpdate> exchange_trust(
+[[nodiscard]] TrustExchange exchange_trust(
     pg::Session& session,
     const ServedTrust& served,
     const Caller& caller,
