@@ -93,9 +93,10 @@ asio::awaitable<Outcome> PgBackend::ask(std::string what, Work work) {
     }
     const Waiting waiting(waiting_);
     const unsigned failures = failed_connects_;
-    auto job = [this, failures, what = std::move(what), work = std::move(work)]() mutable {
-        // Otherwise each request in the queue would wait for a silent server in its turn.
-        if (failed_connects_ != failures) {
+    const MonoTime until = clock_.now_mono() + max_turn_wait;
+    auto job = [this, failures, until, what = std::move(what), work = std::move(work)]() mutable {
+        // Otherwise each request in the queue would wait for a silent or slow server in its turn.
+        if (failed_connects_ != failures || clock_.now_mono() > until) {
             return Outcome(not_ready());
         }
         return with_session<Outcome>(what, work);

@@ -7,10 +7,12 @@ import socket
 import ssl
 import time
 import unittest
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from lab import Stage
+from lab import Stage, wait_until
 from lab.stranger import HELLO
+from lab.waiting import free_port
 
 READ_S = 2
 PIECES = 30
@@ -97,6 +99,23 @@ class SlowRequests(unittest.TestCase):
                 self.assertEqual(set(pool.map(say_hello, range(40))), {(503, "not_ready"), (503, "overloaded")})
             blocker.cursor().execute("ROLLBACK")
             self.assertEqual(say_hello(0), (200, None))
+
+    def test_a_question_that_has_queued_for_five_seconds_is_not_put_to_the_database(self):
+        address = f"127.0.0.1:{free_port()}"
+
+        def all_have_come():
+            with urllib.request.urlopen(f"http://{address}/metrics", timeout=30) as answer:
+                return b"tapline_question_queue 3" in answer.read()
+
+        stage = self.enterContext(Stage(taps=0, central_toml=f'metrics = "{address}"\n'))
+        with contextlib.closing(stage.cluster.connect()) as blocker:
+            blocker.cursor().execute("BEGIN; LOCK tapline.hold")
+            with ThreadPoolExecutor(3) as pool:
+                answers = pool.map(lambda _: stage.central.request("GET", "/v1/status", timeout_s=60)[0], range(3))
+                wait_until(all_have_come, 30, "all three have come")
+                time.sleep(5.1)
+                blocker.cursor().execute("ROLLBACK")
+                self.assertEqual(sorted(answers), [200, 200, 503])
 
 
 if __name__ == "__main__":
