@@ -26,7 +26,9 @@ std::optional<std::chrono::seconds> Pace::ask(
         if (!entry.inside && entry.turn > now) {
             return whole_seconds(entry.turn - now);  // too early: the promise stands
         }
-        if (entry.inside || has_room) {
+        const bool is_overdue = now - last_admitted_ >= rules_.longest_standstill;
+        if (entry.inside || has_room || is_overdue) {
+            last_admitted_ = entry.inside ? last_admitted_ : now;
             remember(
                 journal, {.inside = true, .until = now + rules_.session, .turn = {}, .place = {}}
             );
@@ -41,6 +43,7 @@ std::optional<std::chrono::seconds> Pace::ask(
     }
     next_free_ += Tick(1'000'000 / rules_.per_second);
     if (wait <= rules_.burst && has_room) {
+        last_admitted_ = now;
         remember(journal, {.inside = true, .until = now + rules_.session, .turn = {}, .place = {}});
         return std::nullopt;
     }

@@ -57,6 +57,15 @@ TEST_CASE("Without room, a journal gets another turn unless it is in already") {
     CHECK(pace.ask(journal(3), start + 60s, false) == 1s);
 }
 
+TEST_CASE("Pace.WithoutRoomOneJournalStillGetsInEveryTwoSeconds") {
+    Pace pace({});
+    CHECK(pace.ask(journal(1), start, false));
+    CHECK(pace.ask(journal(2), start, false));
+    CHECK_FALSE(pace.ask(journal(1), start + 5s, false));
+    CHECK(pace.ask(journal(2), start + 6s, false));
+    CHECK_FALSE(pace.ask(journal(2), start + 7s, false));
+}
+
 TEST_CASE("Pace.AHeartbeatTakesNoTurn") {
     Pace pace({.per_second = 1, .burst = 0ms, .session = 60s});
     CHECK_FALSE(pace.ask(journal(1), start));
