@@ -70,6 +70,7 @@ class LiveDemo:
         self.address = f"127.0.0.1:{port or free_port()}"
         self.password = secrets.token_hex(6)
         self.agents: dict[Tap, Agent] = {}
+        self.no_glass = site.directory / "no-glass"
         self.columns: dict[Tap, list[str]] = {}
 
     def run(self, as_json: bool) -> NoReturn:
@@ -134,13 +135,14 @@ class LiveDemo:
     def write(self, tap: Tap, pours: list[Pour]) -> None:
         """Like a tap's program that is updated with its journal, this records the glass once it has a column."""
         self.columns[tap] = self.read_columns(tap)
+        unused = {"glass"} if self.no_glass.exists() else set()
         with closing(sqlite3.connect(self.site.journal(tap.device), timeout=30)) as journal, journal:
             for pour in pours:
                 row = {"client_tx_id": pour.id, "short_id": pour.id[:6].upper(), "card_uid": pour.card,
                        "tap_id": tap.number, "duration_ms": 8000, "volume_ml": pour.volume_ml,
                        "price_cents": pour.amount_cents, "price_per_ml_at_pour": tap.cents_per_litre / 1000,
                        "recorded_at": f"{pour.at:%Y-%m-%dT%H:%M:%S}.000Z", "glass": pour.glass}
-                names = [name for name in row if name in self.columns[tap]]
+                names = [name for name in row if name in self.columns[tap] and name not in unused]
                 journal.execute(f"INSERT INTO pours ({', '.join(names)}) VALUES (:{', :'.join(names)})", row)
 
     def suggestions(self) -> dict[str, list[str]]:
@@ -204,7 +206,8 @@ class LiveDemo:
                 # A migrated tap is busy for a while, so that nobody waits for the next stage or the new values.
                 for tap in TAPS:
                     rush_s[tap] = 41 if self.read_columns(tap) != self.columns[tap] else max(0, rush_s[tap] - 1)
-                    if rush_s[tap] % 5 == 1:
+                    # Before it drops a column, a device wants to see many pours without a value.
+                    if rush_s[tap] % 5 == 1 or (self.no_glass.exists() and "glass" in self.columns[tap]):
                         self.serve_guest(tap)
                 if time.monotonic() >= next_guest:
                     next_guest = time.monotonic() + POUR_EVERY_S

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from demo_history import FIRST_NAMES, LAST_NAMES, TAPS
 from lab import wait_until
+from lab.long_run import LONG
 from lab.programs import ROOT, clean_environment
 from lab.running_demo import running_demo
 from lab.shown_output import assert_shows
@@ -80,6 +81,8 @@ class Guides(unittest.TestCase):
         excerpt = re.search(r"\$ tapline-central deploy\n(.*?)```", Path(ROOT, "README.md").read_text("utf-8"), re.S)[1]
         assert_shows(in_the_demo(excerpt), printed)
         self.follow("undo", first=2, codes=(6,))
+        if LONG:  # The devices wait for 20 pours, and retry once a minute.
+            self.must("touch no-glass && tapline-central deploy --undo --taps-updated")
 
     def leave(self):
         for tap in TAPS:
