@@ -75,7 +75,8 @@ class Guides(unittest.TestCase):
         sections = re.search(r"```sql\n(.*?)```", (GUIDES / "change-schema.md").read_text("utf-8"), re.S)[1]
         file.write_text(file.read_text().partition("-- tapline: upgrade")[0] + sections)
         self.follow("change-schema", first=1)
-        self.must("""psql "$DATABASE_URL" -Xc "UPDATE guests SET nickname = 'Paulie' WHERE phone_number = 'A1B2C3D4'" """)
+        edit = "UPDATE guests SET nickname = 'Paulie' WHERE phone_number = 'A1B2C3D4'"
+        self.must(f'psql "$DATABASE_URL" -Xc "{edit}"')
         self.follow("undo", last=2)
         printed = self.follow("add-a-column", last=1)
         excerpt = re.search(r"\$ tapline-central deploy\n(.*?)```", Path(ROOT, "README.md").read_text("utf-8"), re.S)[1]

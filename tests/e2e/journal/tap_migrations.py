@@ -134,7 +134,8 @@ class TapMigrations(unittest.TestCase):
         self.expect(2)
 
     def test_the_recipe_for_pours_in_another_table(self):
-        table, recipe = re.findall(r"```sql\n(.*?)```", pathlib.Path(ROOT, "docs/reference/tap-migrations.md").read_text(), re.S)
+        page = pathlib.Path(ROOT, "docs/reference/tap-migrations.md").read_text()
+        table, recipe = re.findall(r"```sql\n(.*?)```", page, re.S)
         self.journal = self.stage.path("other.db")
         self.script(table)
         insert = "INSERT INTO dispenses (uuid, card, faucet, ml, sent) VALUES (hex(randomblob(16)), ?, 1, 300, ?)"

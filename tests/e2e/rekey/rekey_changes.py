@@ -78,7 +78,8 @@ class Changes(RekeyCase):
 
     def test_the_runbook_converts_the_example_while_a_tap_pours(self):
         shutil.copytree(EXAMPLE, self.directory, dirs_exist_ok=True)
-        blocks = re.findall(r"^```sh\n(.*?)^```$", pathlib.Path(ROOT, "docs/reference/rekey.md").read_text(), re.S | re.M)
+        page = pathlib.Path(ROOT, "docs/reference/rekey.md").read_text()
+        blocks = re.findall(r"^```sh\n(.*?)^```$", page, re.S | re.M)
         environment = clean_environment({"DATABASE_URL": self.url, "EMAIL": "x@x", "GIT_AUTHOR_NAME": "x",
                                          "GIT_COMMITTER_NAME": "x"})
         environment["PATH"] = f"{os.path.dirname(program('tapline-central'))}:{os.environ['PATH']}"
