@@ -24,7 +24,7 @@ from planting.trees import write
 
 PAGE = pathlib.Path(ROOT, "docs/guides/tutorial.md").read_text(encoding="utf-8")
 COMMANDS = "".join(re.findall(r"^```sh\n(.*?)^```$", PAGE, re.S | re.M)).splitlines()
-OUTPUTS = re.findall(r"^```text\n(.*?)^```$", PAGE, re.S | re.M)
+OUTPUTS = re.findall(r"^```text\n(.*?)^```$", PAGE.replace("central.example", "127.0.0.1"), re.S | re.M)
 ANSWERS = re.findall(r"^\| (.+) \| `(.+)` \|$", PAGE, re.M)
 LIMIT_S = 120
 PRELUDE = 'apt() { :; }; sudo() { "$@"; }; '
@@ -113,11 +113,11 @@ class Tutorial(ExistingBar):
         self.assertRegex(shown, "(?s)own Alembic.*rollback: `tapline-central uninstall`.*Type bar-PROD-OK")
         self.assertIn(f"sudo tapline-agent setup 'https://127.0.0.1:{self.port}'", shown)
         self.assertNotIn("s3cret", shown)
-        assert_shows(self.localised(OUTPUTS[0]), shown)
+        assert_shows(OUTPUTS[0], shown)
         self.start_service()
         self.at_terminal(install_agent)
         shown = self.at_terminal(set_up_agent, ("Token", re.findall(r"TAP1-\S+", shown)[0]))
-        assert_shows(self.localised(OUTPUTS[1]), shown)
+        assert_shows(OUTPUTS[1], shown)
 
         [card], [balance], [keg_ml] = self.bar.cards, self.bar.balances.values(), self.bar.volumes.values()
         pour = self.pi.pour(card, 300)
