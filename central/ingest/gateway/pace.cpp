@@ -26,9 +26,11 @@ std::optional<std::chrono::seconds> Pace::ask(
         if (!entry.inside && entry.turn > now) {
             return whole_seconds(entry.turn - now);  // too early: the promise stands
         }
-        const bool is_overdue = now - last_admitted_ >= rules_.longest_standstill;
-        if (entry.inside || has_room || is_overdue) {
-            last_admitted_ = entry.inside ? last_admitted_ : now;
+        const bool is_forced = !entry.inside && !has_room && now >= next_forced_admission_;
+        if (is_forced) {
+            next_forced_admission_ = now + rules_.forced_admission_interval;
+        }
+        if (entry.inside || has_room || is_forced) {
             remember(
                 journal, {.inside = true, .until = now + rules_.session, .turn = {}, .place = {}}
             );
@@ -43,7 +45,6 @@ std::optional<std::chrono::seconds> Pace::ask(
     }
     next_free_ += Tick(1'000'000 / rules_.per_second);
     if (wait <= rules_.burst && has_room) {
-        last_admitted_ = now;
         remember(journal, {.inside = true, .until = now + rules_.session, .turn = {}, .place = {}});
         return std::nullopt;
     }

@@ -25,7 +25,7 @@ struct PaceRules {
     /// Farther ahead nothing is promised: this is said instead.
     std::chrono::milliseconds farthest{600'000};
     /// Even without room one journal is let in this often, so that no backlog waits for ever.
-    std::chrono::milliseconds longest_standstill{2'000};
+    std::chrono::milliseconds forced_admission_interval{2'000};
     std::size_t most_journals =
         50'000;  ///< remembered; beyond it the one heard of longest ago goes
 };
@@ -57,7 +57,7 @@ class Pace {
 
     PaceRules rules_;
     std::chrono::time_point<std::chrono::steady_clock, Tick> next_free_;
-    MonoTime last_admitted_;
+    MonoTime next_forced_admission_;
     std::unordered_map<std::string, Entry> entries_;
     std::list<std::string> by_age_;  ///< the one heard of longest ago first
 };

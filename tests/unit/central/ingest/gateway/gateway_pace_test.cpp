@@ -51,9 +51,10 @@ TEST_CASE("Without room, a journal gets another turn unless it is in already") {
     CHECK_FALSE(pace.ask(journal(0), start));
     CHECK(pace.ask(journal(1), start) == 1s);
     CHECK(pace.ask(journal(2), start) == 2s);
-    CHECK(pace.ask(journal(1), start + 1s, false) == 2s);
-    CHECK_FALSE(pace.ask(journal(0), start + 1s, false));
-    CHECK_FALSE(pace.ask(journal(1), start + 3s));
+    CHECK_FALSE(pace.ask(journal(1), start + 1s, false));  // the forced admission
+    CHECK(pace.ask(journal(2), start + 2s, false) == 1s);
+    CHECK_FALSE(pace.ask(journal(0), start + 2s, false));
+    CHECK_FALSE(pace.ask(journal(2), start + 3s));
     CHECK(pace.ask(journal(3), start + 60s, false) == 1s);
 }
 
@@ -63,6 +64,8 @@ TEST_CASE("Pace.WithoutRoomOneJournalStillGetsInEveryTwoSeconds") {
     CHECK(pace.ask(journal(2), start, false));
     CHECK_FALSE(pace.ask(journal(1), start + 5s, false));
     CHECK(pace.ask(journal(2), start + 6s, false));
+    // A journal with few pours always has room, and doesn't use up the backlogs' admission.
+    CHECK_FALSE(pace.ask(journal(3), start + 6s));
     CHECK_FALSE(pace.ask(journal(2), start + 7s, false));
 }
 
