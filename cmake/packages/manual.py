@@ -13,7 +13,6 @@ import re
 import subprocess
 import sys
 import time
-from collections import Counter
 from dataclasses import dataclass
 
 COLUMN = 30  # where the help begins the texts of its tables
@@ -221,12 +220,12 @@ def completion(program, verbs):
 REFERENCE = """<!-- cmake/packages/manual.py --reference build/bin/tapline-{central,agent,tap-sim} >docs/reference/commands.md -->
 # Commands
 
-This list is generated from `--help`. For each option's meaning and default, and for examples, run the command with
-`--help`, or read `man tapline-central` and `man tapline-agent`. Brackets mark what is optional."""
+This index is generated from `--help`. For a command's options and examples, run it with `--help`, or read
+`man tapline-central` and `man tapline-agent`. Brackets mark what is optional."""
 
 
 def synopsis(entry):
-    """Such as `--reason=TEXT`, `[--tap=N]...` or `[FILE]`."""
+    """Such as `--reason=TEXT`, `--name=HOST...` or `[FILE]`."""
     name = entry.names[-1]
     if not name.startswith("-"):
         name = name.upper()
@@ -238,25 +237,22 @@ def synopsis(entry):
     return (name if "REQUIRED" in entry.value else f"[{name}]") + "..." * ("..." in entry.value)
 
 
+def short_usage(verb, parent):
+    """The verb's name below its parent, with its places and required options."""
+    required = [option for option in verb.options if "REQUIRED" in option.value]
+    name = verb.path.removeprefix(parent.path + " ")
+    return f"`{' '.join([name, *map(synopsis, verb.places + required)])}`"
+
+
 def reference_section(root, verbs):
-    def arguments(verb):
-        return [synopsis(entry) for entry in verb.places + verb.options if "--help" not in entry.names]
-
-    def name(verb):
-        return verb.path.removeprefix(root.path).strip() or root.path
-
-    commands = [verb for verb in verbs if not verb.usage.endswith(" SUBCOMMAND")] or [root]
     yield f"\n## {root.path}\n"
     if root.footer and verbs:
         yield f"```\n{root.footer}\n```\n"
-    uses = Counter(word for verb in commands for word in arguments(verb))
-    common = [word for word, count in uses.items() if verbs and count > 0.8 * len(commands)]
-    for word in common:
-        others = ", ".join(f"`{name(verb)}`" for verb in commands if word not in arguments(verb))
-        yield f"Every command takes `{word.strip('[]')}`{others and ', except '}{others}.\n"
-    for verb in commands:
-        usage = " ".join([name(verb), *(word for word in arguments(verb) if word not in common)])
-        yield f"- `{usage}`: {verb.about}"
+    runnable = [verb for verb in verbs if not verb.usage.endswith(" SUBCOMMAND")]
+    for verb in [verb for verb in verbs if verb.path.count(" ") == 1] or [root]:
+        yield f"- {short_usage(verb, root)}: {verb.about}"
+        if below := [short_usage(one, verb) for one in runnable if one.path.startswith(verb.path + " ")]:
+            yield "  - " + ", ".join(below)
 
 
 def print_reference(programs):

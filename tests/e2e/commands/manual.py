@@ -145,8 +145,8 @@ class Reference(unittest.TestCase):
     def test_the_list_of_commands_is_current(self):
         programs = [program(f"tapline-{name}") for name in ("central", "agent", "tap-sim")]
         made = subprocess.check_output([f"{ROOT}/cmake/packages/manual.py", "--reference", *programs], encoding="utf-8")
-        self.assertRegex(made, r"- `devices revoke NAME --reason=WHY .*`: \w")
-        self.assertRegex(made, r"- `setup .*\[--listen=HOST:PORT\] .*\[--team\] .*\[--tap=N\]\.\.\. ")
+        self.assertRegex(made, r"- `devices`: \w.*\n  - .*`revoke NAME --reason=WHY`, .*`token list`")
+        self.assertRegex(made, r"- `setup URL \[FILE\]`: \w")
         self.assertEqual((DOCS / "commands.md").read_text(encoding="utf-8").splitlines(), made.splitlines(),
                          "run the command in the first line of docs/reference/commands.md")
 
