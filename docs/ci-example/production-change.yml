@@ -1,4 +1,4 @@
-# Copy this file to .github/workflows/ in the repository of your revisions. docs/ci.md explains the setup.
+# Copy this file to .github/workflows/ in the repository of your revisions. docs/reference/ci.md explains the setup.
 name: Production change
 run-name: ${{ inputs.action }} ${{ inputs.change }} ${{ inputs.title }}
 
