@@ -160,7 +160,7 @@ asio::awaitable<gateway::HelloOutcome> SimBackend::hello(fleet::HelloRequest req
     auto working = clock_.sleep(session - clock_.now_mono());
     co_await std::move(working);
     const auto ask = [&](pg::Session& db) {
-        auto heartbeat = responder_.answer_heartbeat(db, request, {});
+        auto heartbeat = responder_.answer_heartbeats(db, {request}, {}).front();
         auto outcome =
             heartbeat ? gateway::HelloOutcome(*heartbeat) : responder_.answer(db, request, {});
         if (auto* reply = std::get_if<wire::HelloReply>(&outcome)) {

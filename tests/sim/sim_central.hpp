@@ -36,6 +36,13 @@ class SimBackend final : public gateway::Backend {
     [[nodiscard]] boost::asio::awaitable<settle::Outcome> pours(
         std::string controller, wire::Batch batch
     ) override;
+
+    /// hello() answers heartbeats too, because groups wait in real time.
+    [[nodiscard]] boost::asio::awaitable<gateway::HeartbeatOutcome> heartbeat(fleet::HelloRequest
+    ) override {
+        co_return std::nullopt;
+    }
+
     [[nodiscard]] boost::asio::awaitable<gateway::HelloOutcome> hello(fleet::HelloRequest request
     ) override;
     [[nodiscard]] boost::asio::awaitable<gateway::EpochOutcome> epoch(

@@ -64,6 +64,13 @@ class FakeBackend : public gateway::Backend {
         co_return reply;
     }
 
+    gateway::HeartbeatOutcome heartbeat_outcome;
+
+    [[nodiscard]] boost::asio::awaitable<gateway::HeartbeatOutcome> heartbeat(fleet::HelloRequest
+    ) override {
+        co_return heartbeat_outcome;
+    }
+
     wire::EpochRequest asked;
     std::string asked_for;
 

@@ -2,115 +2,164 @@
 
 #include <fmt/format.h>
 
-#include "central/db/pg/decode.hpp"
 #include "central/db/pg/pipeline.hpp"
 #include "central/ingest/fleet/compat.hpp"
-#include "central/ingest/fleet/hello.hpp"
+#include "central/ingest/fleet/cursor_reply.hpp"
+#include "central/ingest/fleet/devices/admission.hpp"
+#include "common/log.hpp"
 
 namespace tapline::fleet {
 
 namespace {
 
 // Whatever a new rule of the hello reads must be added here, or heartbeats will miss its changes.
-// $1 journal, $2 epoch
+// The last subquery doesn't depend on the journal, so it runs once for a group.
 constexpr std::string_view hello_inputs_sql = R"sql(
 SELECT hashtextextended(ROW(
     c.name, c.status, j.fingerprint, j.revision, j.oldest_unacked_revision, j.last_release, j.contested_at,
-    (SELECT ROW(attempt, attempt_state) FROM tapline.journal_report WHERE journal_id = j.journal_id AND epoch = $2::bigint),
-    ARRAY(SELECT tap_id FROM tapline.controller_tap WHERE controller = c.name ORDER BY 1),
-    ARRAY(SELECT w FROM tapline.wire_window w),
-    ARRAY(SELECT revision FROM tapline.journal_revision),
-    ARRAY(SELECT revision FROM tapline.journal_minimum),
-    ARRAY(SELECT revision FROM tapline.user_journal_minimum),
-    ARRAY(SELECT ROW(rollout_id, xmin) FROM tapline.rollout WHERE ended_at IS NULL),
-    (SELECT ROW(revision, xmin) FROM tapline.user_revision ORDER BY ordinal DESC LIMIT 1),
-    (SELECT ROW(log_id, outcome) FROM tapline.revision_log ORDER BY log_id DESC LIMIT 1),
-    (SELECT value FROM tapline.setting WHERE key = 'announced_address'),
-    tapline.app_heads())::text, 0) AS digest, j.reported_at, j.controller
-FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller WHERE j.journal_id = $1::uuid
+    (SELECT ROW(attempt, attempt_state) FROM tapline.journal_report WHERE journal_id = j.journal_id AND epoch = said.epoch),
+    ARRAY(SELECT tap_id FROM tapline.controller_tap WHERE controller = c.name ORDER BY 1))::text,
+    (SELECT hashtextextended(ROW(
+        ARRAY(SELECT w FROM tapline.wire_window w),
+        ARRAY(SELECT revision FROM tapline.journal_revision ORDER BY 1),
+        ARRAY(SELECT revision FROM tapline.journal_minimum ORDER BY 1),
+        ARRAY(SELECT revision FROM tapline.user_journal_minimum ORDER BY 1),
+        ARRAY(SELECT ROW(rollout_id, xmin) FROM tapline.rollout WHERE ended_at IS NULL),
+        (SELECT ROW(revision, xmin) FROM tapline.user_revision ORDER BY ordinal DESC LIMIT 1),
+        (SELECT ROW(log_id, outcome) FROM tapline.revision_log ORDER BY log_id DESC LIMIT 1),
+        (SELECT value FROM tapline.setting WHERE key = 'announced_address'),
+        tapline.app_heads())::text, 0))) AS digest, j.reported_at, j.controller, said.*
+FROM said JOIN tapline.journal j ON j.journal_id = said.journal_id JOIN tapline.controller c ON c.name = j.controller
 )sql";
 
-// $3 and $4 are the HelloState. No other device or boot may have shown this journal since this one
-// did. A locked row is skipped, because these locks aren't taken in the order of the full hello.
+// No other device or boot may have shown a journal since this one did. A locked row is skipped,
+// because these locks aren't taken in the order of the full hello.
 constexpr std::string_view heartbeat_update_sql = R"sql(
-WITH known AS ({} FOR NO KEY UPDATE OF j, c SKIP LOCKED
+WITH said (n, journal_id, epoch, last_digest, last_reported_at, fingerprint, boot_id, utc_ms, acked, max_seq, depth,
+    free_bytes) AS (
+    SELECT * FROM unnest($1::int[], $2::uuid[], $3::bigint[], $4::bigint[], $5::timestamptz[], $6::text[], $7::text[],
+        $8::bigint[], $9::bigint[], $10::bigint[], $11::bigint[], $12::bigint[])
+), known AS MATERIALIZED ({} FOR NO KEY UPDATE OF j, c SKIP LOCKED
 ), unchanged AS (
-    SELECT k.controller, s.side_id FROM known k, LATERAL (
+    SELECT k.*, s.side_id FROM known k, LATERAL (
         SELECT s.side_id, s.fingerprint, s.boot_id, s.epoch FROM tapline.journal_side s
-        WHERE s.journal_id = $1 AND s.controller = k.controller ORDER BY s.last_seen DESC LIMIT 1) s
-    WHERE k.digest = $3::bigint AND k.reported_at = $4::timestamptz
-    AND (s.fingerprint, s.boot_id, s.epoch) = ($5::text, $6::text, $2)
+        WHERE s.journal_id = k.journal_id AND s.controller = k.controller ORDER BY s.last_seen DESC LIMIT 1) s
+    WHERE k.digest = k.last_digest AND k.reported_at = k.last_reported_at
+    AND (s.fingerprint, s.boot_id, s.epoch) = (k.fingerprint, k.boot_id, k.epoch)
+    AND (SELECT closed_at IS NULL FROM tapline.cursor WHERE journal_id = k.journal_id AND epoch = k.epoch)
 ), controller AS (
-    UPDATE tapline.controller SET last_seen = now(),
-        clock_offset_ms = $7::bigint - (extract(epoch FROM now()) * 1000)::bigint
-    WHERE name = (SELECT controller FROM unchanged)
+    UPDATE tapline.controller c SET last_seen = now(), clock_offset_ms = u.utc_ms - (extract(epoch FROM now()) * 1000)::bigint
+    FROM unchanged u WHERE c.name = u.controller
 ), side AS (
-    UPDATE tapline.journal_side SET last_seen = statement_timestamp(), acked = $8::bigint, max_seq = $9::bigint,
-        depth = $10::bigint
-    WHERE side_id = (SELECT side_id FROM unchanged)
+    UPDATE tapline.journal_side s SET last_seen = statement_timestamp(), acked = u.acked, max_seq = u.max_seq, depth = u.depth
+    FROM unchanged u WHERE s.side_id = u.side_id
 ), report AS (
-    UPDATE tapline.journal_report SET reported_at = now()
-    WHERE journal_id = $1 AND epoch = $2 AND EXISTS (SELECT FROM unchanged)
+    UPDATE tapline.journal_report r SET reported_at = now()
+    FROM unchanged u WHERE r.journal_id = u.journal_id AND r.epoch = u.epoch
 )
-UPDATE tapline.journal SET reported_at = now(), max_seq = $9, depth = $10, free_bytes = $11::bigint
-WHERE journal_id = $1 AND EXISTS (SELECT FROM unchanged)
-AND EXISTS (SELECT FROM tapline.cursor WHERE journal_id = $1 AND epoch = $2 AND closed_at IS NULL)
-RETURNING reported_at
+UPDATE tapline.journal j SET reported_at = now(), max_seq = u.max_seq, depth = u.depth, free_bytes = u.free_bytes
+FROM unchanged u WHERE j.journal_id = u.journal_id RETURNING u.n, j.reported_at
 )sql";
 
-// The device already knows the cursor that it is told, so the commit needn't wait for the disk.
+/// Shorter than PostgreSQL's deadlock_timeout, so that a group gives way to an operator's command.
+constexpr std::chrono::milliseconds heartbeat_lock_timeout{100};
+
+// The devices already know the cursors that they are told, so the commit needn't wait for the disk.
+// As in settling, the plans are made once and use indexes, however small the tables were then.
 constexpr pg::Statement heartbeat_settings{"heartbeat_settings", R"sql(
 SELECT set_config('synchronous_commit', 'off', true), set_config('lock_timeout', $1::text, true),
-    set_config('statement_timeout', $2::text, true)
+    set_config('statement_timeout', $2::text, true), set_config('plan_cache_mode', 'force_generic_plan', true),
+    set_config('enable_seqscan', 'off', true), set_config('enable_hashjoin', 'off', true),
+    set_config('enable_mergejoin', 'off', true), set_config('enable_material', 'off', true), set_config('jit', 'off', true)
 )sql"};
+
+/// The parameters of heartbeat_update_sql.
+struct HeartbeatColumns {
+    pg::ArrayBuilder indexes, journal_ids, epochs, digests, reported_at, fingerprints, boot_ids;
+    pg::ArrayBuilder utc_ms, acked, max_seqs, depths, free_bytes;
+
+    void add(std::size_t index, const wire::Hello& hello, const HelloState& state) {
+        indexes.integer(static_cast<std::int64_t>(index));
+        journal_ids.text(hello.journal_id);
+        epochs.integer(hello.epoch);
+        digests.integer(state.digest);
+        reported_at.text(state.reported_at);
+        fingerprints.text(printable(hello.fingerprint));
+        boot_ids.text(printable(hello.clock.boot_id));
+        utc_ms.integer(hello.clock.utc_ms);
+        acked.integer(hello.acked_through);
+        max_seqs.integer(hello.max_seq);
+        depths.integer(hello.depth);
+        free_bytes.integer(hello.free_bytes);
+    }
+
+    pg::Result update(pg::Session& session) {
+        static const std::string sql = fmt::format(heartbeat_update_sql, hello_inputs_sql);
+        return session.exec(
+            {"heartbeat_update", sql},
+            indexes,
+            journal_ids,
+            epochs,
+            digests,
+            reported_at,
+            fingerprints,
+            boot_ids,
+            utc_ms,
+            acked,
+            max_seqs,
+            depths,
+            free_bytes
+        );
+    }
+};
+
+bool agrees_on_cursor(const wire::Hello& hello, const HelloOutcome& outcome) {
+    const auto* reply = std::get_if<wire::HelloReply>(&outcome);
+    return reply != nullptr && reply->cursor == hello.acked_through &&
+           hello.acked_before <= reply->cursor;
+}
 
 }  // namespace
 
 HelloState read_hello_state(pg::Session& session, const wire::Hello& hello) {
-    const pg::Result found =
-        session.exec({"hello_state", hello_inputs_sql}, hello.journal_id, hello.epoch);
+    static const std::string sql = fmt::format(
+        "WITH said (journal_id, epoch) AS (SELECT $1::uuid, $2::bigint) {}", hello_inputs_sql
+    );
+    const pg::Result found = session.exec({"hello_state", sql}, hello.journal_id, hello.epoch);
     return {found[0].integer(0), std::string(found[0].text(1))};
 }
 
-std::optional<wire::HelloReply> store_heartbeat(
-    pg::Session& session, const wire::Hello& hello, std::int64_t journals_per_s, HelloState& state
-) {
-    static const std::string update_sql = fmt::format(heartbeat_update_sql, hello_inputs_sql);
-    if (!has_usable_clock(hello)) {
-        return std::nullopt;
-    }
+void store_heartbeats(pg::Session& session, std::vector<Heartbeat>& heartbeats) {
     pg::Transaction transaction(session, pg::QueuedBegin{});
     pg::enqueue(
-        session, heartbeat_settings, hello_lock_timeout.count(), hello_statement_timeout.count()
+        session, heartbeat_settings, heartbeat_lock_timeout.count(), hello_statement_timeout.count()
     );
     if (!share_contract_lock(session)) {
-        return std::nullopt;
+        return;
     }
-    const pg::Pending update = pg::enqueue(
-        session,
-        {"heartbeat_update", update_sql},
-        hello.journal_id,
-        hello.epoch,
-        state.digest,
-        state.reported_at,
-        hello.fingerprint,
-        hello.clock.boot_id,
-        hello.clock.utc_ms,
-        hello.acked_through,
-        hello.max_seq,
-        hello.depth,
-        hello.free_bytes
-    );
-    HelloOutcome outcome = reply_from_cursor(session, hello, journals_per_s);
-    auto* reply = std::get_if<wire::HelloReply>(&outcome);
-    const pg::Result updated = update.get();
-    if (updated.empty() || reply == nullptr || reply->cursor != hello.acked_through ||
-        hello.acked_before > reply->cursor) {
-        return std::nullopt;
+    std::vector<const HelloRequest*> requests;
+    std::vector<pg::Pending> standings;
+    for (const Heartbeat& heartbeat : heartbeats) {
+        const auto& caller = heartbeat.request->caller;
+        requests.push_back(heartbeat.request);
+        standings.push_back(caller ? queue_standing(session, *caller) : pg::Pending());
     }
+    std::vector<HelloOutcome> outcomes = replies_from_cursors(session, requests);
+    HeartbeatColumns columns;
+    for (std::size_t i = 0; i < requests.size(); ++i) {
+        const wire::Hello& hello = requests[i]->hello;
+        const bool admitted = !requests[i]->caller || is_enrolled(standings[i].get());
+        if (admitted && has_usable_clock(hello) && agrees_on_cursor(hello, outcomes[i])) {
+            columns.add(i, hello, heartbeats[i].state);
+        }
+    }
+    const pg::Result updated = columns.update(session);
     transaction.commit();
-    state.reported_at = updated[0].text(0);
-    return std::move(*reply);
+    for (const pg::Row row : updated) {
+        const auto index = static_cast<std::size_t>(row.integer(0));
+        heartbeats[index].state.reported_at = row.text(1);
+        heartbeats[index].reply = std::get<wire::HelloReply>(std::move(outcomes[index]));
+    }
 }
 
 }  // namespace tapline::fleet

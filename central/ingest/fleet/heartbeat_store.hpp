@@ -4,9 +4,10 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "central/db/pg/session.hpp"
-#include "common/wire/wire.hpp"
+#include "central/ingest/fleet/hello_request.hpp"
 
 namespace tapline::fleet {
 
@@ -21,10 +22,15 @@ struct HelloState {
 /// It needs the tables of rollouts.
 [[nodiscard]] HelloState read_hello_state(pg::Session& session, const wire::Hello& hello);
 
-/// Records that the device is alive, updates `state`, and returns the part of the reply that comes
-/// from the cursor. Returns nullopt, with nothing written, if the hello needs the full treatment.
-[[nodiscard]] std::optional<wire::HelloReply> store_heartbeat(
-    pg::Session& session, const wire::Hello& hello, std::int64_t journals_per_s, HelloState& state
-);
+struct Heartbeat {
+    const HelloRequest* request = nullptr;
+    HelloState state;
+    std::optional<wire::HelloReply> reply{};  ///< only the part that comes from the cursor
+};
+
+/// Records in one transaction that the devices are alive, and updates each `state` and `reply`. A
+/// heartbeat that needs the full hello gets no reply, and nothing is written for it. The journals
+/// must be distinct.
+void store_heartbeats(pg::Session& session, std::vector<Heartbeat>& heartbeats);
 
 }  // namespace tapline::fleet

@@ -1,6 +1,5 @@
 #include "central/ingest/fleet/hello.hpp"
 
-#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <utility>
@@ -11,6 +10,7 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/compat.hpp"
 #include "central/ingest/fleet/copies.hpp"
+#include "central/ingest/fleet/cursor_reply.hpp"
 #include "central/ingest/fleet/devices/controller_rows.hpp"
 #include "central/ingest/fleet/registry.hpp"
 #include "central/ingest/fleet/showing.hpp"
@@ -18,7 +18,6 @@
 #include "central/ingest/rollout/orders.hpp"
 #include "central/ingest/settle/core/prepare.hpp"
 #include "central/ingest/settle/core/problems.hpp"
-#include "central/ingest/settle/core/stored_hash.hpp"
 #include "central/ingest/settle/recovery/ack_evidence.hpp"
 #include "central/ingest/settle/recovery/gaps.hpp"
 #include "common/error.hpp"
@@ -26,8 +25,6 @@
 #include "common/log.hpp"
 #include "common/one_line.hpp"
 #include "common/spdlog.hpp"
-#include "common/system/clock.hpp"
-#include "common/wire/make_problem.hpp"
 
 namespace tapline::fleet {
 
@@ -81,32 +78,6 @@ constexpr pg::Statement note_journal{
 constexpr pg::Statement note_clock_offset{"hello_clock", R"sql(
 UPDATE tapline.controller SET clock_offset_ms = $2::bigint - (extract(epoch FROM now()) * 1000)::bigint WHERE name = $1::text
 )sql"};
-
-constexpr pg::Statement find_cursor{
-    "hello_cursor",
-    "SELECT c.cursor, c.hash, c.prunable_through,"
-    " (SELECT v.version_num FROM tapline.alembic_version v ORDER BY v.version_num LIMIT 1),"
-    " tapline.hold_reason(),"
-    // PostgreSQL plans this function at each call, so it is asked only soon after a hold.
-    " CASE WHEN EXISTS (SELECT FROM tapline.hold h"
-    "  WHERE least(h.closed_at, h.ends_at) > now() - make_interval(secs => h.spread_s))"
-    "  THEN tapline.release_wait_s(c.journal_id) END,"
-    // Unknown before the first ANALYZE, which fifty journals bring about.
-    " (SELECT CASE WHEN t.reltuples < 0 THEN (SELECT count(*) FROM tapline.journal)"
-    "  ELSE t.reltuples::bigint END FROM pg_class t WHERE t.oid = 'tapline.journal'::regclass),"
-    " w.pours, w.code FROM tapline.cursor c CROSS JOIN ("
-    "  SELECT count(*) AS pours,"
-    "  coalesce((array_agg(q.code ORDER BY q.epoch DESC, q.seq DESC))[1], '') AS code"
-    "  FROM (SELECT code, epoch, seq FROM tapline.quarantine WHERE journal_id = $1::uuid"
-    "   AND state = 'waiting' ORDER BY epoch DESC, seq DESC LIMIT 10000) q) w"
-    " WHERE c.journal_id = $1::uuid AND c.epoch = $2::bigint"};
-
-wire::Problem unknown_epoch(const wire::Hello& hello) {
-    const auto detail = fmt::format("journal {}, epoch {}", hello.journal_id, hello.epoch);
-    return wire::make_problem(
-        409, "unknown_epoch", "Central never granted this epoch", "fork", detail
-    );
-}
 
 std::optional<wire::Problem> check_hello(const std::string& controller, const wire::Hello& hello) {
     const bool named = !controller.empty() && controller.size() <= max_name_bytes &&
@@ -193,18 +164,6 @@ void note_clock(pg::Session& session, const std::string& controller, const wire:
     if (has_usable_clock(hello)) {
         session.exec(note_clock_offset, controller, hello.clock.utc_ms);
     }
-}
-
-bool forked(const wire::Hello& hello, const wire::HelloReply& reply) {
-    const bool same_place = hello.acked_through == reply.cursor;
-    return hello.max_seq < reply.cursor || (same_place && hello.acked_hash != reply.hash_at_cursor);
-}
-
-/// Over how long so many journals come back: as they are let in.
-std::int64_t return_s(std::int64_t journals, std::int64_t journals_per_s) {
-    constexpr std::int64_t unlimited_per_s = 50;
-    constexpr std::int64_t longest_s = 120;
-    return std::min(journals / (journals_per_s > 0 ? journals_per_s : unlimited_per_s), longest_s);
 }
 
 /// Returns nullopt if PostgreSQL refused a statement, which aborts the transaction.
@@ -320,50 +279,6 @@ std::optional<HelloAnswer> answer_hello(
 }
 
 }  // namespace
-
-HelloOutcome reply_from_cursor(
-    pg::Session& session, const wire::Hello& hello, std::int64_t journals_per_s
-) {
-    const auto cursor = session.exec(find_cursor, hello.journal_id, hello.epoch);
-    if (cursor.empty()) {
-        return unknown_epoch(hello);
-    }
-    wire::HelloReply reply;
-    pg::Bytes hash;
-    std::optional<std::string> hold_reason;
-    std::optional<std::int64_t> release_wait_s;
-    std::int64_t journals = 0;
-    pg::decode_into(
-        cursor[0],
-        reply.cursor,
-        hash,
-        reply.prunable_through,
-        reply.central_revision,
-        hold_reason,
-        release_wait_s,
-        journals,
-        reply.quarantine_waiting,
-        reply.quarantine_code
-    );
-    reply.hash_at_cursor = settle::stored_hash(hash.value);
-    if (hold_reason) {
-        reply.directives.hold = true;
-        reply.directives.hold_reason = *hold_reason;
-    } else if (const std::int64_t wait_s = release_wait_s.value_or(0); wait_s > 0) {
-        // The backlog of a hold comes back in waves; a beginning is asked for when its turn comes.
-        reply.directives.hold = true;
-        reply.directives.hold_reason =
-            fmt::format("the hold is over; this device may resume in {} s", wait_s);
-        reply.directives.heartbeat_s = std::min(reply.directives.heartbeat_s, wait_s);
-    }
-    reply.directives.return_s = return_s(journals, journals_per_s);
-    if (forked(hello, reply)) {
-        return settle::problems::fork(reply.cursor);
-    }
-    const SystemClock clock;
-    reply.server_utc_ms = clock.now_utc().time_since_epoch().count();
-    return reply;
-}
 
 HelloOutcome hello(
     pg::Session& session,

@@ -22,10 +22,6 @@ using HelloOutcome = std::variant<wire::HelloReply, wire::Problem>;
 inline constexpr std::chrono::milliseconds hello_lock_timeout{1'000};
 inline constexpr std::chrono::milliseconds hello_statement_timeout{10'000};
 
-[[nodiscard]] inline bool has_usable_clock(const wire::Hello& hello) {
-    return hello.clock.utc_ms > 0 && hello.clock.utc_ms <= wire::max_clock_ms;
-}
-
 /// Blocks: one short transaction. Registers a controller and a journal that are new, notes what the
 /// agent reports, records a gap that it reveals, and tells the cursor, releases and directives.
 /// controller: who the connection says it is. journals_per_s: as many are let in after an outage;
@@ -37,11 +33,6 @@ inline constexpr std::chrono::milliseconds hello_statement_timeout{10'000};
     const wire::Hello& hello,
     std::int64_t journals_per_s = 50,
     std::optional<HelloState>* idle_state = nullptr
-);
-
-/// The part of the reply that tells the cursor, holds and quarantine. Runs in a transaction.
-[[nodiscard]] HelloOutcome reply_from_cursor(
-    pg::Session& session, const wire::Hello& hello, std::int64_t journals_per_s
 );
 
 }  // namespace tapline::fleet

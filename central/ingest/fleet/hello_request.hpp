@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "central/ingest/fleet/devices/caller.hpp"
 #include "common/wire/wire.hpp"
@@ -17,5 +18,12 @@ struct HelloRequest {
     std::optional<Caller> caller{};  ///< only over TLS
     std::string host{};              ///< the Host header
 };
+
+/// An entry for each request of a group. It is empty if that request needs the full hello.
+using HeartbeatReplies = std::vector<std::optional<wire::HelloReply>>;
+
+[[nodiscard]] inline bool has_usable_clock(const wire::Hello& hello) {
+    return hello.clock.utc_ms > 0 && hello.clock.utc_ms <= wire::max_clock_ms;
+}
 
 }  // namespace tapline::fleet

@@ -4,7 +4,9 @@
 
 #include "common/error.hpp"
 #include "common/hex.hpp"
+#include "common/one_line.hpp"
 #include "common/sha256.hpp"
+#include "common/spdlog.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::fleet {
@@ -59,29 +61,48 @@ void HelloResponder::put(const std::string& journal_id, Entry entry) {
     entries_.insert_or_assign(journal_id, std::move(entry));
 }
 
-std::optional<wire::HelloReply> HelloResponder::answer_heartbeat(
-    pg::Session& session, const HelloRequest& request, const ServedTrust& served
+std::size_t HelloResponder::size() {
+    const std::lock_guard lock(mutex_);
+    return entries_.size();
+}
+
+HeartbeatReplies HelloResponder::answer_heartbeats(
+    pg::Session& session, const std::vector<HelloRequest>& requests, const ServedTrust& served
 ) {
-    auto entry = take(request, served);
-    if (!entry) {
-        return std::nullopt;
+    std::vector<Entry> entries;
+    std::vector<Heartbeat> heartbeats;
+    for (const HelloRequest& request : requests) {
+        if (auto entry = take(request, served)) {
+            heartbeats.push_back({&request, entry->state});
+            entries.push_back(std::move(*entry));
+        }
     }
-    std::optional<wire::HelloReply> reply;
+    HeartbeatReplies replies(requests.size());
+    if (heartbeats.empty()) {
+        return replies;
+    }
     try {
-        reply = store_heartbeat(session, request.hello, request.journals_per_s, entry->state);
+        store_heartbeats(session, heartbeats);
     } catch (const Error& error) {
         // The full hello finds out what it may still use, and can do without the rollout's tables.
         if (error.kind() != ErrorKind::pg) {
             throw;
         }
+        spdlog::debug("heartbeats fall back to full hellos: {}", printable_message(error.what()));
     }
-    if (reply) {
-        reply->journal_minimum = entry->journal_minimum;
-        reply->taps = entry->taps;
-        reply->user_revisions = entry->user_revisions;
-        put(request.hello.journal_id, std::move(*entry));
+    for (std::size_t i = 0; i < heartbeats.size(); ++i) {
+        auto& [request, state, reply] = heartbeats[i];
+        Entry& entry = entries[i];
+        if (reply) {
+            reply->journal_minimum = entry.journal_minimum;
+            reply->taps = entry.taps;
+            reply->user_revisions = entry.user_revisions;
+            replies[static_cast<std::size_t>(request - requests.data())] = std::move(reply);
+            entry.state = std::move(state);
+            put(request->hello.journal_id, std::move(entry));
+        }
     }
-    return reply;
+    return replies;
 }
 
 HelloOutcome HelloResponder::answer(

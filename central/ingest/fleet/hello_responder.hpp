@@ -14,7 +14,7 @@
 
 namespace tapline::fleet {
 
-/// Thread-safe. The caller has admitted the device. Both answers block, and throw as hello() does.
+/// Thread-safe. Both answers block, and throw as hello() does.
 class HelloResponder {
   public:
     static constexpr std::size_t max_journals = 50'000;
@@ -23,15 +23,18 @@ class HelloResponder {
 
     explicit HelloResponder(const Clock& clock = system_clock()) : clock_(clock) {}
 
-    /// Whether answer_heartbeat() is worth a try.
+    /// Whether answer_heartbeats() is worth a try.
     [[nodiscard]] bool is_repetition(const HelloRequest& request, const ServedTrust& served);
 
-    /// Returns nullopt if the device or the database has news.
-    [[nodiscard]] std::optional<wire::HelloReply> answer_heartbeat(
-        pg::Session& session, const HelloRequest& request, const ServedTrust& served
+    /// How many journals have a remembered answer.
+    [[nodiscard]] std::size_t size();
+
+    /// A request gets no reply if its device isn't enrolled, or if it or the database has news.
+    [[nodiscard]] HeartbeatReplies answer_heartbeats(
+        pg::Session& session, const std::vector<HelloRequest>& requests, const ServedTrust& served
     );
 
-    /// hello(), and over TLS also exchange_trust().
+    /// hello(), and over TLS also exchange_trust(). The caller has admitted the device.
     [[nodiscard]] HelloOutcome answer(
         pg::Session& session, const HelloRequest& request, const ServedTrust& served
     );

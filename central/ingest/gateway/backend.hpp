@@ -16,6 +16,8 @@
 namespace tapline::gateway {
 
 using HelloOutcome = std::variant<wire::HelloReply, wire::Problem>;
+/// Empty if the request needs the full hello.
+using HeartbeatOutcome = std::optional<HelloOutcome>;
 using AdmitOutcome = std::variant<fleet::Standing, wire::Problem>;
 using EnrollOutcome = std::variant<wire::Enrolled, wire::Problem>;
 /// JSON, as `GET /v1/status` gives it.
@@ -38,6 +40,10 @@ class Backend {
         std::string controller, wire::Batch batch
     ) = 0;
     [[nodiscard]] virtual boost::asio::awaitable<HelloOutcome> hello(fleet::HelloRequest request
+    ) = 0;
+    /// Answers an enrolled device's hello if it reports nothing new. It needs no admit() first.
+    [[nodiscard]] virtual boost::asio::awaitable<HeartbeatOutcome> heartbeat(
+        fleet::HelloRequest request
     ) = 0;
     [[nodiscard]] virtual boost::asio::awaitable<EpochOutcome> epoch(
         std::string controller, std::string journal_id, wire::EpochRequest request

@@ -56,6 +56,13 @@ std::optional<std::chrono::seconds> Pace::ask(
     return whole_seconds(wait);
 }
 
+bool Pace::extend_session(const std::string& journal, MonoTime now) {
+    const auto found = entries_.find(journal);
+    const bool inside =
+        found != entries_.end() && found->second.inside && found->second.until > now;
+    return rules_.per_second <= 0 || (inside && !ask(journal, now));
+}
+
 void Pace::remember(const std::string& journal, Entry entry) {
     const auto found = entries_.find(journal);
     if (found != entries_.end()) {

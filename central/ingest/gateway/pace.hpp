@@ -41,6 +41,9 @@ class Pace {
         const std::string& journal, MonoTime now, bool has_room = true
     );
 
+    /// Extends the session of a journal that was let in. Any other gets false, and takes no turn.
+    [[nodiscard]] bool extend_session(const std::string& journal, MonoTime now);
+
     [[nodiscard]] std::size_t remembered() const noexcept { return entries_.size(); }
 
   private:

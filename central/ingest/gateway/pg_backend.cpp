@@ -74,6 +74,7 @@ EnrollOutcome with_roots_recorded(pg::Session& session, EnrollOutcome outcome) {
 PgBackend::PgBackend(settle::Settler& settler, PgBackendOptions options)
     : settler_(settler),
       options_(std::move(options)),
+      heartbeats_(std::bind_front(&PgBackend::store_heartbeats, this)),
       turns_(options_.hello_sessions),
       readiness_(options_.database_url, options_.schema_check),
       threads_(options_.hello_sessions) {}
@@ -141,23 +142,29 @@ Outcome PgBackend::with_session(const std::string& what, Work& work) {
 }
 
 asio::awaitable<HelloOutcome> PgBackend::hello(fleet::HelloRequest request) {
-    using HeartbeatOutcome = std::optional<HelloOutcome>;
     const std::string what = "hello of " + request.hello.controller;
-    const auto shared = std::make_shared<const fleet::HelloRequest>(std::move(request));
-    // An agent sends no pour before its heartbeat is answered.
-    if (hellos_.is_repetition(*shared, served_trust())) {
-        auto heartbeat = [this, shared](pg::Session& session) -> HeartbeatOutcome {
-            return hellos_.answer_heartbeat(session, *shared, served_trust());
-        };
-        HeartbeatOutcome outcome = co_await ask<HeartbeatOutcome>(what, std::move(heartbeat));
-        if (outcome) {
-            co_return std::move(*outcome);
-        }
-    }
-    auto work = [this, shared](pg::Session& session) -> HelloOutcome {
-        return hellos_.answer(session, *shared, served_trust());
+    auto work = [this, request = std::move(request)](pg::Session& session) -> HelloOutcome {
+        return hellos_.answer(session, request, served_trust());
     };
     co_return co_await ask_in_turn<HelloOutcome>(what, std::move(work));
+}
+
+asio::awaitable<HeartbeatOutcome> PgBackend::heartbeat(fleet::HelloRequest request) {
+    if (!hellos_.is_repetition(request, served_trust())) {
+        co_return std::nullopt;
+    }
+    const auto interval = heartbeat_group_interval(hellos_.size());
+    co_return co_await heartbeats_.submit(std::move(request), interval);
+}
+
+asio::awaitable<HeartbeatGrouper::Stored> PgBackend::store_heartbeats(
+    std::vector<fleet::HelloRequest> requests
+) {
+    auto work = [this, requests = std::move(requests)](pg::Session& session) {
+        return hellos_.answer_heartbeats(session, requests, served_trust());
+    };
+    // They take no turn, because an agent sends no pour before its heartbeat is answered.
+    co_return co_await ask<HeartbeatGrouper::Stored>("heartbeats", std::move(work));
 }
 
 asio::awaitable<EpochOutcome> PgBackend::epoch(

@@ -16,6 +16,7 @@
 #include "central/ingest/fleet/devices/enrollment.hpp"
 #include "central/ingest/fleet/hello_responder.hpp"
 #include "central/ingest/gateway/backend.hpp"
+#include "central/ingest/gateway/heartbeat_grouper.hpp"
 #include "central/ingest/gateway/readiness.hpp"
 #include "central/ingest/gateway/turnstile.hpp"
 
@@ -39,6 +40,8 @@ class PgBackend final : public Backend {
         std::string controller, wire::Batch batch
     ) override;
     [[nodiscard]] boost::asio::awaitable<HelloOutcome> hello(fleet::HelloRequest request) override;
+    [[nodiscard]] boost::asio::awaitable<HeartbeatOutcome> heartbeat(fleet::HelloRequest request
+    ) override;
     [[nodiscard]] boost::asio::awaitable<EpochOutcome> epoch(
         std::string controller, std::string journal_id, wire::EpochRequest request
     ) override;
@@ -82,6 +85,9 @@ class PgBackend final : public Backend {
     [[nodiscard]] boost::asio::awaitable<Outcome> ask_in_turn(std::string what, Work work);
     template <typename Outcome, typename Work>
     [[nodiscard]] Outcome with_session(const std::string& what, Work& work);
+    [[nodiscard]] boost::asio::awaitable<HeartbeatGrouper::Stored> store_heartbeats(
+        std::vector<fleet::HelloRequest> requests
+    );
     [[nodiscard]] std::shared_ptr<const fleet::Issuer> issuer();
     [[nodiscard]] fleet::ServedTrust served_trust();
     [[nodiscard]] std::optional<fleet::Standing> remembered(const fleet::Caller& caller);
@@ -99,7 +105,8 @@ class PgBackend final : public Backend {
     std::atomic<int> waiting_{0};
     std::atomic<unsigned> failed_connects_{0};
     fleet::HelloResponder hellos_;
-    Turnstile turns_;  ///< of the I/O thread
+    HeartbeatGrouper heartbeats_;  ///< of the I/O thread
+    Turnstile turns_;              ///< of the I/O thread
     Readiness readiness_;
     boost::asio::thread_pool threads_;  // last: its jobs use everything above
 };

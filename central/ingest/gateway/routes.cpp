@@ -224,19 +224,26 @@ asio::awaitable<http::Response> Routes::post(
 }
 
 /// Without TLS the header says who asks, and only this machine can ask.
-asio::awaitable<Routes::Admission> Routes::admit(http::Request request, bool fresh) {
-    Admitted admitted;
+Routes::Admission Routes::identify(const http::Request& request) const {
     if (!request.peer.tls) {
-        admitted.controller = http::find(request.headers, "Tapline-Controller");
-        if (!fleet::is_controller_name(admitted.controller)) {
-            co_return no_controller();
+        std::string controller(http::find(request.headers, "Tapline-Controller"));
+        if (!fleet::is_controller_name(controller)) {
+            return no_controller();
         }
-        co_return admitted;
+        return Admitted{std::move(controller)};
     }
     if (auto problem = check_certificate(request.peer, clock_.now_utc(), false)) {
-        co_return std::move(*problem);
+        return std::move(*problem);
     }
-    admitted.controller = request.peer.name;
+    return Admitted{request.peer.name};
+}
+
+asio::awaitable<Routes::Admission> Routes::admit(http::Request request, bool fresh) {
+    Admission identity = identify(request);
+    if (!request.peer.tls || std::holds_alternative<wire::Problem>(identity)) {
+        co_return identity;
+    }
+    auto admitted = std::get<Admitted>(std::move(identity));
     const AdmitOutcome outcome = co_await backend_.admit(caller_of(request.peer), fresh);
     if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
         co_return *problem;
@@ -331,7 +338,40 @@ std::int64_t Routes::hold_pause_s() const noexcept {
     return std::max(shortest_s, return_s_);
 }
 
+fleet::HelloRequest Routes::hello_request(
+    const http::Request& request, wire::Hello message, const Admitted& admitted
+) const {
+    message.controller = admitted.controller;
+    fleet::HelloRequest asked{std::move(message), rules_.pace.per_second};
+    if (request.peer.tls) {
+        asked.caller = caller_of(request.peer);
+        asked.host = http::find(request.headers, "Host");
+    }
+    return asked;
+}
+
+std::optional<fleet::HelloRequest> Routes::as_heartbeat(const http::Request& request) {
+    const Admission identity = identify(request);
+    if (std::holds_alternative<wire::Problem>(identity) || request.body.size() > parse_here_bytes) {
+        return std::nullopt;
+    }
+    auto decoded = decode(request.body, &wire::decode_hello);
+    auto* message = std::get_if<wire::Hello>(&decoded);
+    if (message == nullptr || !pace_.extend_session(message->journal_id, clock_.now_mono())) {
+        return std::nullopt;
+    }
+    return hello_request(request, std::move(*message), std::get<Admitted>(identity));
+}
+
 asio::awaitable<http::Response> Routes::hello(http::Request request) {
+    auto heartbeat = as_heartbeat(request);
+    if (heartbeat) {
+        const Admitted enrolled{heartbeat->hello.controller};
+        HeartbeatOutcome answered = co_await backend_.heartbeat(std::move(*heartbeat));
+        if (answered) {
+            co_return hello_response(std::move(*answered), enrolled);
+        }
+    }
     const Admission admission = co_await admit(head_of(request), true);
     if (const auto* problem = std::get_if<wire::Problem>(&admission)) {
         co_return to_response(*problem);
@@ -343,7 +383,6 @@ asio::awaitable<http::Response> Routes::hello(http::Request request) {
         co_return to_response(*problem);
     }
     auto message = std::get<wire::Hello>(std::move(decoded));
-    message.controller = admitted.controller;
     if (message.journal_id.size() == journal_id_chars) {
         // Turning a hello away costs next to nothing. A batch would be built, sent and parsed
         // first.
@@ -353,14 +392,14 @@ asio::awaitable<http::Response> Routes::hello(http::Request request) {
             co_return to_response(not_your_turn(*wait));
         }
     }
-    fleet::HelloRequest asked{std::move(message), rules_.pace.per_second};
-    if (request.peer.tls) {
-        asked.caller = caller_of(request.peer);
-        asked.host = http::find(request.headers, "Host");
-    }
+    fleet::HelloRequest asked = hello_request(request, std::move(message), admitted);
     HelloOutcome outcome = co_await backend_.hello(std::move(asked));
+    co_return hello_response(std::move(outcome), admitted);
+}
+
+http::Response Routes::hello_response(HelloOutcome outcome, const Admitted& admitted) {
     if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
-        co_return to_response(*problem);
+        return to_response(*problem);
     }
     auto& reply = std::get<wire::HelloReply>(outcome);
     std::int64_t heartbeat_s = rules_.heartbeat.count();
@@ -378,7 +417,7 @@ asio::awaitable<http::Response> Routes::hello(http::Request request) {
         reply.directives.hold = true;
         reply.directives.hold_reason = fleet::problems::pending_words(admitted.controller);
     }
-    co_return json(wire::encode(reply));
+    return json(wire::encode(reply));
 }
 
 asio::awaitable<http::Response> Routes::pours(

@@ -71,6 +71,8 @@ class Routes {
     [[nodiscard]] boost::asio::awaitable<http::Response> post(
         http::Request request, std::vector<std::string> parts
     );
+    /// The part of admit() that needs no database.
+    [[nodiscard]] Admission identify(const http::Request& request) const;
     [[nodiscard]] boost::asio::awaitable<Admission> admit(http::Request request, bool fresh);
     [[nodiscard]] boost::asio::awaitable<http::Response> enroll(http::Request request);
     [[nodiscard]] boost::asio::awaitable<http::Response> renew(http::Request request);
@@ -87,6 +89,13 @@ class Routes {
     [[nodiscard]] boost::asio::awaitable<http::Response> revision_file(
         http::Request request, std::string id
     );
+
+    /// Returns nullopt for a request that can only be a full hello, or will be refused.
+    [[nodiscard]] std::optional<fleet::HelloRequest> as_heartbeat(const http::Request& request);
+    [[nodiscard]] fleet::HelloRequest hello_request(
+        const http::Request& request, wire::Hello message, const Admitted& admitted
+    ) const;
+    [[nodiscard]] http::Response hello_response(HelloOutcome outcome, const Admitted& admitted);
 
     /// Until an agent asks whether a hold is over.
     [[nodiscard]] std::int64_t hold_pause_s() const noexcept;

@@ -6,6 +6,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
+#include "central/ingest/fleet/devices/admission.hpp"
 #include "central/ingest/fleet/hello_responder.hpp"
 #include "tests/pg/ingest/bar.hpp"
 #include "tests/support/pg_cluster.hpp"
@@ -48,7 +49,7 @@ struct HeartbeatFixture {
     }
 
     std::optional<wire::HelloReply> heartbeat() {
-        return responder.answer_heartbeat(session, request, served);
+        return responder.answer_heartbeats(session, {request}, served).front();
     }
 
     /// Times are reduced to whether they are later than `since`.
@@ -190,6 +191,70 @@ TEST_CASE("News from the device or of the CA needs a full hello, and so does age
         hello = usual;
         f.full();
         REQUIRE(f.heartbeat());
+    }
+}
+
+TEST_CASE("One transaction stores a group, except for the devices with news", "[heartbeat]") {
+    HeartbeatFixture f;
+    std::vector<fleet::HelloRequest> group;
+    for (int number = 2; number <= 9; ++number) {
+        // The last two journals are on one device.
+        const std::string name = fmt::format("tap-{}", std::min(number, 8));
+        f.request.hello = FakeJournal(number, name).hello_message();
+        f.request.hello.clock = {1'795'197'600'000, std::string("a \"boot\"\0", 9)};
+        f.full();
+        f.full();
+        f.request.hello.max_seq = number;
+        group.push_back(f.request);
+    }
+    group[0].hello.agent_version = "next";
+    group[1].hello.acked_through = 1;
+    f.session.run("UPDATE tapline.controller SET status = 'retired' WHERE name = 'tap-4'");
+    f.session.query("DELETE FROM tapline.cursor WHERE journal_id = $1", group[3].hello.journal_id);
+    f.session.query(
+        "UPDATE tapline.cursor SET cursor = 6 WHERE journal_id = $1", group[4].hello.journal_id
+    );
+    group[4].hello.acked_through = 6;
+    pg::Session other = f.database.connect();
+    other.run("BEGIN; SELECT FROM tapline.journal WHERE controller = 'tap-7' FOR UPDATE");
+    group.push_back(group.back());
+
+    std::string cursors;
+    for (const auto& reply : f.responder.answer_heartbeats(f.session, group, f.served)) {
+        cursors += reply ? std::to_string(reply->cursor) : "-";
+    }
+    CHECK(cursors == "----6-00-");
+    for (const char* table : {"journal", "journal_side"}) {
+        const std::string stored = f.bar.text(fmt::format(
+            "SELECT string_agg(controller || ':' || max_seq, ' ' ORDER BY max_seq)"
+            " FROM tapline.{} WHERE max_seq > 0 GROUP BY xmin::text",
+            table
+        ));
+        CHECK(stored == "tap-6:6 tap-8:8 tap-8:9");
+    }
+}
+
+TEST_CASE(
+    "Only a valid certificate of an enrolled device gets a heartbeat's reply", "[heartbeat]"
+) {
+    HeartbeatFixture f;
+    f.request.caller.emplace().name = f.request.hello.controller;
+    REQUIRE(fleet::admit(f.session, *f.request.caller) == fleet::Standing::pending);
+    for (const char* change : {
+             "UPDATE tapline.certificate SET state = 'revoked'",
+             "UPDATE tapline.certificate SET state = 'pending'",
+             "UPDATE tapline.controller SET status = 'pending'",
+             "DELETE FROM tapline.certificate",
+         }) {
+        INFO(change);
+        f.session.run("UPDATE tapline.certificate SET state = 'valid'");
+        f.session.run("UPDATE tapline.controller SET status = 'enrolled'");
+        f.full();
+        REQUIRE(f.heartbeat());
+        // The change may also come between a full hello's admission and its transaction.
+        f.session.run(change);
+        f.full();
+        CHECK_FALSE(f.heartbeat());
     }
 }
 

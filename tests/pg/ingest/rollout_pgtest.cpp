@@ -82,7 +82,7 @@ struct RolloutFixture {
 
     wire::HelloReply reply(int number) {
         const fleet::HelloRequest request{hello(number), 50};
-        const auto heartbeat = responder.answer_heartbeat(session, request, {});
+        const auto heartbeat = responder.answer_heartbeats(session, {request}, {}).front();
         return heartbeat ? *heartbeat
                          : std::get<wire::HelloReply>(responder.answer(session, request, {}));
     }

@@ -52,6 +52,14 @@ Standing standing_of(const pg::Row& row) {
 
 }  // namespace
 
+pg::Pending queue_standing(pg::Session& session, const Caller& caller) {
+    return pg::enqueue(session, find_standing, settle::bytea_of(caller.fingerprint), caller.name);
+}
+
+bool is_enrolled(const pg::Result& standing) {
+    return !standing.empty() && standing_of(standing[0]) == Standing::enrolled;
+}
+
 Standing admit(pg::Session& session, const Caller& caller) {
     const std::string fingerprint = settle::bytea_of(caller.fingerprint);
     const auto known = session.exec(find_standing, fingerprint, caller.name);

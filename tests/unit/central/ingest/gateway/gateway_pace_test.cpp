@@ -35,6 +35,18 @@ TEST_CASE("Pace.LetsInWhatABurstHoldsAndPromisesTheRestATurn") {
     CHECK(pace.ask(journal(61), start) == 7s);
 }
 
+TEST_CASE("A heartbeat extends a session, but neither starts one nor takes a turn", "[pace]") {
+    Pace pace({.per_second = 1, .burst = 0ms, .session = 10s});
+    CHECK_FALSE(pace.extend_session(journal(0), start));
+    CHECK_FALSE(pace.ask(journal(0), start));
+    CHECK(pace.ask(journal(1), start) == 1s);
+    CHECK_FALSE(pace.extend_session(journal(1), start + 2s));
+    CHECK(pace.extend_session(journal(0), start + 9s));
+    CHECK(pace.extend_session(journal(0), start + 18s));
+    CHECK_FALSE(pace.extend_session(journal(0), start + 28s));
+    CHECK(Pace({.per_second = 0}).extend_session(journal(0), start));
+}
+
 TEST_CASE("Pace.WhoComesAtItsTurnIsLetInAndWhoComesTooEarlyKeepsIt") {
     Pace pace({.per_second = 1, .burst = 0ms});
     CHECK_FALSE(pace.ask(journal(0), start));

@@ -175,6 +175,29 @@ TEST_CASE("Routes: while central is busy, a backlog gets a later turn and a few 
     gateway.io.run();
 }
 
+TEST_CASE("Routes: a heartbeat needs a journal that was let in and a current certificate") {
+    RoutesOnly gateway({.pace = {}, .heartbeat = std::chrono::seconds(300)});
+    wire::HelloReply heartbeat_reply;
+    heartbeat_reply.cursor = 8;
+    gateway.backend.heartbeat_outcome = heartbeat_reply;
+    auto request = post_request("/v1/hello", wire::encode(hello()));
+    request.peer.tls = true;
+    request.peer.certificate = http::Peer::Certificate::ours;
+    request.peer.name = "tap-1";
+    request.peer.not_after_ms = wire::max_clock_ms;
+    CHECK(wire::decode_hello_reply(gateway.ask(request).body).cursor == 7);
+    const auto reply = wire::decode_hello_reply(gateway.ask(request).body);
+    CHECK((reply.cursor == 8 && reply.directives.heartbeat_s == 300));
+
+    auto expired = request;
+    expired.peer.not_after_ms = 1;
+    CHECK_THAT(gateway.ask(expired).body, Catch::Contains("certificate_expired"));
+
+    gateway.backend.heartbeat_outcome.reset();
+    gateway.backend.standing = tapline::fleet::Standing::revoked;
+    CHECK_THAT(gateway.ask(request).body, Catch::Contains("revoked"));
+}
+
 TEST_CASE("Routes: hello reaches the backend with the name of the header") {
     RoutesOnly gateway;
     const auto response = gateway.ask(post_request("/v1/hello", wire::encode(hello())));
