@@ -23,6 +23,7 @@ constexpr std::chrono::milliseconds accept_pause = 100ms;  ///< after EMFILE and
 /// Connections over the limit that are told so at one time; more are closed without a word.
 constexpr std::size_t max_turned_away = 64;
 constexpr int max_accepts_per_turn = 100;
+constexpr std::size_t max_handshake_starts_per_turn = 4;
 
 std::string hint_for(const error_code& failure, const std::string& option) {
     if (failure == boost::system::errc::permission_denied) {
@@ -43,7 +44,8 @@ Server::Impl::Impl(asio::any_io_executor executor, ServerOptions options, Handle
       acceptor_(executor),
       drained_(executor),
       tls_(options_.tls ? make_context(*options_.tls) : nullptr),
-      handshakes_(options_.max_handshakes) {
+      handshakes_(options_.max_handshakes),
+      handshake_starts_(max_handshake_starts_per_turn) {
     const auto endpoint = endpoint_of(options_);
     try {
         acceptor_.open(endpoint.protocol());

@@ -63,6 +63,7 @@ class Server::Impl {
     boost::asio::awaitable<void> serve(Place session);
     [[nodiscard]] boost::asio::awaitable<bool> shake_hands(Place session);
     [[nodiscard]] boost::asio::awaitable<bool> hear_hello(Place session);
+    boost::asio::awaitable<void> yield_to_requests();
     void handshake_failed(Place session, HandshakeFault fault, const std::string& detail);
     /// How progress extends a deadline of this length. A stranger's deadlines are fixed.
     [[nodiscard]] MinimumRate minimum_rate(Place session, std::chrono::milliseconds deadline) const;
@@ -95,6 +96,7 @@ class Server::Impl {
     boost::asio::steady_timer drained_;
     TlsContext tls_;
     Turnstile handshakes_;
+    Turnstile handshake_starts_;
     Tally tally_;
     HandshakeLog handshake_log_;
     std::size_t requests_ = 0;

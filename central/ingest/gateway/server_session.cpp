@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include <boost/asio/post.hpp>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
@@ -126,6 +127,17 @@ asio::awaitable<bool> Server::Impl::hear_hello(Place session) {
     co_return true;
 }
 
+/// A handshake computes for milliseconds on the I/O thread, and a pour needs about ten turns of the
+/// event loop. If every turn started all the handshakes that have a place, it would take seconds.
+asio::awaitable<void> Server::Impl::yield_to_requests() {
+    const auto until = std::chrono::steady_clock::now() + options_.handshake_deadline;
+    const bool entered = co_await handshake_starts_.enter(until);
+    if (entered) {
+        const Inside inside(handshake_starts_);
+        co_await asio::post(executor_, asio::use_awaitable);
+    }
+}
+
 asio::awaitable<bool> Server::Impl::shake_hands(Place session) {
     if (session->stream.tls() == nullptr) {
         co_return true;
@@ -143,6 +155,7 @@ asio::awaitable<bool> Server::Impl::shake_hands(Place session) {
         co_return false;
     }
     const Inside inside(handshakes_);
+    co_await yield_to_requests();
     // The wait wasn't the client's fault, and a handshake that is cut short has cost just as much.
     session->stream.expires_after(options_.handshake_deadline);
     auto foreign = std::make_shared<bool>(false);

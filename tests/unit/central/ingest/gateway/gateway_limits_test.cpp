@@ -1,5 +1,6 @@
 // Each limit of docs/wire.md at the limit, over real sockets; some with real TLS.
 #include <list>
+#include <numeric>
 #include <optional>
 #include <set>
 #include <thread>
@@ -438,6 +439,37 @@ TEST_CASE("Limits: one turn of the event loop accepts up to 100 waiting connecti
     }
     CHECK(server.connections() == 100);
     clients.clear();
+    server.stop();
+    io.run();
+}
+
+TEST_CASE("Limits: one turn of the event loop starts up to four handshakes") {
+    const Fleet fleet;
+    asio::io_context io;
+    tapline::gateway::Server server(io.get_executor(), with_tls(fleet), {});
+    // An empty ClientHello fails in the handshake's first step, so the failures show the starts.
+    std::list<RawClient> clients;
+    while (clients.size() < 20) {
+        clients.emplace_back(server.port()).say(std::string("\x16\x03\x01\0\x04\x01\0\0\0", 9));
+    }
+    asio::co_spawn(io, server.run(), [](const std::exception_ptr& failure) { CHECK(!failure); });
+    const auto failed = [&server] {
+        const auto& counts = server.tally().handshakes_failed;
+        return std::accumulate(counts.begin(), counts.end(), std::uint64_t{0});
+    };
+    std::uint64_t most_in_one_turn = 0;
+    const auto deadline = std::chrono::steady_clock::now() + 60s;
+    while (failed() < clients.size() && std::chrono::steady_clock::now() < deadline) {
+        const std::uint64_t before = failed();
+        bool turn_ended = false;
+        asio::post(io, [&turn_ended] { turn_ended = true; });
+        while (!turn_ended) {
+            io.run_one();
+        }
+        most_in_one_turn = std::max(most_in_one_turn, failed() - before);
+    }
+    CHECK(failed() == clients.size());
+    CHECK(most_in_one_turn <= 4);
     server.stop();
     io.run();
 }
