@@ -37,7 +37,8 @@ bool HelloResponder::is_repetition(const HelloRequest& request, const ServedTrus
     const RowHash hash = hash_of_request(request, served);
     const std::lock_guard lock(mutex_);
     const auto found = entries_.find(request.hello.journal_id);
-    return found != entries_.end() && found->second.request_hash == hash;
+    return found != entries_.end() && found->second.request_hash == hash &&
+           clock_.now_mono() < found->second.expires_at;
 }
 
 std::optional<HelloResponder::Entry> HelloResponder::take(

@@ -32,8 +32,13 @@ struct HeartbeatGrouper::Group {
     bool is_open = true;
     std::vector<fleet::HelloRequest> requests;
     std::vector<steady_clock::time_point> arrived_at;
+    steady_clock::time_point stored_at;
     Stored stored;
     std::exception_ptr failure;
+
+    [[nodiscard]] std::int64_t waited_ms(std::size_t index) const {
+        return (stored_at - arrived_at[index]) / std::chrono::milliseconds(1);
+    }
 };
 
 std::chrono::milliseconds heartbeat_group_interval(std::size_t journals) noexcept {
@@ -69,7 +74,12 @@ asio::awaitable<HeartbeatOutcome> HeartbeatGrouper::submit(
     if (const auto* problem = std::get_if<wire::Problem>(&group->stored)) {
         co_return *problem;
     }
-    co_return std::move(std::get<fleet::HeartbeatReplies>(group->stored).at(index));
+    auto& reply = std::get<fleet::HeartbeatReplies>(group->stored).at(index);
+    if (reply) {
+        // An agent takes this for the time in the middle of its round trip.
+        reply->server_utc_ms -= group->waited_ms(index) / 2;
+    }
+    co_return std::move(reply);
 }
 
 asio::awaitable<void> HeartbeatGrouper::store_when_due(std::shared_ptr<Group> group) {
@@ -77,12 +87,11 @@ asio::awaitable<void> HeartbeatGrouper::store_when_due(std::shared_ptr<Group> gr
         co_await wait_until_due_or_cancelled(&group->due);
     }
     group->is_open = false;
-    last_stored_at_ = steady_clock::now();
+    last_stored_at_ = group->stored_at = steady_clock::now();
     // Otherwise the wait would be recorded as a device's clock that is behind.
     for (std::size_t i = 0; i < group->requests.size(); ++i) {
         if (wire::Hello& hello = group->requests[i].hello; fleet::has_usable_clock(hello)) {
-            hello.clock.utc_ms +=
-                (last_stored_at_ - group->arrived_at[i]) / std::chrono::milliseconds(1);
+            hello.clock.utc_ms += group->waited_ms(i);
         }
     }
     try {

@@ -258,6 +258,34 @@ TEST_CASE(
     }
 }
 
+TEST_CASE("A revoked device isn't answered along with an enrolled one", "[heartbeat]") {
+    HeartbeatFixture f;
+    std::vector<fleet::HelloRequest> group;
+    for (const int number : {2, 3, 4}) {
+        fleet::Caller& caller = f.request.caller.emplace();
+        caller.name = caller.serial = fmt::format("tap-{}", number);
+        caller.fingerprint = caller.key_hash = sha256(caller.name);
+        f.request.hello.controller = caller.name;
+        f.request.hello.journal_id = FakeJournal(number).hello_message().journal_id;
+        std::ignore = fleet::admit(f.session, caller);
+        f.session.run("UPDATE tapline.controller SET status = 'enrolled'");
+        f.full();
+        f.full();
+        group.push_back(f.request);
+    }
+    f.session.run("UPDATE tapline.certificate SET state = 'valid'");
+    f.session.run("UPDATE tapline.certificate SET state = 'revoked' WHERE controller = 'tap-3'");
+    const auto replies = f.responder.answer_heartbeats(f.session, group, f.served);
+    CHECK((replies[0] && !replies[1] && replies[2]));
+}
+
+TEST_CASE("An expired answer doesn't make its journal wait for a group", "[heartbeat]") {
+    HeartbeatFixture f;
+    CHECK(f.responder.is_repetition(f.request, f.served));
+    f.clock.shift = fleet::HelloResponder::max_age;
+    CHECK_FALSE(f.responder.is_repetition(f.request, f.served));
+}
+
 TEST_CASE("A heartbeat watches each table that the full hello reads", "[heartbeat]") {
     HeartbeatFixture f;
     auto unwatched = f.tables_read_by([&] { f.full(); });

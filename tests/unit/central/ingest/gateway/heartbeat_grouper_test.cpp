@@ -24,6 +24,7 @@ struct GrouperFixture {
     Database database = Database::works;
     std::vector<std::vector<fleet::HelloRequest>> groups;
     Answers answers;
+    std::map<int, std::int64_t> server_utc_ms;  ///< the store says 0
     HeartbeatGrouper grouper{std::bind_front(&GrouperFixture::store, this)};
     boost::asio::io_context io;
 
@@ -61,6 +62,7 @@ struct GrouperFixture {
                     answers[number] = failure ? "thrown" : "full hello";
                 } else if (const auto* reply = std::get_if<wire::HelloReply>(&*outcome)) {
                     answers[number] = std::to_string(reply->cursor);
+                    server_utc_ms[number] = reply->server_utc_ms;
                 } else {
                     answers[number] = std::get<wire::Problem>(*outcome).code;
                 }
@@ -93,9 +95,7 @@ TEST_CASE("A group of heartbeats is stored when it is full", "[heartbeat]") {
     }
 }
 
-TEST_CASE(
-    "A heartbeat waits no longer than the interval, which grows with the fleet", "[heartbeat]"
-) {
+TEST_CASE("A lone heartbeat is stored after an interval that grows with the fleet", "[heartbeat]") {
     GrouperFixture f;
     f.submit(1, 0, 50ms);
     f.io.run_for(60s);
@@ -105,14 +105,16 @@ TEST_CASE(
     CHECK(heartbeat_group_interval(50'000) == 500ms);
 }
 
-TEST_CASE("A heartbeat's wait is added to its clock, if it has one", "[heartbeat]") {
+TEST_CASE("A heartbeat's wait biases neither side's view of the other's clock", "[heartbeat]") {
     GrouperFixture f;
     f.submit(0);
     f.submit(1'000);
     std::this_thread::sleep_for(20ms);
     f.submit(3, 1);
     CHECK(f.groups.at(0).at(0).hello.clock.utc_ms == 0);
-    CHECK(f.groups.at(0).at(1).hello.clock.utc_ms >= 1'020);
+    const std::int64_t waited_ms = f.groups.at(0).at(1).hello.clock.utc_ms - 1'000;
+    CHECK(waited_ms >= 20);
+    CHECK(f.server_utc_ms.at(1'000) == -waited_ms / 2);
 }
 
 TEST_CASE("A failure reaches each heartbeat of its group, and no later one", "[heartbeat]") {
