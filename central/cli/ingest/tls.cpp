@@ -191,7 +191,7 @@ void announce_central(const Context& context, const TlsFlags& flags) {
     const char* advice =
         fleet::read_device_trust(session)
             ? "Keep the old address until `tapline-central devices` shows no device behind."
-            : "Keep the old address: without the revision t0018_fleet, `fleet` can't show which "
+            : "Keep the old address: without the revision t0018_fleet, `devices` can't show which "
               "devices have moved.";
     print(
         context, Json{{"announced", url}}, fmt::format("Central announces {}.\n{}\n", url, advice)
@@ -264,7 +264,7 @@ void add_tls_verbs(Command& app, Context& context) {
         "step, run\n"
         "`systemctl restart tapline-central`, or send SIGHUP to a central that you started. A step "
         "is refused\n"
-        "while `fleet` shows a device that is behind. No device has to enrol again."
+        "while `devices` shows a device that is behind. No device has to enrol again."
     );
     for (Command* verb : {renew, rotate}) {
         add_database_options(*verb, context);

@@ -358,7 +358,7 @@ class RestoreSequence {
                 fmt::format(
                     "copy the files {0}.* there from the machine that ran the change, or run "
                     "`tapline-central backup unseal {0}.sealed --recovery-key FILE` on the "
-                    "off-site copy; --dir names another directory",
+                    "off-site copy; --backups names another directory",
                     change_.backup
                 )
             );
