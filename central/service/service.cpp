@@ -192,6 +192,7 @@ void serve(const ServeOptions& options) {
         {
             gateway::PgBackendOptions backend_options;
             backend_options.database_url = url;
+            backend_options.max_requests = options.limits.max_requests;
             backend_options.schema_check = [&set](pg::Session& session) {
                 return obstacle_in_schema(set, session);
             };

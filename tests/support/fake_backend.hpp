@@ -5,6 +5,7 @@
 #include <chrono>
 #include <functional>
 #include <optional>
+#include <thread>
 
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/this_coro.hpp>
@@ -65,9 +66,11 @@ class FakeBackend : public gateway::Backend {
     }
 
     gateway::HeartbeatOutcome heartbeat_outcome;
+    std::chrono::milliseconds heartbeat_wait{0};
 
     [[nodiscard]] boost::asio::awaitable<gateway::HeartbeatOutcome> heartbeat(fleet::HelloRequest
     ) override {
+        std::this_thread::sleep_for(heartbeat_wait);
         co_return heartbeat_outcome;
     }
 

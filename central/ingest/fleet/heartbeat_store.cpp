@@ -65,7 +65,7 @@ FROM unchanged u WHERE j.journal_id = u.journal_id RETURNING u.n, j.reported_at
 constexpr std::chrono::milliseconds heartbeat_lock_timeout{100};
 
 // The devices already know the cursors that they are told, so the commit needn't wait for the disk.
-// As in settling, the plans are made once and use indexes, however small the tables were then.
+// As in settling, the plans are reused until the next ANALYZE, so they must prefer indexes.
 constexpr pg::Statement heartbeat_settings{"heartbeat_settings", R"sql(
 SELECT set_config('synchronous_commit', 'off', true), set_config('lock_timeout', $1::text, true),
     set_config('statement_timeout', $2::text, true), set_config('plan_cache_mode', 'force_generic_plan', true),

@@ -26,4 +26,11 @@ using HeartbeatReplies = std::vector<std::optional<wire::HelloReply>>;
     return hello.clock.utc_ms > 0 && hello.clock.utc_ms <= wire::max_clock_ms;
 }
 
+/// Keeps a wait in central from being recorded as a device's clock that is behind.
+inline void add_wait_to_clock(wire::Hello& hello, std::int64_t waited_ms) {
+    if (has_usable_clock(hello)) {
+        hello.clock.utc_ms += waited_ms;
+    }
+}
+
 }  // namespace tapline::fleet

@@ -89,7 +89,7 @@ HeartbeatReplies HelloResponder::answer_heartbeats(
         if (error.kind() != ErrorKind::pg) {
             throw;
         }
-        spdlog::debug("heartbeats fall back to full hellos: {}", printable_message(error.what()));
+        spdlog::info("heartbeats fall back to full hellos: {}", printable_message(error.what()));
     }
     for (std::size_t i = 0; i < heartbeats.size(); ++i) {
         auto& [request, state, reply] = heartbeats[i];

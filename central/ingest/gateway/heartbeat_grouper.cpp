@@ -41,9 +41,12 @@ struct HeartbeatGrouper::Group {
     }
 };
 
-std::chrono::milliseconds heartbeat_group_interval(std::size_t journals) noexcept {
+std::chrono::milliseconds heartbeat_group_interval(
+    std::size_t journals, std::size_t max_requests
+) noexcept {
     constexpr std::size_t longest_ms = 500;
-    return std::chrono::milliseconds(std::min(journals / 2, longest_ms));
+    const bool has_spare_slots = max_requests >= 4 * HeartbeatGrouper::max_group_size;
+    return std::chrono::milliseconds(has_spare_slots ? std::min(journals / 2, longest_ms) : 0);
 }
 
 asio::awaitable<HeartbeatOutcome> HeartbeatGrouper::submit(
@@ -88,11 +91,8 @@ asio::awaitable<void> HeartbeatGrouper::store_when_due(std::shared_ptr<Group> gr
     }
     group->is_open = false;
     last_stored_at_ = group->stored_at = steady_clock::now();
-    // Otherwise the wait would be recorded as a device's clock that is behind.
     for (std::size_t i = 0; i < group->requests.size(); ++i) {
-        if (wire::Hello& hello = group->requests[i].hello; fleet::has_usable_clock(hello)) {
-            hello.clock.utc_ms += group->waited_ms(i);
-        }
+        fleet::add_wait_to_clock(group->requests[i].hello, group->waited_ms(i));
     }
     try {
         group->stored = co_await store_(std::move(group->requests));

@@ -14,7 +14,10 @@
 namespace tapline::gateway {
 
 /// The time between groups. It is short in a small fleet, where no other heartbeat would join.
-[[nodiscard]] std::chrono::milliseconds heartbeat_group_interval(std::size_t journals) noexcept;
+/// It is zero if waiting heartbeats could take the request slots that pours need.
+[[nodiscard]] std::chrono::milliseconds heartbeat_group_interval(
+    std::size_t journals, std::size_t max_requests
+) noexcept;
 
 /// For one thread or strand.
 class HeartbeatGrouper {

@@ -153,7 +153,7 @@ asio::awaitable<HeartbeatOutcome> PgBackend::heartbeat(fleet::HelloRequest reque
     if (!hellos_.is_repetition(request, served_trust())) {
         co_return std::nullopt;
     }
-    const auto interval = heartbeat_group_interval(hellos_.size());
+    const auto interval = heartbeat_group_interval(hellos_.size(), options_.max_requests);
     co_return co_await heartbeats_.submit(std::move(request), interval);
 }
 

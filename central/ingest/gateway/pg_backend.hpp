@@ -28,6 +28,7 @@ struct PgBackendOptions {
     SchemaCheck schema_check;                     ///< asked by `/readyz`; may be empty
     std::size_t hello_sessions = 2;  ///< threads, and at most as many connections, that say hello;
                                      ///< opened at need and dropped after a failure
+    std::size_t max_requests = 0;    ///< of the server
 };
 
 class PgBackend final : public Backend {

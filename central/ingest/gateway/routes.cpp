@@ -364,6 +364,7 @@ std::optional<fleet::HelloRequest> Routes::as_heartbeat(const http::Request& req
 }
 
 asio::awaitable<http::Response> Routes::hello(http::Request request) {
+    const MonoTime arrived_at = clock_.now_mono();
     auto heartbeat = as_heartbeat(request);
     if (heartbeat) {
         const Admitted enrolled{heartbeat->hello.controller};
@@ -392,6 +393,7 @@ asio::awaitable<http::Response> Routes::hello(http::Request request) {
             co_return to_response(not_your_turn(*wait));
         }
     }
+    fleet::add_wait_to_clock(message, (clock_.now_mono() - arrived_at).count());
     fleet::HelloRequest asked = hello_request(request, std::move(message), admitted);
     HelloOutcome outcome = co_await backend_.hello(std::move(asked));
     co_return hello_response(std::move(outcome), admitted);

@@ -198,6 +198,15 @@ TEST_CASE("Routes: a heartbeat needs a journal that was let in and a current cer
     CHECK_THAT(gateway.ask(request).body, Catch::Contains("revoked"));
 }
 
+TEST_CASE("Routes: a hello that has waited as a heartbeat doesn't report a slow clock") {
+    RoutesOnly gateway({.pace = {.per_second = 0}});
+    gateway.backend.heartbeat_wait = std::chrono::milliseconds(20);
+    auto said = hello();
+    said.clock.utc_ms = 1'000;
+    REQUIRE(gateway.ask(post_request("/v1/hello", wire::encode(said))).status == 200);
+    CHECK(gateway.backend.said.clock.utc_ms >= 1'020);
+}
+
 TEST_CASE("Routes: hello reaches the backend with the name of the header") {
     RoutesOnly gateway;
     const auto response = gateway.ask(post_request("/v1/hello", wire::encode(hello())));

@@ -100,9 +100,10 @@ TEST_CASE("A lone heartbeat is stored after an interval that grows with the flee
     f.submit(1, 0, 50ms);
     f.io.run_for(60s);
     CHECK(f.answers[1] == "1");
-    CHECK(heartbeat_group_interval(1) == 0ms);
-    CHECK(heartbeat_group_interval(1'000) == 500ms);
-    CHECK(heartbeat_group_interval(50'000) == 500ms);
+    CHECK(heartbeat_group_interval(1, 256) == 0ms);
+    CHECK(heartbeat_group_interval(1'000, 256) == 500ms);
+    CHECK(heartbeat_group_interval(50'000, 128) == 500ms);
+    CHECK(heartbeat_group_interval(50'000, 127) == 0ms);
 }
 
 TEST_CASE("A heartbeat's wait biases neither side's view of the other's clock", "[heartbeat]") {
