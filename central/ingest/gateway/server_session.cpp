@@ -293,6 +293,9 @@ asio::awaitable<bool> Server::Impl::refuse_body(Place session, std::shared_ptr<P
     }
     beast::http::request_parser<beast::http::buffer_body> rest(std::move(*parser));
     std::vector<char> scratch(scratch_bytes);
+    // Each read takes a turn of the busy event loop. With an idle connection's small buffer, a
+    // batch would miss its deadline and get no answer.
+    session->buffer.reserve(scratch_bytes);
     error_code failure;
     while (!failure && !rest.is_done()) {
         rest.get().body().data = scratch.data();

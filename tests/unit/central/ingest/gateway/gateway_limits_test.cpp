@@ -473,3 +473,21 @@ TEST_CASE("Limits: one turn of the event loop starts up to four handshakes") {
     server.stop();
     io.run();
 }
+
+TEST_CASE("Limits: a refused body is read in a few steps of the event loop") {
+    asio::io_context io;
+    ServerOptions options;
+    options.max_requests = 0;
+    tapline::gateway::Server server(io.get_executor(), options, {});
+    RawClient client(server.port());
+    client.say(post_text(journal_1, std::string(60'000, ' ')));
+    asio::co_spawn(io, server.run(), [](const std::exception_ptr& failure) { CHECK(!failure); });
+    int steps = 0;
+    for (; client.socket().available() == 0; ++steps) {
+        REQUIRE(io.run_one_for(60s) == 1);
+    }
+    CHECK(server.tally().requests_refused.at("overloaded") == 1);
+    CHECK(steps < 50);
+    server.stop();
+    io.run();
+}
