@@ -293,6 +293,26 @@ TEST_CASE("An authorisation after the backend's booking dates no earlier pour", 
     );
 }
 
+TEST_CASE("A card's next guest doesn't pay for the rest of a backlog", "[assignment]") {
+    AssignmentFixture f("0016");
+    f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));
+    f.backend.authorise(1, 1, AssignmentFixture::at(100), "0.0045");
+    // This pour uses up the pending row. If it arrives late, the next one may have shared that row.
+    f.boots = {{"boot", 1, true, {}}};
+    f.deliver(101);
+    f.boots.clear();
+    f.session.query(
+        "UPDATE visits SET status = 'closed', operational_status = 'closed_ok', closed_at = $1",
+        AssignmentFixture::at(200)
+    );
+    f.backend.visit(2, 2, "8c5efc0c", AssignmentFixture::at(210));
+    f.backend.authorise(2, 1, AssignmentFixture::at(300), "0.0045");
+    f.deliver(120);
+    REQUIRE(f.charges() == "1 1 4.50 unchanged");
+    CHECK(f.bar.quarantined_code() == "assignment_uncertain");
+    CHECK(settle::candidates_of(f.session, 1).size() == 2);
+}
+
 TEST_CASE("Too many changes make a pour wait, but not those of other beers", "[assignment]") {
     AssignmentFixture f;
     const auto add_entries = [&f](const std::string& values, std::size_t count) {

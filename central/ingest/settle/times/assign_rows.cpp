@@ -16,6 +16,12 @@ namespace {
 
 constexpr std::size_t probes_per_statement = 2'000;
 
+// $1 journal, $2 guests, $3 microseconds since 1970
+constexpr pg::Statement find_charge_since{"assign_charge_since", R"sql(
+SELECT EXISTS (SELECT FROM tapline.receipt r WHERE r.journal_id = $1::uuid AND r.guest_id::text = ANY ($2::text[])
+    AND r.settled_at >= to_timestamp(greatest($3::bigint, 0) / 1000000))
+)sql"};
+
 Interval start_interval(const PourTime& time) {
     if (const auto exact_us = time.assignment_us(); exact_us && !time.latest_us) {
         return {*exact_us, *exact_us};
@@ -219,12 +225,30 @@ class Assigner {
         }
     }
 
+    /// A visit's pours share one pending row while their tap is offline. The first to be settled
+    /// uses it up, so the visit can close and its card can pass on while the others still wait.
+    bool other_visit_may_have_served(
+        std::size_t pour, const CandidateSet& candidates, const AuthorisedTime& authorised
+    ) {
+        pg::ArrayBuilder guests;
+        for (const Candidate& candidate : candidates.list()) {
+            if (candidate.visit_id != authorised.visit_id) {
+                guests.text(candidate.guest_id);
+            }
+        }
+        const std::string& journal_id = *rows_[row_of_[pour]].journal_id;
+        const std::int64_t from_us = scopes_[pour].interval.from_us;
+        return !guests.empty() &&
+               session_.exec(find_charge_since, journal_id, guests, from_us)[0].boolean(0);
+    }
+
     void use_authorisation(std::size_t pour, CandidateSet& candidates) {
         if (!authorised_) {
             authorised_.emplace(session_, rules_, scopes_);
         }
         const auto authorised = authorised_->of(scopes_[pour]);
-        if (authorised && candidates.narrow_by(*authorised)) {
+        if (authorised && !other_visit_may_have_served(pour, candidates, *authorised) &&
+            candidates.narrow_by(*authorised)) {
             narrow_to_authorisation(
                 rows_[row_of_[pour]], scopes_[pour].interval, authorised->interval
             );
