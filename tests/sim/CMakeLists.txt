@@ -9,5 +9,5 @@ tapline_pg_tests(sim_tests
         SQLite::SQLite3)
 if(TAPLINE_LONG AND TEST pg.storm_pgtest)
     set_tests_properties(pg.fleet_pgtest PROPERTIES COST 30 ENVIRONMENT TAPLINE_SIM_AGENTS=2000)
-    set_tests_properties(pg.storm_pgtest PROPERTIES COST 40)
+    set_tests_properties(pg.storm_pgtest PROPERTIES COST 40 TIMEOUT 10800)
 endif()
