@@ -78,7 +78,10 @@ struct AssignmentFixture {
     /// Records a pour, and sends it in one batch with those that are still unsent.
     void deliver(int second, Value tap_cents = {}, int arrival_s = 3'000) {
         record(second, std::move(tap_cents));
-        const Seq last = std::ssize(journal.rows());
+        send_through(std::ssize(journal.rows()), arrival_s);
+    }
+
+    void send_through(Seq last, int arrival_s = 3'000) {
         wire::Batch batch = journal.batch(std::exchange(sent, last) + 1, last);
         batch.boots = boots;
         batch.clock = sample;
@@ -311,6 +314,67 @@ TEST_CASE("A card's next guest doesn't pay for the rest of a backlog", "[assignm
     REQUIRE(f.charges() == "1 1 4.50 unchanged");
     CHECK(f.bar.quarantined_code() == "assignment_uncertain");
     CHECK(settle::candidates_of(f.session, 1).size() == 2);
+}
+
+TEST_CASE("A pour whose pending row was used up doesn't take a later keg", "[assignment]") {
+    AssignmentFixture f("0016");
+    f.bar.keg(3, 50'000, 450);
+    f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));
+    f.backend.authorise(1, 1, AssignmentFixture::at(100), "0.0045");
+    const auto swap_and_authorise = [&f] {
+        f.change(fmt::format("UPDATE taps SET keg_id = '{}'", keg_id(3)), 200);
+        f.backend.authorise(1, 1, AssignmentFixture::at(300), "0.0045");
+        f.backend.authorise(1, 1, AssignmentFixture::at(320), "0.0045");
+    };
+    SECTION("by a pour of an earlier batch") {
+        f.deliver(10);
+        swap_and_authorise();
+        f.deliver(20, std::int64_t{450});
+    }
+    SECTION("by the backend, for an earlier pour of the batch") {
+        f.backend.sync(1, AssignmentFixture::at(120), "pour-1", 1'000);
+        swap_and_authorise();
+        f.record(10);
+        f.deliver(20, std::int64_t{450});
+    }
+    SECTION("by the backend, for a pour of a later batch") {
+        f.backend.sync(1, AssignmentFixture::at(120), "pour-2", 1'000);
+        swap_and_authorise();
+        f.record(10, std::int64_t{450});
+        f.record(20);
+        f.journal.hello(f.session);
+        f.send_through(1);
+        f.send_through(2);
+    }
+    INFO(f.charges());
+    REQUIRE(f.bar.text("SELECT count(*) FROM tapline.receipt") == "1");
+    CHECK(f.bar.quarantined_code() == "assignment_uncertain");
+    CHECK(settle::candidates_of(f.session, 1).size() == 2);
+}
+
+TEST_CASE("A pour in quarantine may have used up the next one's pending row", "[assignment]") {
+    AssignmentFixture f("0016");
+    f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));
+    f.swap_keg(200);
+    f.deliver(10);
+    f.backend.authorise(1, 1, AssignmentFixture::at(300), "0.0140");
+    f.deliver(20);
+    CHECK(f.bar.text("SELECT count(*) FROM tapline.quarantine") == "2");
+}
+
+TEST_CASE("A charge before a pour's interval doesn't keep it from being dated", "[assignment]") {
+    AssignmentFixture f("0016");
+    f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));
+    f.boots = {{"boot", 1, true, {}}};
+    f.deliver(101);
+    f.boots.clear();
+    f.session.query("UPDATE tapline.receipt SET settled_at = $1", AssignmentFixture::at(50));
+    f.swap_keg(200);
+    f.backend.authorise(1, 1, AssignmentFixture::at(300), "0.0140");
+    f.record(120);
+    f.journal.hello(f.session);
+    f.send_through(2);
+    CHECK(f.charges() == "1 1 4.50 unchanged, 1 2 14.00 authorisation");
 }
 
 TEST_CASE("Too many changes make a pour wait, but not those of other beers", "[assignment]") {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "central/ingest/settle/core/clock_offset.hpp"
@@ -16,10 +17,14 @@ namespace {
 
 constexpr std::size_t probes_per_statement = 2'000;
 
-// $1 journal, $2 guests, $3 microseconds since 1970
-constexpr pg::Statement find_charge_since{"assign_charge_since", R"sql(
-SELECT EXISTS (SELECT FROM tapline.receipt r WHERE r.journal_id = $1::uuid AND r.guest_id::text = ANY ($2::text[])
-    AND r.settled_at >= to_timestamp(greatest($3::bigint, 0) / 1000000))
+// Whether part of the backlog is still to come, or may have come already.
+// $1 journal, $2 its last seq in this transaction, $3 guests, $4 microseconds since 1970
+constexpr pg::Statement find_split_backlog{"assign_split_backlog", R"sql(
+SELECT EXISTS (SELECT FROM tapline.journal j WHERE j.journal_id = $1::uuid AND j.max_seq > $2::bigint)
+    OR EXISTS (SELECT FROM tapline.quarantine q WHERE q.journal_id = $1::uuid AND q.created_at >= since)
+    OR EXISTS (SELECT FROM tapline.receipt r WHERE r.journal_id = $1::uuid AND r.guest_id::text = ANY ($3::text[])
+        AND r.settled_at >= since)
+FROM to_timestamp(greatest($4::bigint, 0) / 1000000) AS since
 )sql"};
 
 Interval start_interval(const PourTime& time) {
@@ -225,21 +230,30 @@ class Assigner {
         }
     }
 
-    /// A visit's pours share one pending row while their tap is offline. The first to be settled
-    /// uses it up, so the visit can close and its card can pass on while the others still wait.
-    bool other_visit_may_have_served(
-        std::size_t pour, const CandidateSet& candidates, const AuthorisedTime& authorised
-    ) {
+    /// A visit's pours share one pending row while their tap is offline, and the first to be booked
+    /// uses it up. An authorisation that is open after that belongs to a later pour.
+    bool may_have_lost_pending_row(std::size_t pour, const CandidateSet& candidates) {
+        std::set<std::string> guest_ids;
         pg::ArrayBuilder guests;
         for (const Candidate& candidate : candidates.list()) {
-            if (candidate.visit_id != authorised.visit_id) {
-                guests.text(candidate.guest_id);
-            }
+            guest_ids.insert(candidate.guest_id);
+            guests.text(candidate.guest_id);
         }
         const std::string& journal_id = *rows_[row_of_[pour]].journal_id;
         const std::int64_t from_us = scopes_[pour].interval.from_us;
-        return !guests.empty() &&
-               session_.exec(find_charge_since, journal_id, guests, from_us)[0].boolean(0);
+        Seq last_seq = 0;
+        for (const SettleRow& row : rows_) {
+            if (*row.journal_id != journal_id) {
+                continue;
+            }
+            const auto& booking = row.prior_booking;
+            if (booking && booking->booked_us >= from_us && guest_ids.contains(booking->guest_id)) {
+                return true;
+            }
+            last_seq = std::max(last_seq, row.raw->seq);
+        }
+        const auto split = session_.exec(find_split_backlog, journal_id, last_seq, guests, from_us);
+        return split[0].boolean(0);
     }
 
     void use_authorisation(std::size_t pour, CandidateSet& candidates) {
@@ -247,7 +261,7 @@ class Assigner {
             authorised_.emplace(session_, rules_, scopes_);
         }
         const auto authorised = authorised_->of(scopes_[pour]);
-        if (authorised && !other_visit_may_have_served(pour, candidates, *authorised) &&
+        if (authorised && !may_have_lost_pending_row(pour, candidates) &&
             candidates.narrow_by(*authorised)) {
             narrow_to_authorisation(
                 rows_[row_of_[pour]], scopes_[pour].interval, authorised->interval
