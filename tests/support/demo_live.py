@@ -20,6 +20,7 @@ from lab.waiting import free_port, wait_until
 
 LOGIN = "demo"
 POUR_EVERY_S = 20
+POUR_DURATION_S = 8
 
 ADD_GUEST = """
 INSERT INTO guests (guest_id, first_name, last_name, phone_number, date_of_birth, id_document, balance, is_active)
@@ -72,6 +73,7 @@ class LiveDemo:
         self.agents: dict[Tap, Agent] = {}
         self.no_glass = site.directory / "no-glass"
         self.columns: dict[Tap, list[str]] = {}
+        self.keg_ready_at = dict.fromkeys(TAPS, 0.0)
 
     def run(self, as_json: bool) -> NoReturn:
         site = self.site
@@ -139,7 +141,7 @@ class LiveDemo:
         with closing(sqlite3.connect(self.site.journal(tap.device), timeout=30)) as journal, journal:
             for pour in pours:
                 row = {"client_tx_id": pour.id, "short_id": pour.id[:6].upper(), "card_uid": pour.card,
-                       "tap_id": tap.number, "duration_ms": 8000, "volume_ml": pour.volume_ml,
+                       "tap_id": tap.number, "duration_ms": POUR_DURATION_S * 1000, "volume_ml": pour.volume_ml,
                        "price_cents": pour.amount_cents, "price_per_ml_at_pour": tap.cents_per_litre / 1000,
                        "recorded_at": f"{pour.at:%Y-%m-%dT%H:%M:%S}.000Z", "glass": pour.glass}
                 names = [name for name in row if name in self.columns[tap] and name not in unused]
@@ -194,7 +196,9 @@ class LiveDemo:
         self.site.query(TOP_UP)
         if self.site.query("SELECT 1 FROM taps WHERE tap_id = %s AND status = 'empty'", [tap.number]):
             self.site.query(CHANGE_KEG, tap._asdict() | {"id": pour.id, "tapped_at": now, "volume_ml": KEG_ML})
-        else:
+            # A pour that ended sooner would have begun on the old keg, or during the change.
+            self.keg_ready_at[tap] = time.monotonic() + POUR_DURATION_S + 2
+        elif time.monotonic() >= self.keg_ready_at[tap]:
             self.write(tap, [pour])
 
     def keep_pouring(self) -> NoReturn:
