@@ -587,8 +587,8 @@ def remove_endpoint(tree):
             file.write("#!/bin/sh\nsystemctl daemon-reload\n")
 
 
-class Redirected(ServedCase):
-    """The tap's program runs as a unit. Each test starts after `tapline-agent setup`."""
+class TapUnitCase(ServedCase):
+    """The tap's program runs as a unit, and the agent isn't set up yet."""
 
     # EnvironmentFile= makes it harder than the bar's unit, because it overrides a drop-in's Environment=.
     UNIT = f"""[Service]
@@ -614,7 +614,6 @@ StartLimitIntervalSec=0
         cls.backend = cls.start_calls("backend", "serve")
         machine.write("/etc/beer-tap/device.env", f"SERVER_URL={cls.backend}\n")
         machine.write(f"/etc/systemd/system/{TAP_UNIT}", cls.UNIT)
-        machine.write("/etc/tapline/agent.toml", SETTINGS)
         # In a Debian 12 container the agent's sandbox sees another boot id than a shell, so central would take a second
         # handover for a second device. A Pi has only one, and Debian 13's systemd passes the container's on.
         if RELEASE == "bookworm":
@@ -624,7 +623,6 @@ StartLimitIntervalSec=0
         machine.run("systemctl", "start", TAP_UNIT)
         cls.reader = CardReader(machine.path(os.path.dirname(JOURNAL)), machine.path("/run/beer-tap/display-runtime.json"))
         cls.reader.wait_for("idle")
-        cls.token = cls.invite()
 
     @classmethod
     def start_calls(cls, name, *arguments):
@@ -638,6 +636,16 @@ StartLimitIntervalSec=0
     @classmethod
     def lines(cls, name):
         return cls.machine.read(f"/run/{name}").split("\n")[:-1]
+
+
+class Redirected(TapUnitCase):
+    """Each test starts after `tapline-agent setup`."""
+
+    @classmethod
+    def serve_agent(cls):
+        super().serve_agent()
+        cls.machine.write("/etc/tapline/agent.toml", SETTINGS)
+        cls.token = cls.invite()
 
     def setUp(self):
         self.machine.install(PACKAGES["tapline-agent"])

@@ -6,38 +6,20 @@ imitated; tests/packages covers the real ones.
 # ctest: quick
 
 import os
-import pathlib
-import pty
 import re
-import select
-import subprocess
-import termios
 import unittest
 
 from lab.existing_bar import ExistingBar
 from lab.old_endpoint import OldEndpoint
 from lab.pi import Pi
-from lab.programs import ROOT, Central, TapSim, clean_environment, program
+from lab.programs import Central, TapSim, clean_environment, program
 from lab.shown_output import assert_shows
+from lab.tutorial_page import ANSWERS, COMMANDS, LIMIT_S, OUTPUTS, run_at_terminal
 from lab.waiting import free_port, wait_until
 from planting.trees import write
 
-PAGE = pathlib.Path(ROOT, "docs/guides/tutorial.md").read_text(encoding="utf-8")
-COMMANDS = "".join(re.findall(r"^```sh\n(.*?)^```$", PAGE, re.S | re.M)).splitlines()
-OUTPUTS = re.findall(r"^```text\n(.*?)^```$", PAGE.replace("central.example", "127.0.0.1"), re.S | re.M)
-ANSWERS = re.findall(r"^\| (.+) \| `(.+)` \|$", PAGE, re.M)
-LIMIT_S = 120
+LOCAL_OUTPUTS = [text.replace("central.example", "127.0.0.1") for text in OUTPUTS]
 PRELUDE = 'apt() { :; }; sudo() { "$@"; }; '
-
-
-def read_terminal(terminal: int) -> bytes:
-    """Empty once the program has ended."""
-    if not select.select([terminal], [], [], LIMIT_S)[0]:
-        raise TimeoutError("the program waits for an answer that the page doesn't give")
-    try:
-        return os.read(terminal, 4096)
-    except OSError:
-        return b""
 
 
 class Tutorial(ExistingBar):
@@ -88,22 +70,9 @@ class Tutorial(ExistingBar):
         return text
 
     def at_terminal(self, command: str, *answers: tuple[str, str]) -> str:
-        """Types each answer when its question appears. Returns what the terminal showed."""
-        terminal, device = pty.openpty()
-        self.addCleanup(os.close, terminal)
-        shell = subprocess.Popen(["bash", "-ec", PRELUDE + self.localised(command)], cwd=self.home,
-                                 env=self.environment, stdin=device, stdout=device, stderr=device)
-        os.close(device)
-        shown, waiting = b"", list(answers)
-        while output := read_terminal(terminal):
-            shown += output
-            if waiting and waiting[0][0].encode() in shown:
-                if b"shown)" in shown.splitlines()[-1]:
-                    wait_until(lambda: not termios.tcgetattr(terminal)[3] & termios.ECHO, LIMIT_S, "the echo is off")
-                os.write(terminal, self.localised(waiting.pop(0)[1]).encode() + b"\n")
-        print(f"$ {command}\n{shown.decode()}", flush=True)
-        self.assertEqual((shell.wait(LIMIT_S), waiting), (0, []), command)
-        return shown.decode()
+        return run_at_terminal(["bash", "-ec", PRELUDE + self.localised(command)],
+                               [(question, self.localised(answer)) for question, answer in answers],
+                               cwd=self.home, env=self.environment)
 
     def test_the_page_leads_to_a_settled_pour_in_five_commands(self) -> None:
         install_central, set_up_central, install_agent, set_up_agent, check = COMMANDS
@@ -113,18 +82,18 @@ class Tutorial(ExistingBar):
         self.assertRegex(shown, "(?s)own Alembic.*rollback: `tapline-central uninstall`.*Type bar-PROD-OK")
         self.assertIn(f"sudo tapline-agent setup 'https://127.0.0.1:{self.port}'", shown)
         self.assertNotIn("s3cret", shown)
-        assert_shows(OUTPUTS[0], shown)
+        assert_shows(LOCAL_OUTPUTS[0], shown)
         self.start_service()
         self.at_terminal(install_agent)
         shown = self.at_terminal(set_up_agent, ("Token", re.findall(r"TAP1-\S+", shown)[0]))
-        assert_shows(OUTPUTS[1], shown)
+        assert_shows(LOCAL_OUTPUTS[1], shown)
 
         [card], [balance], [keg_ml] = self.bar.cards, self.bar.balances.values(), self.bar.volumes.values()
         pour = self.pi.pour(card, 300)
         wait_until(lambda: self.cluster.one("SELECT count(*) FROM tapline.receipt"), LIMIT_S, "the pour settles")
         shown = self.at_terminal(check)
         self.assertIn("1 row, 300 ml", shown)
-        assert_shows(OUTPUTS[2], shown)
+        assert_shows(LOCAL_OUTPUTS[2], shown)
         cents = self.bar.amount_cents(1, 300)
         self.assertEqual(self.cluster.rows("SELECT client_tx_id, volume_ml, amount_charged * 100 FROM pours"),
                          [(pour, 300, cents)])
