@@ -55,6 +55,12 @@ constexpr pg::Statement find_place{
     " LEFT JOIN tapline.cursor c ON c.journal_id = j.journal_id AND c.epoch = $2::bigint"
     " WHERE j.journal_id = $1::uuid"};
 
+// As after a hello, settling then knows that a batch isn't the end of the backlog.
+constexpr pg::Statement raise_max_seq{
+    "import_max_seq",
+    "UPDATE tapline.journal SET max_seq = greatest(max_seq, $2::bigint)"
+    " WHERE journal_id = $1::uuid"};
+
 constexpr pg::Statement find_controller{
     "import_controller", "SELECT 1 FROM tapline.controller WHERE name = $1::text"};
 
@@ -319,6 +325,7 @@ void begin(
     if (!place.known) {
         fleet::register_journal(session, place.controller, header.journal_id, header.epoch);
     }
+    session.exec(raise_max_seq, header.journal_id, file.end.last_seq);
     session.exec(
         fleet::insert_event,
         place.controller,

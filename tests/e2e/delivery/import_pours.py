@@ -204,6 +204,9 @@ class ImportPours(unittest.TestCase):
                 cut = stage.cluster.one("SELECT c.cursor FROM tapline.cursor c JOIN tapline.journal j USING (journal_id)"
                                         f" WHERE j.controller = '{phase.split(':')[0]}'")
                 self.assertTrue(20 < cut < 1520, cut)
+                # Settling must know that more is to come, or it would date these pours by later authorisations.
+                last = stage.cluster.one(f"SELECT max_seq FROM tapline.journal WHERE controller = '{phase.split(':')[0]}'")
+                self.assertEqual(last, 1520)
                 said = self.bring(path)
                 self.assertEqual((said["acked_through"], said["already_there"]), (1520, cut - 20))
                 agent.start()
