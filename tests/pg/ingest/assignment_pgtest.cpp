@@ -362,15 +362,31 @@ TEST_CASE("A pour in quarantine may have used up the next one's pending row", "[
     CHECK(f.bar.text("SELECT count(*) FROM tapline.quarantine") == "2");
 }
 
+TEST_CASE("No authorisation dates a pour while bookings leave no receipt", "[assignment]") {
+    AssignmentFixture f("0016");
+    f.session.run("DROP TABLE tapline.period CASCADE");
+    f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));
+    f.backend.authorise(1, 1, AssignmentFixture::at(100), "0.0045");
+    f.backend.sync(1, AssignmentFixture::at(120), "pour-1", 1'000);
+    f.swap_keg(200);
+    f.backend.authorise(1, 1, AssignmentFixture::at(300), "0.0140");
+    f.record(10);
+    f.deliver(20);
+    REQUIRE(f.bar.text("SELECT count(*) FROM tapline.receipt") == "0");
+    CHECK(f.bar.quarantined_code() == "assignment_uncertain");
+}
+
 TEST_CASE("A charge before a pour's interval doesn't keep it from being dated", "[assignment]") {
     AssignmentFixture f("0016");
     f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));
     f.boots = {{"boot", 1, true, {}}};
     f.deliver(101);
-    f.boots.clear();
-    f.session.query("UPDATE tapline.receipt SET settled_at = $1", AssignmentFixture::at(50));
-    f.swap_keg(200);
-    f.backend.authorise(1, 1, AssignmentFixture::at(300), "0.0140");
+    f.session.query("UPDATE tapline.receipt SET settled_at = $1", AssignmentFixture::at(106));
+    // The agent saw no further row until second 600.
+    constexpr std::int64_t start_ms = AssignmentFixture::start_ms;
+    f.boots = {{"boot", 1, true, {}, {}, wire::ObservedRows{1, {}, start_ms, start_ms + 600'000}}};
+    f.swap_keg(800);
+    f.backend.authorise(1, 1, AssignmentFixture::at(900), "0.0140");
     f.record(120);
     f.journal.hello(f.session);
     f.send_through(2);

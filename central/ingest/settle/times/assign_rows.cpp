@@ -233,6 +233,9 @@ class Assigner {
     /// A visit's pours share one pending row while their tap is offline, and the first to be booked
     /// uses it up. An authorisation that is open after that belongs to a later pour.
     bool may_have_lost_pending_row(std::size_t pour, const CandidateSet& candidates) {
+        if (!rules_.has_charge_records) {
+            return true;  // The backend's bookings leave no receipt then.
+        }
         std::set<std::string> guest_ids;
         pg::ArrayBuilder guests;
         for (const Candidate& candidate : candidates.list()) {
