@@ -270,13 +270,17 @@ class ServedCase(Case):
         cls.machine.run("psql", "-v", "ON_ERROR_STOP=1", *(f"--command={one}" for one in statements), user="postgres")
         cls.machine.write("/etc/tapline/database_url", DATABASE_URL + "\n", 0o600)
         cls.machine.run("tapline-central", "upgrade", env={"DATABASE_URL": DATABASE_URL})
-        cls.connection = psycopg2.connect(dbname="bar", user="root", host=cls.machine.path("/run/postgresql"))
-        cls.addClassCleanup(cls.connection.close)
-        cls.connection.autocommit = True
+        cls.connect()
         cls.bar.seed(cls.connection)
         cls.machine.run("tapline-central", "tls", "init", "--name", "localhost")
         cls.machine.write("/etc/tapline/central.toml", 'listen = "0.0.0.0:8443"\n')
         cls.machine.run("systemctl", "enable", "--now", CENTRAL)
+
+    @classmethod
+    def connect(cls):
+        cls.connection = psycopg2.connect(dbname="bar", user="root", host=cls.machine.path("/run/postgresql"))
+        cls.addClassCleanup(cls.connection.close)
+        cls.connection.autocommit = True
 
     @classmethod
     def invite(cls):

@@ -1,4 +1,4 @@
-"""The tutorial, word for word, with real packages, apt and systemd. Needs what container.py needs.
+"""The tutorial's commands, as root, with real packages, apt and systemd. Needs what container.py needs.
 
 One booted Debian is both the server and the Pi.
 """
@@ -6,8 +6,6 @@ One booted Debian is both the server and the Pi.
 import re
 import shutil
 import unittest
-
-import psycopg2
 
 import container
 from lab import Bar, wait_until
@@ -40,12 +38,6 @@ class Tutorial(container.TapUnitCase):
         machine.write("/etc/hosts", "127.0.0.1 localhost central.example\n")
         for name in ("tapline-central", "tapline-agent"):
             shutil.copy(container.PACKAGES[name], machine.path("/root"))
-
-    @classmethod
-    def connect(cls):
-        cls.connection = psycopg2.connect(dbname="bar", user="root", host=cls.machine.path("/run/postgresql"))
-        cls.addClassCleanup(cls.connection.close)
-        cls.connection.autocommit = True
 
     def at_terminal(self, command, *answers):
         return run_at_terminal(self.machine.command(["sh", "-ec", "cd; " + command.removeprefix("sudo ")]), answers)
