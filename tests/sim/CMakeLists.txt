@@ -8,6 +8,7 @@ tapline_pg_tests(sim_tests
     LINK tapline_gateway tapline_fleet tapline_hold tapline_settle tapline_sync tapline_journal tapline_agent_service
         SQLite::SQLite3)
 if(TAPLINE_LONG AND TEST pg.storm_pgtest)
-    set_tests_properties(pg.fleet_pgtest PROPERTIES COST 30 ENVIRONMENT TAPLINE_SIM_AGENTS=2000)
+    set_tests_properties(pg.fleet_pgtest PROPERTIES COST 30)
+    set_property(TEST pg.fleet_pgtest APPEND PROPERTY ENVIRONMENT TAPLINE_SIM_AGENTS=2000)
     set_tests_properties(pg.storm_pgtest PROPERTIES COST 40 TIMEOUT 10800)
 endif()

@@ -15,3 +15,9 @@ set_tests_properties(tidy.lint PROPERTIES COST 45) # it starts early, so that th
 # What it tests runs only on an idle core.
 add_test(NAME tidy.idle_builder COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/idle_builder_test.py)
 set_tests_properties(tidy.idle_builder PROPERTIES LABELS "tidy;after_quick" TIMEOUT 600 RUN_SERIAL ON)
+if(TAPLINE_LONG)
+    # A second CTest in the top directory would overwrite the log of the running one.
+    add_test(NAME tidy.long_run
+        COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/long_run_test.py ${CMAKE_BINARY_DIR}/tests)
+    set_tests_properties(tidy.long_run PROPERTIES LABELS "tidy;after_quick" TIMEOUT 60)
+endif()

@@ -5,6 +5,3 @@ tapline_pg_tests(draft_pg_tests
     LINK tapline_draft tapline_central_cli nlohmann_json::nlohmann_json)
 target_compile_definitions(draft_pg_tests PRIVATE
     TAPLINE_RICH_SCHEMA="${CMAKE_SOURCE_DIR}/tests/pg/schema/catalog/rich_schema.sql")
-if(TAPLINE_LONG AND draft_pg_tests_wanted)
-    set_tests_properties(pg.draft_added_pgtest pg.draft_proposed_pgtest PROPERTIES ENVIRONMENT TAPLINE_LONG=1)
-endif()
