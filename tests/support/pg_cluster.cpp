@@ -124,6 +124,15 @@ std::string fresh_name() {
     return fmt::format("test_{}_{}", getpid(), ++count);
 }
 
+/// tapline itself looks on PATH for a PostgreSQL that isn't Debian's, such as for a private server.
+/// This runs before main, while there is no other thread.
+[[maybe_unused]] const bool named_server_is_on_path = [] {
+    const char* named = std::getenv("TAPLINE_POSTGRES");
+    const char* path = std::getenv("PATH");
+    return named != nullptr && *named != '\0' && path != nullptr &&
+           setenv("PATH", fmt::format("{}:{}", named, path).c_str(), 1) == 0;
+}();
+
 }  // namespace
 
 fs::path server_programs() {
