@@ -187,7 +187,6 @@ void ChargeOracle::resolve(pg::Session& session, std::int64_t id, const PourTry&
 
 ChargeReport ChargeOracle::audit(pg::Session& session) const {
     constexpr auto doubts = settle::flag_assignment_uncertain | settle::flag_history_lost;
-    constexpr auto differences = settle::flag_booking_differs | settle::flag_price_differs;
     ChargeReport report;
     Findings findings = findings_;
     const auto listed = listed_under_gaps(session, ledger_.tries());
@@ -202,7 +201,9 @@ ChargeReport ChargeOracle::audit(pg::Session& session) const {
             }
         };
         const bool booked = (row.flags & settle::flag_booked_by_backend) != 0;
-        const bool differs = booked && (row.flags & differences) != 0;
+        // If a restore has lost the booking, central repeats its charge and keeps the flag.
+        const bool differs = (row.flags & settle::flag_booking_differs) != 0 ||
+                             (booked && (row.flags & settle::flag_price_differs) != 0);
         const bool shown = differs || (row.flags & doubts) != 0 || listed.contains(row.pour_id);
         // It makes no difference who gets an empty session.
         const bool wrong = pour->volume_ml > 0 && !is_true_charge(row, *pour);

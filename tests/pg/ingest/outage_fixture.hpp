@@ -82,16 +82,20 @@ struct OutageFixture {
         session.query("UPDATE tapline.tap_keg_history SET changed_at = $1", evening(second));
     }
 
+    /// Returns the batch as an agent would resend it after the ack.
+    wire::Batch send_batch(wire::Batch batch) {
+        const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
+        const auto prepared =
+            std::get<settle::Prepared>(settle::prepare(journal.controller(), batch, now.count()));
+        batch.evidence = ack(settle::settle_group(session, {&prepared}, {}).at(0)).evidence;
+        batch.acked_before = batch.last_seq;
+        return batch;
+    }
+
     void deliver(Seq batch_rows = 100) {
         while (delivered < recorded) {
             const Seq last = std::min(recorded, delivered + batch_rows);
-            const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
-            const auto batch = settle::prepare(
-                journal.controller(), journal.batch(delivered + 1, last), now.count()
-            );
-            static_cast<void>(
-                ack(settle::settle_group(session, {&std::get<settle::Prepared>(batch)}, {}).at(0))
-            );
+            send_batch(journal.batch(delivered + 1, last));
             delivered = last;
         }
     }

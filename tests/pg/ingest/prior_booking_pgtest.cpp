@@ -23,6 +23,27 @@ struct BookingFixture : OutageFixture {
         backend.sync(1, evening(second), id, volume_ml, refuses);
     }
 
+    /// The tap records no amount, so only the price list can expose a wrong one.
+    void book_doubtfully(const std::string& flag) {
+        backend.authorise(1, 1, evening(10), flag == "price_differs" ? "0.02" : "0.01");
+        RawPour row = pour(++recorded, "a", 400);
+        set(row, "card_uid", Text{"card1"});
+        set(row, "recorded_at", Text{evening(14)});
+        set(row, "price_cents", std::monostate());
+        journal.add(std::move(row));
+        if (flag == "booking_differs") {
+            change_at(15, "UPDATE taps SET keg_id = '" + keg_id(2) + "'");
+        } else if (flag == "booked_during_hold") {
+            session.query(
+                "INSERT INTO tapline.hold (reason, opened_by, opened_at, closed_at)"
+                " VALUES ('prices', 'tester', $1, $2)",
+                evening(15),
+                evening(17)
+            );
+        }
+        sync_at(16, "a", 400);
+    }
+
     std::string receipt_flags() {
         return bar.text(
             "SELECT string_agg(array_to_string(tapline.flag_names(flags), ' '), ', ' ORDER BY seq)"
@@ -96,6 +117,27 @@ TEST_CASE("A booking on the next keg is flagged, and one at its own price isn't"
         f.receipt_flags() ==
         (changes_keg ? "booked_by_backend booking_differs" : "booked_by_backend")
     );
+}
+
+TEST_CASE("A doubtful booking stays flagged when it is resent after a restore", "[booking]") {
+    const std::string doubt = GENERATE("booking_differs", "price_differs", "booked_during_hold");
+    const bool backup_has_booking = GENERATE(true, false);
+    CAPTURE(doubt, backup_has_booking);
+    // Both are copies of one template, so they have the same key for evidence.
+    BookingFixture live;
+    BookingFixture restored;
+    live.book_doubtfully(doubt);
+    if (backup_has_booking) {
+        restored.book_doubtfully(doubt);
+    }
+    const wire::Batch batch = live.send_batch(live.journal.all());
+    REQUIRE_THAT(live.receipt_flags(), Catch::Contains(doubt));
+    restored.send_batch(batch);
+    CHECK_THAT(
+        restored.receipt_flags(), Catch::Contains(doubt) && !Catch::Contains("history_lost")
+    );
+    CHECK(pours::count_unseen(restored.session).value().pours == 1);
+    CHECK(restored.paid_cents() == live.paid_cents());
 }
 
 TEST_CASE("A pour that the backend has refused is charged in its own row", "[booking]") {

@@ -150,6 +150,16 @@ TEST_CASE_METHOD(RestoreFixture, "A pour keeps its charge through two restores",
     }
 }
 
+TEST_CASE_METHOD(RestoreFixture, "A pour stays flagged if a restore loses the block", "[resend]") {
+    take_backup();
+    session.run("UPDATE cards SET status = 'lost'; UPDATE guests SET is_active = false");
+    const wire::Batch batch = acknowledged(add_pour(journal, 0));
+    REQUIRE(flags(journal) == "{inactive_card,inactive_guest}");
+    restore();
+    acknowledged(batch);
+    CHECK(flags(journal) == "{inactive_card,inactive_guest,resent}");
+}
+
 TEST_CASE_METHOD(RestoreFixture, "A repeated ack carries the same evidence", "[resend]") {
     const wire::Batch first = acknowledged(add_pour(journal, 60));
     add_pour(journal, 59);

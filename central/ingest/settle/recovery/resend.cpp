@@ -16,9 +16,13 @@ namespace tapline::settle {
 
 namespace {
 
-/// These say how the first charge was decided. The other flags are worked out again.
-constexpr Flags inherited_flags =
-    flag_assignment_uncertain | flag_history_lost | flag_resolved | flag_price_from_journal;
+/// These say how the first charge was decided, or why somebody should check it. They can't be
+/// worked out again, because the evidence prescribes the charge and the gap may have lost a block
+/// or hold.
+constexpr Flags inherited_flags = flag_assignment_uncertain | flag_history_lost | flag_resolved |
+                                  flag_price_from_journal | flag_inactive_card |
+                                  flag_inactive_guest | flag_price_differs | flag_booking_differs |
+                                  flag_booked_during_hold;
 
 // $1 journals. Returns one row with the key even if there is no gap.
 constexpr pg::Statement find_key_and_gaps{"resend_gaps", R"sql(
