@@ -201,16 +201,19 @@ ChargeReport ChargeOracle::audit(pg::Session& session) const {
             }
         };
         const bool booked = (row.flags & settle::flag_booked_by_backend) != 0;
-        // If a restore has lost the booking, central repeats its charge and keeps the flag.
-        const bool differs = (row.flags & settle::flag_booking_differs) != 0 ||
-                             (booked && (row.flags & settle::flag_price_differs) != 0);
+        const bool resent = (row.flags & settle::flag_resent) != 0;
+        // If a restore has lost the booking, central repeats its charge and keeps the flags. There
+        // price_differs doesn't count, because it would also excuse central's own wrong prices.
+        const bool differs =
+            ((booked || resent) && (row.flags & settle::flag_booking_differs) != 0) ||
+            (booked && (row.flags & settle::flag_price_differs) != 0);
         const bool shown = differs || (row.flags & doubts) != 0 || listed.contains(row.pour_id);
         // It makes no difference who gets an empty session.
         const bool wrong = pour->volume_ml > 0 && !is_true_charge(row, *pour);
         const UtcTime from = row.interval.from();
         const UtcTime until = row.interval.until();
         ++report.charged;
-        report.resent += (row.flags & settle::flag_resent) != 0 ? 1 : 0;
+        report.resent += resent ? 1 : 0;
         report.booked_by_backend += booked ? 1 : 0;
         report.flagged += shown ? 1 : 0;
         report.wrong_flagged += wrong && shown ? 1 : 0;

@@ -160,6 +160,24 @@ TEST_CASE_METHOD(RestoreFixture, "A pour stays flagged if a restore loses the bl
     CHECK(flags(journal) == "{inactive_card,inactive_guest,resent}");
 }
 
+TEST_CASE_METHOD(RestoreFixture, "A resent pour keeps its warning through quarantine", "[resend]") {
+    take_backup();
+    add_guest_and_keg();
+    hand_over();
+    session.run("UPDATE cards SET status = 'lost'");
+    const wire::Batch batch = acknowledged(add_pour(journal, 0));
+    restore();
+    REQUIRE(ack(deliver(batch)).quarantined.size() == 1);
+    add_guest_and_keg();
+    const bool resolves = GENERATE(true, false);
+    const auto result =
+        resolves ? settle::resolve_quarantined(session, waiting_id(), {}, anna) : retry();
+    REQUIRE(result.outcome == "settled");
+    CHECK(
+        flags(journal) == (resolves ? "{inactive_card,resolved,resent}" : "{inactive_card,resent}")
+    );
+}
+
 TEST_CASE_METHOD(RestoreFixture, "A repeated ack carries the same evidence", "[resend]") {
     const wire::Batch first = acknowledged(add_pour(journal, 60));
     add_pour(journal, 59);

@@ -16,13 +16,14 @@ namespace tapline::settle {
 
 namespace {
 
-/// These say how the first charge was decided, or why somebody should check it. They can't be
-/// worked out again, because the evidence prescribes the charge and the gap may have lost a block
-/// or hold.
-constexpr Flags inherited_flags = flag_assignment_uncertain | flag_history_lost | flag_resolved |
-                                  flag_price_from_journal | flag_inactive_card |
-                                  flag_inactive_guest | flag_price_differs | flag_booking_differs |
-                                  flag_booked_during_hold;
+/// These can't be worked out again, because the evidence prescribes the charge and the gap may have
+/// lost a block or a hold.
+constexpr Flags inherited_warnings = flag_inactive_card | flag_inactive_guest | flag_price_differs |
+                                     flag_booking_differs | flag_booked_during_hold;
+
+/// The rest of these say how the first charge was decided. All other flags are worked out again.
+constexpr Flags inherited_flags = inherited_warnings | flag_assignment_uncertain |
+                                  flag_history_lost | flag_resolved | flag_price_from_journal;
 
 // $1 journals. Returns one row with the key even if there is no gap.
 constexpr pg::Statement find_key_and_gaps{"resend_gaps", R"sql(
@@ -243,8 +244,8 @@ void recall_resend(
         session.exec(find_wait_during_gap, *row.journal_id, bytea_of(*row.hash))[0].boolean(0)) {
         flags |= flag_history_lost;
     }
-    // An operator who resolves a pour sees its charge, so no flag needs to point it out.
-    row.extra_flags |= operator_decided ? flags & flag_resent : flags;
+    // An operator who resolves a pour sees its charge, but not what the first one was flagged for.
+    row.extra_flags |= operator_decided ? flags & (flag_resent | inherited_warnings) : flags;
 }
 
 }  // namespace tapline::settle
