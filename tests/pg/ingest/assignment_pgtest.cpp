@@ -376,6 +376,24 @@ TEST_CASE("No authorisation dates a pour while bookings leave no receipt", "[ass
     CHECK(f.bar.quarantined_code() == "assignment_uncertain");
 }
 
+TEST_CASE("No authorisation dates a pour whose own may be lost in a gap", "[assignment]") {
+    AssignmentFixture f("0016");
+    f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));
+    f.backend.authorise(1, 1, AssignmentFixture::at(100), "0.0045");
+    f.swap_keg(200);
+    const bool has_gap = GENERATE(false, true);
+    if (has_gap) {
+        f.session.query(
+            "INSERT INTO tapline.gap (lost_from) VALUES ($1)", AssignmentFixture::at(250)
+        );
+    }
+    f.deliver(10);
+    CHECK(f.charges() == (has_gap ? "" : "1 1 4.50 authorisation"));
+    if (has_gap) {
+        CHECK(f.bar.quarantined_code() == "assignment_uncertain");
+    }
+}
+
 TEST_CASE("A charge before a pour's interval doesn't keep it from being dated", "[assignment]") {
     AssignmentFixture f("0016");
     f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));

@@ -236,6 +236,9 @@ class Assigner {
         if (!rules_.has_charge_records) {
             return true;  // The backend's bookings leave no receipt then.
         }
+        if ((rows_[row_of_[pour]].extra_flags & flag_history_lost) != 0) {
+            return true;  // A restore loses newer pending rows, and brings used ones back.
+        }
         std::set<std::string> guest_ids;
         pg::ArrayBuilder guests;
         for (const Candidate& candidate : candidates.list()) {
