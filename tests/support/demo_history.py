@@ -88,6 +88,9 @@ class History:
             self.disputed,
             self.pour(TAPS[4], now - timedelta(minutes=50))._replace(card=self.lost_card),
             self.pour(TAPS[7], now - timedelta(minutes=35))._replace(card="8C5EFC0C"),  # nobody has this card
+            # Chance alone sometimes leaves the offline tap without waiting pours.
+            self.pour(OFFLINE_TAP, now - OFFLINE_FOR / 2),
+            self.pour(OFFLINE_TAP, now - OFFLINE_FOR / 4),
         ]
         self.pours: dict[Tap, list[Pour]] = {}
         self.kegs: dict[Tap, list[Keg]] = {}

@@ -11,7 +11,7 @@ import sys
 import unittest
 from datetime import datetime, timedelta, timezone
 
-from demo_history import BARS, TAPS, History
+from demo_history import BARS, OFFLINE_FOR, OFFLINE_TAP, TAPS, History
 from lab import Program, program, wait_until, work_directory
 from lab.long_run import only_long
 from lab.page_case import Visitor
@@ -67,12 +67,14 @@ class Demo(unittest.TestCase):
         self.assertEqual(result["migration"], {"postgresql_revision": "app_contract", "journals_migrated": 3,
                                                "taps_with_values": 3, "contract_waited_for": ["controller-2"]})
 
-    def test_the_bars_are_open_whenever_the_live_demo_starts(self):
+    def test_the_bars_are_open_and_pours_wait_whenever_the_live_demo_starts(self):
         for hour in range(0, 24 * 365, 24 * 15 + 1):
             history = History(hour, datetime(2027, 1, 1, tzinfo=timezone.utc) + timedelta(hours=hour))
             for opens, closes in BARS.values():
                 self.assertIn(history.now.astimezone(history.zone).hour, range(opens + 1, closes - 1))
             self.assertIn(history.disputed, history.pours[TAPS[0]])
+            waiting = [pour for pour in history.pours[OFFLINE_TAP] if pour.at > history.now - OFFLINE_FOR]
+            self.assertGreaterEqual(len(waiting), 2)
 
     @only_long("demo_modes.both_schemas_change_and_every_pour_is_counted")
     def test_the_printed_login_and_commands_work(self):
