@@ -1,4 +1,4 @@
-# Agents, wire and settling on one simulated thread over a real PostgreSQL; a seed repeats a run.
+# Agents, wire and settling on one simulated thread over a real PostgreSQL.
 tapline_pg_tests(sim_tests
     SOURCES charge_oracle.cpp database_clock.cpp ledger.cpp sim_bar.cpp sim_central.cpp sim_fleet.cpp storm.cpp
         storm_bar.cpp storm_central.cpp storm_device.cpp storm_net.cpp storm_people.cpp storm_plan.cpp storm_tap.cpp
