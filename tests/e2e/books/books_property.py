@@ -1,5 +1,5 @@
 """Any sequence of void, amend, write-off, close, archive and kill -9 leaves balances and kegs as a plain model has
-them, and equal to receipts plus corrections. TAPLINE_SEED repeats a sequence."""
+them, and equal to receipts plus corrections. TAPLINE_TEST_SEED repeats a sequence."""
 # ctest: busy_if_long
 
 import collections

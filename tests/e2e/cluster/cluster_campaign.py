@@ -4,9 +4,7 @@
 import concurrent.futures
 import contextlib
 import json
-import os
 import pathlib
-import random
 import shutil
 import signal
 import time
@@ -18,10 +16,10 @@ from lab.cluster_faults import Faults
 from lab.cluster_load import Load
 from lab.example_cluster import MACHINES, ExampleCluster
 from lab.lan import Bridge
-from lab.long_run import only_long
+from lab.long_run import choose_seed, only_long
 from lab.old_release import needs_old_release, old_program
 
-SEED = int(os.environ.get("TAPLINE_TEST_SEED", random.randrange(1 << 31)))
+SEED = choose_seed()
 # The aim is 15 s, and each time is printed. The limit leaves room for a busy computer.
 RESUME_LIMIT_S = 60
 

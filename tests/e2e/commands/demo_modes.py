@@ -13,7 +13,7 @@ from datetime import datetime, timedelta, timezone
 
 from demo_history import BARS, OFFLINE_FOR, OFFLINE_TAP, TAPS, History
 from lab import Program, program, wait_until, work_directory
-from lab.long_run import only_long
+from lab.long_run import choose_seed, only_long
 from lab.page_case import Visitor
 from lab.programs import ROOT, clean_environment
 
@@ -25,7 +25,8 @@ class Demo(unittest.TestCase):
         self.output = self.directory / "output"
 
     def start(self, *options):
-        command = ["env", "--default-signal", sys.executable, "-B", f"{ROOT}/tests/support/demo.py", *options]
+        command = ["env", "--default-signal", sys.executable, "-B", f"{ROOT}/tests/support/demo.py", *options,
+                   f"--seed={choose_seed()}"]
         env = {"TAPLINE_BIN": os.path.dirname(program("tapline-central")), "TAPLINE_WORK_IN": str(self.directory)}
         self.demo = Program("demo", self.directory, command, env)
         self.demo.output = self.output

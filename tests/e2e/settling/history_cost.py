@@ -11,7 +11,7 @@ from typing import Any
 
 from lab.aged_bar import AUTHORISE, KINDS, AgedBar, counting_cluster
 from lab.cluster import Cluster
-from lab.long_run import LONG
+from lab.long_run import LONG, choose_seed
 from lab.programs import ROOT
 
 # The searches without shortcuts: {} is the order of the visits.
@@ -103,7 +103,7 @@ class HistoryCost(unittest.TestCase):
             expect_flat(kind)
 
     def test_shortcuts_find_the_visits_of_the_plain_search(self) -> None:
-        seed = int(os.environ.get("TAPLINE_SEED") or random.randrange(1 << 31))
+        seed = choose_seed()
         print(f"seed {seed}")
         dice = random.Random(seed)
         self.begin()

@@ -15,6 +15,7 @@
 #include "common/error.hpp"
 #include "tests/pg/ingest/bar.hpp"
 #include "tests/support/pg_cluster.hpp"
+#include "tests/support/seed.hpp"
 
 namespace tapline::test {
 
@@ -493,9 +494,7 @@ class World {
 }  // namespace
 
 TEST_CASE("whatever settles and whoever writes, the difference is what was lost, to the cent") {
-    const char* wanted = std::getenv("TAPLINE_TEST_SEED");
-    const unsigned first =
-        wanted != nullptr ? static_cast<unsigned>(std::atoll(wanted)) : std::random_device{}();
+    const unsigned first = tapline::test::choose_seed();
     for (unsigned seed = first; seed < first + 3; ++seed) {
         std::cout << "TAPLINE_TEST_SEED=" << seed << '\n';
         INFO("TAPLINE_TEST_SEED=" << seed);

@@ -10,6 +10,7 @@
 
 #include "tests/pg/ingest/bar.hpp"
 #include "tests/support/pg_cluster.hpp"
+#include "tests/support/seed.hpp"
 
 namespace tapline::test {
 
@@ -184,9 +185,7 @@ class PropertyWorld {
 }  // namespace
 
 TEST_CASE("whatever is resent in whatever order, money and beer are those of a plain map") {
-    const char* wanted = std::getenv("TAPLINE_TEST_SEED");
-    const unsigned first =
-        wanted != nullptr ? static_cast<unsigned>(std::atoll(wanted)) : std::random_device{}();
+    const unsigned first = tapline::test::choose_seed();
     for (unsigned seed = first; seed < first + 3; ++seed) {
         std::cout << "TAPLINE_TEST_SEED=" << seed << '\n';
         INFO("TAPLINE_TEST_SEED=" << seed);

@@ -13,6 +13,7 @@ import psycopg2
 from .bar import Bar
 from .cluster import Cluster, keep
 from .journals import sql, unmarked
+from .long_run import choose_seed
 from .oracle import Oracle
 from .programs import Agent, Central, TapSim, adopt, must
 from .waiting import TimedOut, wait_until, work_directory
@@ -22,7 +23,7 @@ SELECT_SETTLED = "SELECT (SELECT count(*) FROM pours) + (SELECT count(*) FROM ta
 
 class Stage:
     """`with Stage(taps=3) as stage:` ends everything it started, also when the test fails; then the
-    ends of all logs are printed. The seed is printed; TAPLINE_SEED repeats a run's data."""
+    ends of all logs are printed. The seed is printed; TAPLINE_TEST_SEED repeats a run's data."""
 
     GATEWAY_ROLE = "tapline_gateway"
 
@@ -34,9 +35,9 @@ class Stage:
             with open(os.path.join(kept, "known"), "rb") as known:
                 self.seed, self.oracle, self.writers, journals, agents = pickle.load(known)
         else:
-            self.seed = int(os.environ.get("TAPLINE_SEED") or random.SystemRandom().randrange(1 << 31))
+            self.seed = choose_seed()
             self.oracle, self.writers, journals, agents = Oracle(Bar(self.seed, **bar_options)), 0, [], []
-        print(f"seed {self.seed} (TAPLINE_SEED={self.seed} repeats it)", flush=True)
+        print(f"seed {self.seed} (TAPLINE_TEST_SEED={self.seed} repeats it)", flush=True)
         self.dice = random.Random(self.seed)
         self.bar = self.oracle.bar
         self.central_url = central_url

@@ -10,6 +10,7 @@
 #include "common/wire/row_size.hpp"
 #include "common/wire/wire_json.hpp"
 #include "common/wire/wire_value.hpp"
+#include "tests/support/seed.hpp"
 
 using namespace tapline;  // NOLINT(google-build-using-namespace): test file
 
@@ -65,7 +66,7 @@ wire::Batch sample_batch(std::mt19937_64& random) {
 }  // namespace
 
 TEST_CASE("A batch comes back as it went, whatever SQLite held") {
-    const auto seed = std::random_device{}();
+    const auto seed = tapline::test::choose_seed();
     CAPTURE(seed);
     std::mt19937_64 random(seed);
     for (int round = 0; round < 200; ++round) {

@@ -9,6 +9,7 @@
 #include <catch2/catch.hpp>
 
 #include "tests/pg/schema/revision/revision_lab.hpp"
+#include "tests/support/seed.hpp"
 
 namespace tapline::test {
 
@@ -167,7 +168,7 @@ std::string catalog_of(pg::Session& session) {
 }  // namespace
 
 TEST_CASE("KillUpgrade.EveryStatementTakesEffectOnceHoweverOftenTheRunnerDies") {
-    const auto seed = std::random_device{}();
+    const auto seed = tapline::test::choose_seed();
     CAPTURE(seed);
     std::mt19937 random(seed);
     std::uniform_int_distribution<int> delay(0, 5'000);

@@ -7,6 +7,7 @@
 #include "central/db/sql/comparisons.hpp"
 #include "tests/support/long_run.hpp"
 #include "tests/support/respell_sql.hpp"
+#include "tests/support/seed.hpp"
 
 namespace tapline::bar {
 
@@ -50,9 +51,7 @@ void check_same_analysis(const Rules& original, const Rules& respelled) {
 }  // namespace
 
 TEST_CASE("Respelled built-in rules give the same analysis", "[sql]") {
-    // NOLINTNEXTLINE(concurrency-mt-unsafe): no test changes the environment
-    const char* given = std::getenv("TAPLINE_TEST_SEED");
-    const std::uint64_t seed = given != nullptr ? std::stoull(given) : std::random_device{}();
+    const unsigned seed = test::choose_seed();
     INFO("TAPLINE_TEST_SEED=" << seed);
     std::mt19937_64 random(seed);
     for (int round = 0; round < (test::is_long_run() ? 100 : 3); ++round) {

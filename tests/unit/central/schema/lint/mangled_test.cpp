@@ -6,6 +6,7 @@
 
 #include "common/revision/tokens.hpp"
 #include "tests/support/lint_cases.hpp"
+#include "tests/support/seed.hpp"
 #include "tests/unit/central/schema/lint/sample.hpp"
 
 using namespace tapline;
@@ -48,7 +49,7 @@ std::string text_of(const LintCase& one) {
 }  // namespace
 
 TEST_CASE("Lint.MangledSqlGivesAReportOrAnError") {
-    const auto seed = std::random_device{}();
+    const auto seed = tapline::test::choose_seed();
     std::cout << "seed " << seed << '\n';
     std::mt19937 random(seed);
     const auto cases = read_lint_cases();
