@@ -1,10 +1,11 @@
 """Nothing that tests/releases/interface.txt lists has disappeared."""
 # ctest: quick busy
 
+import pathlib
 import tempfile
 import unittest
 
-from lab.interface import find_flags, find_in_sources, find_names, find_settings, missing, read_record
+from lab.interface import find_flags, find_in_sources, find_names, find_settings, lost_keys, missing, read_record
 from lab.tour import Tour
 
 RECORD = read_record()
@@ -21,9 +22,22 @@ class Declared(unittest.TestCase):
     def test_the_sources_name_every_variable_and_every_member_that_the_tour_does_not_reach(self):
         self.assertEqual(missing(RECORD, "names", dict.fromkeys(RECORD, find_names())), [])
 
-    def test_each_file_has_its_json_keys_and_each_error_its_exit_code(self):
+    def test_each_program_has_its_json_keys_and_each_error_its_exit_code(self):
         found = find_in_sources()
-        self.assertEqual(missing(RECORD, "keys", found) + missing(RECORD, "errors", found), [])
+        self.assertEqual(lost_keys(RECORD, found) + missing(RECORD, "errors", found), [])
+
+    def test_a_json_key_may_move_within_its_program_but_not_leave_it(self):
+        def keys_with(path):
+            with tempfile.TemporaryDirectory() as root:
+                file = pathlib.Path(root, path)
+                file.parent.mkdir(parents=True)
+                file.write_text('Json result{{"outcome", 1}};')
+                return find_in_sources(root)
+
+        record = keys_with("central/cli/deploy.cpp")
+        self.assertEqual(lost_keys(record, keys_with("central/ops/runner.cpp")), [])
+        self.assertEqual(lost_keys(record, keys_with("common/result.hpp")), [])
+        self.assertEqual(lost_keys(record, keys_with("agent/deploy.cpp")), ["keys central: outcome"])
 
     def test_a_lost_word_or_subject_is_reported(self):
         record = {"flags a": {"-x", "-y"}, "flags b": set(), "flags c": {"-x"}}

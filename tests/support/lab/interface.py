@@ -83,9 +83,7 @@ def find_names():
 
 
 def find_in_sources(root=ROOT):
-    """The JSON keys of each file that handles JSON, and the error codes of each kind, which decides the exit code.
-
-    A file counts by its name, so that it can move to another folder."""
+    """The JSON keys in each program's sources, and the error codes of each kind, which decides the exit code."""
     found = defaultdict(set)
     for folder in ("agent", "central", "common"):
         for path in pathlib.Path(root, folder).rglob("*.[ch]pp"):
@@ -93,11 +91,18 @@ def find_in_sources(root=ROOT):
             for kind, code in re.findall(r'ErrorKind::(\w+),\s*"(\w+)"', text):
                 found[f"errors {kind}"].add(code)
             if re.search(r"Json|nlohmann|_json\(|_JSON", text):
-                keys = found[f"keys {folder} {path.stem}"]
+                keys = found[f"keys {folder}"]
                 keys.update(re.findall(r'(?:[{,]\s*\{|\[|\(json, )"([a-z]\w*)"[],]', text))
                 for members in re.findall(r"^TAPLINE_\w*JSON\w*\([^,]*([^)]*)\)", text, re.M):
                     keys.update(re.findall(r"\w+", members))
     return found
+
+
+def lost_keys(record, found):
+    """A key may move to any file of its program, and between a program and common."""
+    agent, central, common = (found[f"keys {folder}"] for folder in ("agent", "central", "common"))
+    return missing(record, "keys", {"keys agent": agent | common, "keys central": central | common,
+                                    "keys common": agent | central | common})
 
 
 def member_paths(value, prefix=""):

@@ -22,7 +22,7 @@ from .waiting import free_port, wait_until
 CONFIRM = f"--confirm {WORD} --spread 0"
 # Their exit codes describe the machine that the test runs on.
 DIAGNOSES = ("tapline-agent doctor", "tapline-agent status", "tapline-agent report", "tapline-central doctor",
-             "tapline-agent journal handover", "tapline-agent setup")
+             "tapline-central status", "tapline-agent journal handover", "tapline-agent setup")
 
 
 class Tour(PageCase):
@@ -119,7 +119,7 @@ class Tour(PageCase):
         wait_until(lambda: unmarked(self.journal) == 0, 60, "every pour is acknowledged")
         self.run_agent(*(f"{line} --journal tap.db" for line in (
             "record --tap 1", "status --status-file pi.status", "doctor", "report", "bundle -o bundle.tar.gz")))
-        self.run_agent("doctor bench . --seconds 1", "setup nonsense")
+        self.run_agent("history", "doctor bench . --seconds 1", "setup nonsense")
         self.journal_id = self.stage.cluster.one("SELECT journal_id::text FROM tapline.journal WHERE controller = 'pi'")
         image = self.run_central(f"controllers token create {stage.central.url} --devices 2")["id"]
         self.run_central("controllers token list", f"controllers token revoke {image}",
@@ -135,6 +135,7 @@ class Tour(PageCase):
                          "rollout rollback", "deploy --dry-run --dir journal_files")
 
     def pours(self):
+        self.run_central("status", "devices", "devices show pi")
         self.run_central("quarantine list", "quarantine show 1", "quarantine retry --all",
                          f"quarantine resolve 1 --guest {self.guests[1]} --reason asked",
                          "quarantine write-off 2 --reason spilt", "quarantine dismiss 3 --reason test",
