@@ -51,8 +51,10 @@ foreach(script IN LISTS scripts)
     # The script itself takes the oldest release. Its cases of mixed versions run again with each later one.
     file(STRINGS ${script} mixes_versions REGEX "@(needs_old_release|with_every_release)$" LIMIT_COUNT 1)
     if(TAPLINE_LONG AND mixes_versions)
-        tapline_e2e_test(${name}.fd73ca45 "${labels};mixed" "${words}"
-            ${CMAKE_SOURCE_DIR}/tests/support/with_release.py fd73ca45 ${script})
+        foreach(release IN ITEMS fd73ca45 ec4d1831)
+            tapline_e2e_test(${name}.${release} "${labels};mixed" "${words}"
+                ${CMAKE_SOURCE_DIR}/tests/support/with_release.py ${release} ${script})
+        endforeach()
     endif()
     if(pg18 IN_LIST words)
         list(APPEND labels pg18)

@@ -5,7 +5,7 @@ if(TAPLINE_LONG)
         set(scripts container tutorial lost_server compose)
         if(release STREQUAL bookworm)
             # The old programs need this release's libraries.
-            list(APPEND scripts old_upgrade.067108c3 old_upgrade.fd73ca45)
+            list(APPEND scripts old_upgrade.067108c3 old_upgrade.fd73ca45 old_upgrade.ec4d1831)
         endif()
         foreach(script IN LISTS scripts)
             string(REPLACE . ";" parts ${script})

@@ -14,13 +14,13 @@ WORD = "--confirm bar-PROD-OK"
 
 class DeployCase(unittest.TestCase):
     DEVICES = ("bar-1", "bar-2")
+    AGENT_ENV = {"TAPLINE_REVISION_PROBATION_S": "0"}
 
     def setUp(self):
         self.stage = stage = self.enterContext(Stage(
             tls=True, central_url=Stage.as_gateway_role, central_toml="[fleet]\nheartbeat_s = 5\n"))
         for tap, name in enumerate(self.DEVICES, 1):
-            stage.add_agent(stage.new_journal(), name, state_dir=stage.enroll(name, tap),
-                            env={"TAPLINE_REVISION_PROBATION_S": "0"}).start()
+            stage.add_agent(stage.new_journal(), name, state_dir=stage.enroll(name, tap), env=self.AGENT_ENV).start()
         self.create_project()
 
     def create_project(self):
