@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/damaged_files.hpp"
+#include "agent/journal/pours/rows.hpp"
 #include "agent/journal/reading.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/ledger.hpp"

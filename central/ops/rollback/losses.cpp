@@ -324,8 +324,8 @@ void Losses::add_lost_records(pg::Session& failed, pg::Session& copy, std::vecto
              )}
         );
     }
-    if (const auto roles = find_revoked_roles(failed, copy); !roles.empty()) {
-        all.push_back({"revocations", "repeat `grants --revoke` for " + joined(roles)});
+    if (const auto revoked = find_revoked_roles(failed, copy); !revoked.empty()) {
+        all.push_back({"revocations", "repeat `grants --revoke` for " + joined(revoked)});
     }
     for (const LostTable& table : find_lost_tables(failed, copy)) {
         all.push_back({table.name, table.description});

@@ -12,6 +12,7 @@
 #include "common/hex.hpp"
 #include "common/log.hpp"
 #include "common/row_hash.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::page {
 
