@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/db/sql/newer_syntax.hpp"
+#include "central/db/sql/newer_tree.hpp"
 #include "common/json_text.hpp"
 #include "common/revision/tokens.hpp"
 #include "common/strings.hpp"
@@ -311,6 +312,7 @@ Tree Tree::run_parser(const std::string& sql, int mode) {
             SyntaxProblem{result.error->message, byte_offset(sql, result.error->cursorpos)};
     } else {
         *tree.json_ = try_parse_json(result.parse_tree);
+        convert_newer_tree(*tree.json_);
     }
     pg_query_free_parse_result(result);
     if (tree.json_->is_discarded()) {

@@ -30,8 +30,8 @@ constexpr Frame frames[] = {
 };
 
 bool is_position(const std::string& key) {
-    return key == "location" || key == "stmt_location" || key == "stmt_len" ||
-           key == "name_location" || key == "list_start" || key == "list_end";
+    return key == "location" || key.ends_with("_location") || key == "stmt_len" ||
+           key.ends_with("list_start") || key.ends_with("list_end");
 }
 
 void drop_positions(ParseTree& node) {

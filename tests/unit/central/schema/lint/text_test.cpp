@@ -105,8 +105,11 @@ TEST_CASE("Lint.SyntaxOf18IsReadUpToALimit") {
     const std::string column = ", b int GENERATED ALWAYS AS (1)";
     const int limit = sql::max_syntax_rewrites;
     CHECK(error("CREATE TABLE t (a int" + repeated(column, limit) + ");") == "no error");
-    CHECK(error("CREATE TABLE t (a int" + repeated(column, limit + 1) + ");").starts_with("line 1")
-    );
+    // A parser of 18 needs no rewrites, and so has no limit.
+    const bool rewrites =
+        sql::Tree::parse("DELETE FROM t RETURNING WITH (OLD AS o) *").problem().has_value();
+    const std::string beyond = error("CREATE TABLE t (a int" + repeated(column, limit + 1) + ");");
+    CHECK(beyond.starts_with(rewrites ? "line 1" : "no error"));
     CHECK(
         error("CREATE TABLE t (a int" + repeated(column, 3) + ",\n,\n\n\n);").starts_with("line 2")
     );
