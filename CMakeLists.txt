@@ -2,6 +2,8 @@ cmake_minimum_required(VERSION 3.25)
 if(NOT DEFINED CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE Release CACHE STRING "For whoever builds without a preset")
 endif()
+# CMake's own -O3 compiles longer, and is not what the packages are tested with.
+set(CMAKE_CXX_FLAGS_RELEASE -O2 CACHE STRING "Flags used by the CXX compiler during RELEASE builds")
 project(tapline VERSION 0.3.0 LANGUAGES CXX DESCRIPTION "Keeps a fleet of beer-tap journals and one PostgreSQL in step")
 
 set(CMAKE_CXX_STANDARD 20)
@@ -14,11 +16,11 @@ option(TAPLINE_TESTS "Build the tests" ON)
 option(TAPLINE_CENTRAL "Build tapline-central, which needs libpq" ON)
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
-include(warnings)
 include(sanitizers)
 include(embed_sql)
 include(dependencies)
 include(tapline_library)
+include(warnings)
 include(version)
 
 tapline_precompile(product ${tapline_product_headers})
@@ -30,7 +32,7 @@ if(TAPLINE_CENTRAL)
 endif()
 if(TAPLINE_TESTS)
     enable_testing()
-    add_subdirectory(tests EXCLUDE_FROM_ALL) # ./test builds those that it runs
+    add_subdirectory(tests)
 endif()
 # `install` and cpack take the programs that were built, not all targets.
 set(CMAKE_SKIP_INSTALL_ALL_DEPENDENCY TRUE)

@@ -3,7 +3,7 @@ include(${CMAKE_CURRENT_LIST_DIR}/precompiled_headers.cmake)
 # Most of what a source file costs to compile is headers and templates that its neighbours need as well. So the files
 # of a target are compiled several at a time: TAPLINE_JOINED says how much source goes into one unit, in KiB. 0 (preset
 # dev) compiles each alone, which a change in one file is soonest through, and which shows a missing include.
-set(TAPLINE_JOINED 0 CACHE STRING "How much source is compiled as one unit, in KiB; 0: each file alone")
+set(TAPLINE_JOINED 128 CACHE STRING "How much source is compiled as one unit, in KiB; 0: each file alone")
 # In a build without optimisation, the few places where most time would go get these options.
 set(TAPLINE_HOT_OPTIONS "" CACHE STRING "Compiler options for the code that is marked HOT")
 

@@ -9,6 +9,7 @@ if(Catch2_VERSION VERSION_GREATER_EQUAL 3)
 endif()
 tapline_precompile(tests ${tapline_product_headers} ${catch_header})
 
+option(TAPLINE_SCRIPT_TESTS "Also give CTest the scripts and the linters, which expect what ./test sets up" OFF)
 option(TAPLINE_LONG "Campaigns at full length" OFF)
 set(TAPLINE_E2E_BIN "${CMAKE_BINARY_DIR}/bin" CACHE PATH "Where the programs are that the end-to-end tests run")
 
@@ -128,7 +129,7 @@ if(TAPLINE_CENTRAL)
         add_subdirectory(${folder})
     endforeach()
     # These run programs and scripts, and are there once: not in the second tree.
-    if(NOT TAPLINE_TEST_SET STREQUAL sanitized)
+    if(TAPLINE_SCRIPT_TESTS AND NOT TAPLINE_TEST_SET STREQUAL sanitized)
         foreach(folder IN ITEMS e2e packages pi tidy)
             add_subdirectory(${folder})
         endforeach()

@@ -66,6 +66,11 @@ function(tapline_install_service component)
     install(FILES ${CMAKE_SOURCE_DIR}/systemd/${component}.toml DESTINATION share/tapline COMPONENT ${component})
 endfunction()
 
+if(TAPLINE_TEST_HOOKS)
+    install(CODE [[message(WARNING "These programs have test hooks: variables such as TAPLINE_TEST_STOP_AT can kill "
+        "or hang them. For a real bar, build and install the preset `install` instead (docs/reference/install.md).")]]
+        COMPONENT agent)
+endif()
 tapline_install_program(tapline-agent agent)
 tapline_install_papers(agent)
 tapline_install_service(agent)

@@ -246,7 +246,13 @@ lock_for_tests() {
 }
 
 # configure_preset <preset> [-D...]
-configure_preset() { with_progress cmake "configuring preset $1" cmake --preset "$@"; }
+configure_preset() {
+    # A plain `cmake -B build` may have chosen Make there, and CMake can't change a directory's generator.
+    if [ "$1" = release ] && grep -qs '^CMAKE_GENERATOR:INTERNAL=.*Makefiles' "$root/build/CMakeCache.txt"; then
+        set -- "$@" --fresh
+    fi
+    with_progress cmake "configuring preset $1" cmake --preset "$@"
+}
 
 # build_preset <preset> [target...]
 build_preset() {
