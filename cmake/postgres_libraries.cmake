@@ -1,23 +1,27 @@
-# Defines pqxx::pqxx (libpqxx 7.10) and pg_query::pg_query (libpg_query 17). They are the system's where it has these
-# versions, as Debian 13 does; otherwise cmake/backports builds them. Nothing here is kept in CMake's cache, because a
-# build directory is linked both with and without TAPLINE_PORTABLE, and may have seen older versions.
+# Defines pqxx::pqxx and pg_query::pg_query. They are the system's, or those in CMAKE_PREFIX_PATH, if both are new
+# enough, as on Debian 13. Otherwise cmake/backports builds them, or says that it can't. Nothing here is kept in CMake's
+# cache, because a build directory is linked both with and without TAPLINE_PORTABLE, and may have seen older versions.
 
-# tapline_header_matches(<variable> <header> <regular expression>)
-function(tapline_header_matches variable header pattern)
-    find_file(header_path ${header} NO_CACHE)
-    set(lines "")
-    if(header_path)
-        file(STRINGS ${header_path} lines REGEX "${pattern}")
+# tapline_find_headers(<name> <header> <macro>): sets <name>_headers to the folder, and <name>_version to the macro.
+function(tapline_find_headers name header macro)
+    find_path(header_folder ${header} NO_CACHE)
+    set(version none)
+    if(header_folder)
+        file(READ ${header_folder}/${header} text)
+        if(text MATCHES "define +${macro} +\"([0-9.]+)")
+            set(version ${CMAKE_MATCH_1})
+        endif()
     endif()
-    set(${variable} "${lines}" PARENT_SCOPE)
+    set(${name}_headers ${header_folder} PARENT_SCOPE)
+    set(${name}_version ${version} PARENT_SCOPE)
 endfunction()
 
-# tapline_import_library(<name> <prefix, or "" for the system's>)
+# tapline_import_library(<name> <prefix of the backports, or "" for the library whose headers were found>)
 function(tapline_import_library name prefix)
-    add_library(${name}::${name} UNKNOWN IMPORTED)
+    set(headers ${${name}_headers})
     if(prefix)
+        set(headers ${prefix}/include)
         set(library_path ${prefix}/lib/lib${name}.a)
-        target_include_directories(${name}::${name} INTERFACE ${prefix}/include)
         # If somebody empties the cache, the next build configures again and so fills it.
         set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${library_path})
     elseif(TAPLINE_PORTABLE)
@@ -25,19 +29,29 @@ function(tapline_import_library name prefix)
     else()
         find_library(library_path ${name} NO_CACHE REQUIRED)
     endif()
-    set_target_properties(${name}::${name} PROPERTIES IMPORTED_LOCATION ${library_path})
+    add_library(${name}::${name} UNKNOWN IMPORTED)
+    set_target_properties(${name}::${name} PROPERTIES
+        IMPORTED_LOCATION ${library_path} INTERFACE_INCLUDE_DIRECTORIES ${headers})
 endfunction()
 
 block()
-    tapline_header_matches(has_pqxx pqxx/version.hxx "define PQXX_VERSION \"7\\.1[0-9]\\.")
-    tapline_header_matches(has_pg_query pg_query.h "define PG_MAJORVERSION \"17\"")
+    tapline_find_headers(pqxx pqxx/version.hxx PQXX_VERSION)
+    tapline_find_headers(pg_query pg_query.h PG_MAJORVERSION)
     set(prefix "")
-    if(NOT has_pqxx OR NOT has_pg_query)
+    if(pqxx_version VERSION_LESS 7.10 OR pg_query_version VERSION_LESS 17)
         message(STATUS "Preparing libpqxx and libpg_query, which takes minutes the first time")
         execute_process(
             COMMAND ${CMAKE_CURRENT_LIST_DIR}/backports ${TAPLINE_TRIPLE} ${TAPLINE_SYSROOT}
-            OUTPUT_VARIABLE prefix OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+            OUTPUT_VARIABLE prefix OUTPUT_STRIP_TRAILING_WHITESPACE RESULT_VARIABLE result)
+        if(NOT result EQUAL 0)
+            message(FATAL_ERROR "tapline-central needs libpqxx 7.10 or later (found: ${pqxx_version}) and libpg_query "
+                "17 or later (found: ${pg_query_version}). Install them, name their place with "
+                "-DCMAKE_PREFIX_PATH=DIR, or build only the agent with -DTAPLINE_CENTRAL=OFF.")
+        endif()
         set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/backports)
+    elseif(pg_query_version VERSION_GREATER 18)
+        message(WARNING "tapline knows the parse trees of libpg_query 17 and 18, and this is ${pg_query_version}. "
+            "Lint may misread SQL with it, so use this build only if ctest passes.")
     endif()
     tapline_import_library(pqxx "${prefix}")
     tapline_import_library(pg_query "${prefix}")

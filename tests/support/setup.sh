@@ -2,6 +2,10 @@
 # Sourced by ./demo and ./test: what a fresh Debian 12 or 13 needs before anything of ours runs.
 # Uses $root, the top of the tree. Everything goes to stderr: stdout belongs to the caller.
 
+# shellcheck source=tests/support/system.sh
+. "${BASH_SOURCE[0]%/*}/system.sh"
+# An older bash couldn't even read the rest.
+[ "${BASH_VERSINFO[0]}" -ge 5 ] || require_debian
 # shellcheck source=tests/support/progress.sh
 . "${BASH_SOURCE[0]%/*}/progress.sh"
 
@@ -19,11 +23,6 @@ as_root() {
     if [ "$(id -u)" = 0 ]; then "$@"; else sudo_quietly "$@"; fi
 }
 
-# What isn't Debian 12 counts as 13.
-debian_release() {
-    [ "$(. /etc/os-release && echo "${VERSION_CODENAME:-}")" = bookworm ] && echo bookworm || echo trixie
-}
-
 missing_packages() {
     local name release here
     here=$(debian_release)
@@ -38,6 +37,7 @@ missing_packages() {
 # install_packages [list], by default what the build and the tests need
 install_packages() {
     local missing drop_in=/etc/postgresql-common/createcluster.d/tapline-no-main-cluster.conf
+    require_debian
     missing=$(missing_packages "${1:-$root/cmake/packages.txt}")
     [ -n "$missing" ] || return 0
     if [ "$(id -u)" != 0 ] && ! sudo_quietly true; then
