@@ -7,7 +7,6 @@ import signal
 import subprocess
 import sys
 import time
-import traceback
 
 import psycopg2
 
@@ -92,7 +91,9 @@ def main():
     try:
         result = run(options)
     except (TimedOut, Finished, RuntimeError, OSError, psycopg2.Error, subprocess.SubprocessError) as error:
-        print("failed:", "".join(traceback.format_exception_only(error)), file=sys.stderr)
+        if not options.keep:
+            print("To read the logs, run it again with --keep.", file=sys.stderr)
+        print("failed:", *str(error).split(), file=sys.stderr)
         return 1
     except KeyboardInterrupt:
         print("interrupted", file=sys.stderr)

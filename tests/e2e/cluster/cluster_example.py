@@ -21,6 +21,8 @@ from lab.lan import Loopback
 from lab.long_run import only_long
 from lab.programs import ROOT
 
+DEMO = [sys.executable, "-B", f"{ROOT}/tests/support/demo_cluster.py", "--cluster", "--json"]
+
 
 class Files(unittest.TestCase):
     def setUp(self):
@@ -79,9 +81,24 @@ class Files(unittest.TestCase):
 class Running(unittest.TestCase):
     @only_long("failover.an_acked_pour_is_on_the_synchronous_standby_that_takes_over")
     def test_the_demo_accounts_for_every_pour(self):
-        demo = [sys.executable, "-B", f"{ROOT}/tests/support/demo_cluster.py", "--cluster", "--json"]
-        result = json.loads(subprocess.run(demo, stdout=subprocess.PIPE, timeout=900, check=True).stdout)
+        result = json.loads(subprocess.run(DEMO, stdout=subprocess.PIPE, timeout=900, check=True).stdout)
         self.assertEqual((result["in_pours"], len(result["outages"])), (result["written"], 3))
+
+    @only_long("cluster_example.each_machine_gets_complete_files_and_only_its_own_secrets")
+    def test_a_demo_whose_patroni_cannot_work_ends_with_the_cause_in_one_line(self):
+        directory = pathlib.Path(work_directory(on_disk=True))
+        self.addCleanup(shutil.rmtree, directory)
+        patroni = directory / "patroni"
+        env = {**os.environ, "PATH": f"{directory}:{os.environ['PATH']}"}
+        # Without the first module Patroni ends at once, and without the second it retries for ever.
+        for module, cause in (("yaml", "patroni has ended"), ("idna", "patroni reaches etcd")):
+            patroni.write_text(f"#!/usr/bin/python3\nimport runpy, sys\nsys.modules[{module!r}] = None\n"
+                               "runpy.run_path('/usr/bin/patroni', run_name='__main__')\n")
+            patroni.chmod(0o755)
+            done = subprocess.run(DEMO, env=env, capture_output=True, text=True, timeout=900)
+            lines = done.stderr.splitlines()
+            self.assertEqual((done.returncode, len(lines)), (1, 4), done.stderr)
+            self.assertRegex(lines[-1], f"^failed: .*{cause}.*ModuleNotFoundError.*{module}")
 
     @only_long("cluster_example.each_machine_gets_complete_files_and_only_its_own_secrets")
     def test_servers_need_credentials_and_each_address_has_its_own_limit(self):

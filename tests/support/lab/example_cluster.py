@@ -38,6 +38,12 @@ def configure(directory, **settings):
                           timeout=60, check=False)
 
 
+def last_error(service):
+    """The line of its log that most likely says why it doesn't work."""
+    lines = pathlib.Path(service.log).read_text(errors="replace").strip().splitlines() or ["it logged nothing"]
+    return next((line for line in reversed(lines) if "error" in line.lower()), lines[-1])
+
+
 def children(pid):
     found = []
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
@@ -97,6 +103,14 @@ class Machine:
         for name in services or self.services:
             if not self.services[name].running:
                 self.services[name].start()
+
+    def check_services(self):
+        for service in self.services.values():
+            if service.process and not service.running:
+                raise Finished(f"{service.name} has ended: {last_error(service)}")
+
+    def listens_on(self, port):
+        return bool(self.run("ss", "--no-header", "--listening", "--tcp", "src", f"{self.address}:{port}").stdout)
 
     def postmaster(self):
         return postmaster_pid(self.path("/var/lib/postgresql/tapline"))
@@ -197,10 +211,22 @@ class ExampleCluster:
     def start_databases(self):
         for machine in (self.backup, *self.databases):
             machine.start()
+        for machine in self.databases:
+            self.wait_for_etcd(machine)
         primary = self.wait_replicating()
         self.pgbackrest("stanza-create")
         primary.run("psql", "-X", "-v", "ON_ERROR_STOP=1", "-f", primary.path("/etc/tapline-cluster/database.sql"),
                     user="postgres")
+
+    def wait_for_etcd(self, machine):
+        """Patroni opens its port once it has reached etcd. Until then it retries, whatever the error."""
+        def reached():
+            for each in self.machines.values():
+                each.check_services()
+            return machine.listens_on(self.settings["PATRONI_PORT"])
+
+        patroni = machine.services["patroni"]
+        wait_until(reached, 45, lambda: f"{patroni.name} reaches etcd; its last error: {last_error(patroni)}", 0.5)
 
     def start_centrals(self, central):
         first, second = self.apps
