@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Runs clang-tidy on every C++ file that isn't listed in before_lint.txt.
 
-clang_tidy.py BUILD [FOLDER...], from the top of the tree. BUILD is a configured build directory.
-Exit 1 with one line per finding, 2 when a tool is missing or fails.
+clang_tidy.py BUILD [PATH...], from the top of the tree. BUILD is a configured build directory, and a PATH is a
+file or a folder. Exit 1 with one line per finding, 2 when a tool is missing or fails.
 
 Most of clang-tidy's time goes into the libraries' headers, so the files of a target are checked as one unit, and
 the targets in each of AREAS are joined too. A unit's result is cached under the contents of all that it includes.
@@ -10,62 +10,35 @@ the targets in each of AREAS are joined too. A unit's result is cached under the
 import concurrent.futures
 import functools
 import hashlib
-import json
 import os
 import pathlib
 import re
 import shlex
-import subprocess
 import sys
 import tempfile
 import time
 from collections import defaultdict
-from typing import NamedTuple
 
-from lint import ToolFailed, kind, new_files
+from compile_commands import Unit, compiled_files, nearest_unit, run, select_files
+from lint import ToolFailed, new_files
 
 CLANG_TIDY = "clang-tidy-14"
 # By default the analyzer explores 225,000 states of each function, which CI has no time for. It would also skip
 # a function that it has entered from a caller, and so miss the paths that this caller doesn't take.
 OPTIONS = ("-w", "-Xclang", "-analyzer-config", "-Xclang", "max-nodes=10000", "-Xclang", "-analyzer-inlining-mode=all")
-# This header needs Catch2 3, and Debian 12 has version 2.
-UNCOMPILABLE = "tests/support/catch2_3/catch2/catch.hpp"
 # A larger area makes a cold run shorter, and the run after a small change longer. Its targets see each other's
 # macros, so they must not need different values of one. A target belongs to the first area that matches.
 AREAS = ("agent/", "central/ingest/", "central/ops/", "central/schema/", "central/", "tests/fuzz/", "tests/pg/",
          "tests/sqlite/", "tests/unit/")
-UNIT_TIMEOUT_S = 1200
 CACHE_DAYS = 30
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "tapline-tidy"
 DIAGNOSTIC = re.compile(r"^(?P<path>[^:\n]+):(?P<line>\d+):\d+: (?P<level>warning|error): (?P<text>.*\])$", re.M)
 
 
-class Unit(NamedTuple):
-    name: str
-    flags: tuple[str, ...]
-
-
-def compiled_files(build: pathlib.Path) -> dict[str, Unit]:
-    """Maps each source file to its unit: its target if the build joins it with others, or else the file itself."""
-    units = {}
-    for entry in json.loads((build / "compile_commands.json").read_text(encoding="utf-8")):
-        command = shlex.split(entry["command"])
-        output = command.index("-o")
-        flags, source = tuple(command[1:output]), pathlib.Path(entry["file"]).resolve()
-        if not source.is_relative_to(build):
-            units[os.path.relpath(source)] = Unit(os.path.relpath(source), flags)
-        elif source.exists():
-            for path in re.findall(r'^#include "(.*\.cpp)"$', source.read_text(encoding="utf-8"), re.M):
-                units[path] = Unit(os.path.dirname(command[output + 1]), flags)
-    return units
-
-
 def group_files(paths: list[str], compiled: dict[str, Unit]) -> dict[Unit, list[str]]:
-    """Headers, and sources that this build leaves out, get the flags of the nearest source."""
     groups = defaultdict(list)
     for path in paths:
-        nearest = max(compiled, key=lambda other: len(os.path.commonprefix([path, other])))
-        unit = compiled[nearest]
+        unit = nearest_unit(path, compiled)
         if path.endswith(".cpp") and path not in compiled:
             unit = Unit(path, unit.flags)
         groups[unit].append(path)
@@ -79,13 +52,6 @@ def group_targets(groups: dict[Unit, list[str]]) -> dict[str, dict[Unit, list[st
         area = next((area for area in AREAS if unit.name.startswith(area)), unit.name)
         areas[unit.name if unit.name.endswith(".cpp") else area][unit] = paths
     return areas
-
-
-def run(*command: str) -> subprocess.CompletedProcess[str]:
-    try:
-        return subprocess.run(command, capture_output=True, encoding="utf-8", errors="replace", timeout=UNIT_TIMEOUT_S)
-    except subprocess.TimeoutExpired:
-        return subprocess.CompletedProcess(command, 1, "", f"{command[0]} timed out after {UNIT_TIMEOUT_S} s")
 
 
 @functools.cache
@@ -149,15 +115,10 @@ def prune_cache() -> None:
             entry.unlink(missing_ok=True)
 
 
-def main(build: str, *folders: str) -> int:
+def main(build: str, *wanted: str) -> int:
     tool_version = run(CLANG_TIDY, "--version").stdout.splitlines()[0]
-    paths = [path for path in new_files(pathlib.Path.cwd())
-             if kind(pathlib.Path(path)) == "c++" and path != UNCOMPILABLE]
+    paths = select_files(new_files(pathlib.Path.cwd()), wanted)
     groups = group_files(paths, compiled_files(pathlib.Path(build).resolve()))
-    groups = {unit: files for unit, files in groups.items() if any(path.startswith(folders or "") for path in files)}
-    if not groups:
-        print(f"there is no new C++ file in {', '.join(folders)}; name folders from the top of the tree")
-        return 2
     CACHE.mkdir(parents=True, exist_ok=True)
     prune_cache()
     findings: set[str] = set()

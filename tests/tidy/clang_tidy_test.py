@@ -8,7 +8,7 @@ import tempfile
 import unittest
 from unittest import mock
 
-import clang_tidy
+import compile_commands
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROJECT = f"""cmake_minimum_required(VERSION 3.25)
@@ -52,11 +52,11 @@ class ClangTidy(unittest.TestCase):
                        f"target_compile_definitions({name} PRIVATE {name.upper()}={name})\n")
         self.configure()
 
-    def tidy(self):
+    def tidy(self, *paths):
         """Returns the exit code, the findings' locations and how many units weren't cached."""
-        result = subprocess.run(["/usr/bin/python3", "-B", ROOT / "tests/tidy/clang_tidy.py", "build"], cwd=self.tree,
-                                env={**os.environ, "XDG_CACHE_HOME": f"{self.tree}/build"}, capture_output=True,
-                                text=True, timeout=100)
+        result = subprocess.run(["/usr/bin/python3", "-B", ROOT / "tests/tidy/clang_tidy.py", "build", *paths],
+                                cwd=self.tree, env={**os.environ, "XDG_CACHE_HOME": f"{self.tree}/build"},
+                                capture_output=True, text=True, timeout=100)
         locations = sorted(line.split(": ")[0] for line in result.stdout.splitlines() if line.endswith("]"))
         return result.returncode, locations, result.stderr.count("checking ")
 
@@ -67,6 +67,14 @@ class ClangTidy(unittest.TestCase):
         expected = ["common/new.cpp:4", "common/unbuilt.cpp:4", "common/unused.hpp:1", "tests/new.cpp:4"]
         self.assertEqual(self.tidy(), (1, expected, 2))
         self.assertEqual(self.tidy(), (1, expected, 0))
+
+    def test_only_the_named_files_and_folders_are_checked(self):
+        self.write("common/new.cpp", FREED % "one")
+        self.write("tests/new.cpp", FREED % "two")
+        self.assertEqual(self.tidy("common/new.cpp"), (1, ["common/new.cpp:4"], 1))
+        self.assertEqual(self.tidy("tests/"), (1, ["tests/new.cpp:4"], 1))
+        self.assertEqual(self.tidy("common/old.cpp"), (0, [], 0))
+        self.assertEqual(self.tidy("common/mistyped.cpp"), (2, [], 0))
 
     def test_a_result_is_cached_until_an_included_file_changes(self):
         self.assertEqual(self.tidy(), (0, [], 1))
@@ -100,8 +108,8 @@ class ClangTidy(unittest.TestCase):
         self.assertEqual(self.tidy(), (1, ["agent/one/new.cpp:5"], 3))
 
     def test_a_timeout_is_reported_like_any_other_failure(self):
-        with mock.patch.object(clang_tidy, "UNIT_TIMEOUT_S", 0.1):
-            result = clang_tidy.run("sleep", "60")
+        with mock.patch.object(compile_commands, "UNIT_TIMEOUT_S", 0.1):
+            result = compile_commands.run("sleep", "60")
         self.assertEqual((result.returncode, result.stderr), (1, "sleep timed out after 0.1 s"))
 
     def test_code_that_cannot_be_parsed_fails_every_time(self):

@@ -19,6 +19,7 @@ sys.path.insert(0, str(HERE.parent / "support/lab"))
 from waiting import report  # noqa: E402  # the path comes first
 
 EXEMPT = "tests/tidy/before_lint.txt"
+LINTERS = [f"tests/tidy/{name}.py" for name in ("lint", "clang_tidy", "compile_alone", "compile_commands")]
 ENDINGS = {".sh": "shell", ".bash": "shell", ".py": "python", ".cpp": "c++", ".hpp": "c++", ".h": "c++"}
 SHEBANG = re.compile(rb"#!.*[/ ](?:(?P<shell>(?:ba|da)?sh)|(?P<python>python3?))\b")
 
@@ -72,10 +73,14 @@ def walked(tree: pathlib.Path) -> Iterator[str]:
         yield from (str(place / name) for name in names)
 
 
+def all_files(tree: pathlib.Path) -> list[str]:
+    listed = tracked(tree)
+    return sorted(set(walked(tree) if listed is None else listed))
+
+
 def new_files(tree: pathlib.Path) -> list[str]:
     exempt = set((tree / EXEMPT).read_text(encoding="utf-8").splitlines())
-    listed = tracked(tree)
-    return sorted(set(walked(tree) if listed is None else listed) - exempt)
+    return [path for path in all_files(tree) if path not in exempt]
 
 
 def kind(file: pathlib.Path) -> str | None:
@@ -91,7 +96,7 @@ def kind(file: pathlib.Path) -> str | None:
 
 def needs_types(path: str) -> bool:
     """Tests needn't have types. The linters aren't tests, although they live among them."""
-    return not path.startswith("tests/") or path in ("tests/tidy/lint.py", "tests/tidy/clang_tidy.py")
+    return not path.startswith("tests/") or path in LINTERS
 
 
 def run(tree: pathlib.Path, command: tuple[str, ...], paths: Iterable[str]) -> list[Finding]:
