@@ -1,0 +1,108 @@
+#!/usr/bin/python3
+"""What CMake would build without our scripts, and what somebody on another system is told. Nothing is compiled."""
+import json
+import os
+import pathlib
+import re
+import subprocess
+import tempfile
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+CONTAINER_COMMAND = re.search(r"^docker run .*\n.*\n", (ROOT / "README.md").read_text(encoding="utf-8"), re.M)[0]
+LIBRARY_PROJECT = f"""cmake_minimum_required(VERSION 3.25)
+project(sample NONE)
+add_library(PkgConfig::PQ INTERFACE IMPORTED)
+add_library(Threads::Threads INTERFACE IMPORTED)
+include("{ROOT}/cmake/postgres_libraries.cmake")
+include(CMakePrintHelpers)
+cmake_print_properties(TARGETS pqxx::pqxx pg_query::pg_query PROPERTIES IMPORTED_LOCATION INTERFACE_INCLUDE_DIRECTORIES)
+"""
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.work = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="tapline-build-")))
+        self.env = dict(os.environ)
+
+    def output(self, *command, code=0):
+        result = subprocess.run(command, cwd=ROOT, env=self.env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                                text=True, timeout=500)
+        self.assertEqual(result.returncode, code, result.stdout)
+        return result.stdout
+
+
+class Configured(Case):
+    def default_commands(self, *options):
+        self.output("cmake", "-B", self.work, "-GNinja", *options)
+        return self.output("ninja", "-C", self.work, "-t", "commands", "all")
+
+    def test_a_plain_build_makes_every_program_that_ctest_runs(self):
+        commands = self.default_commands()
+        self.assertIn("-Wno-subobject-linkage", commands, "the first run of CMake knows that this is a unity build")
+        programs = (self.work / "wanted_tests.txt").read_text().split()[::2]
+        self.assertIn("settle_pg_tests", programs)
+        self.assertEqual([name for name in programs if f"-o bin/{name} " not in commands], [])
+        labels = set(self.output("ctest", "--test-dir", self.work, "--print-labels").split())
+        self.assertEqual(labels & {"unit", "pg", "e2e", "tidy"}, {"unit", "pg"})
+
+    def test_the_manual_installs_hardened_programs_without_test_hooks(self):
+        manual = (ROOT / "docs/reference/install.md").read_text(encoding="utf-8")
+        commands = self.default_commands(*re.search(r"^cmake (.*?) &&", manual, re.M)[1].split())
+        for entry in json.loads((self.work / "compile_commands.json").read_text()):
+            self.assertLessEqual({"-O2", "-D_FORTIFY_SOURCE=2", "-fstack-protector-strong", "-fPIE"},
+                                 set(entry["command"].split()))
+        for program in ("agent", "central"):
+            self.assertRegex(commands, rf" -pie .*-z,relro,-z,now.* -o bin/tapline-{program} ")
+        self.assertIn("test_hook_disabled.cpp", (self.work / "common/tapline_test_hooks_0.cpp").read_text())
+
+
+class OtherSystem(Case):
+    def setUp(self):
+        super().setUp()
+        release = self.write("os-release", 'PRETTY_NAME="Ubuntu 24.04 LTS"\nID_LIKE=debian\nVERSION_CODENAME=noble\n')
+        sources = self.write("apt.conf", 'Dir::Etc::SourceList "/dev/null";\nDir::Etc::SourceParts "/dev/null";\n')
+        self.env.update(TAPLINE_OS_RELEASE=str(release), APT_CONFIG=str(sources))
+
+    def write(self, path, text=""):
+        (self.work / path).parent.mkdir(parents=True, exist_ok=True)
+        (self.work / path).write_text(text)
+        return self.work / path
+
+    def configure_with(self, pqxx, pg_query, code=0):
+        self.write("CMakeLists.txt", LIBRARY_PROJECT)
+        self.write("include/pqxx/version.hxx", f'#  define PQXX_VERSION "{pqxx}"\n')
+        self.write("include/pg_query.h", f'#define PG_MAJORVERSION "{pg_query}"\n')
+        self.write("lib/libpqxx.so")
+        self.write("lib/libpg_query.a")
+        return self.output("cmake", "-S", self.work, "-B", self.work / "build", f"-DCMAKE_PREFIX_PATH={self.work}",
+                           code=code)
+
+    def test_each_script_begins_by_refusing_and_prints_the_container_command_of_the_readme(self):
+        # In a copy without sources, a script that doesn't refuse can't build anything.
+        self.output("cp", "-r", "--parents", "demo", "test", "package", ".ci", "cmake", "tests/support", self.work)
+        for command in ("demo", "demo --live", "demo --cluster", "test", "package all", ".ci/run", ".ci/full",
+                        ".ci/tidy", ".ci/alone", "cmake/install_packages"):
+            with self.subTest(command):
+                script, *arguments = command.split()
+                printed = self.output(self.work / script, *arguments, code=1)
+                self.assertRegex(printed, r"\AThese scripts need Debian 12 or 13, and this is Ubuntu 24.04 LTS")
+                self.assertTrue(printed.endswith(CONTAINER_COMMAND), printed)
+        self.assertFalse((self.work / "build").exists())
+
+    def test_libraries_that_are_new_enough_are_taken(self):
+        for pqxx, pg_query in (("7.10.0", 17), ("8.0.2", 18), ("10.0.0", 19)):
+            printed = self.configure_with(pqxx, pg_query)
+            for path in ("lib/libpqxx.so", "lib/libpg_query.a", "include"):
+                self.assertIn(f'"{self.work}/{path}', printed)
+            self.assertEqual("CMake Warning" in printed, pg_query > 18)
+
+    def test_libraries_that_are_too_old_are_named(self):
+        for pqxx, pg_query in (("7.8.1", 17), ("7.10.0", 16)):
+            printed = self.configure_with(pqxx, pg_query, code=1)
+            self.assertIn(CONTAINER_COMMAND, printed)
+            self.assertEqual(re.findall(r"\(found:\s+(\S+)\)", printed), [pqxx, str(pg_query)])
+
+
+if __name__ == "__main__":
+    unittest.main()
