@@ -5,26 +5,28 @@ on:
     branches: [main]
     tags: ["v*"]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
   workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   build:
-    name: ${{ matrix.name }}
+    name: ${{ matrix.command }}
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - name: tests
-            command: .ci/run
-          - name: packages
-            command: ./package all
+        # A submission gets the short check. Nights, tags and manual runs get the full one, with a job for each stage.
+        command: >-
+          ${{ fromJSON((github.event_name == 'pull_request' || github.event_name == 'push' && github.ref_type == 'branch')
+          && '[".ci/run", "./package all"]'
+          || '[".ci/full test", ".ci/full rest", ".ci/full tidy", ".ci/full alone", "./package all"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:
@@ -35,7 +37,7 @@ jobs:
     env:
       LANG: C.UTF-8
     steps:
-      # Without git, the checkout would have no history, which the version number counts.
+      # Without git, the checkout would have no history, which the version number and .ci/run need.
       - name: Install git
         run: |
           apt-get update
@@ -53,13 +55,13 @@ jobs:
             ~/.cache/tapline-backports
             ~/.cache/tapline-ccache
             ~/.cache/tapline-tidy
-          key: ${{ matrix.name }}-${{ github.sha }}
-          restore-keys: ${{ matrix.name }}-
+          key: ${{ matrix.command }}-${{ github.sha }}
+          restore-keys: ${{ matrix.command }}-
 
       - run: ${{ matrix.command }}
 
       - uses: actions/upload-artifact@v6
-        if: matrix.name == 'packages'
+        if: matrix.command == './package all'
         with:
           name: packages
           path: dist/*.deb
@@ -87,3 +89,25 @@ jobs:
           docker network create "$BAR_NETWORK"
           docker compose build
           docker compose run --rm central --version
+
+  release:
+    if: github.ref_type == 'tag'
+    needs: [build, image]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/download-artifact@v6
+        with:
+          name: packages
+          path: dist
+
+      - name: Attach the packages to the tag's release
+        run: |
+          gh release view "$GITHUB_REF_NAME" >/dev/null ||
+            gh release create "$GITHUB_REF_NAME" --verify-tag --notes 'See CHANGELOG.md, and read docs/upgrading.md first.'
+          gh release upload "$GITHUB_REF_NAME" dist/*.deb --clobber
