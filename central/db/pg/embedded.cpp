@@ -164,9 +164,7 @@ pid_t EmbeddedServer::postmaster_pid() const {
         return 0;
     }
     // The number may belong to anything by now; a postmaster works in its data directory.
-    std::error_code unreadable;
-    const fs::path link = fs::path("/proc") / std::to_string(pid) / "cwd";
-    return fs::read_symlink(link, unreadable) == data_ ? pid : 0;
+    return works_in(pid, data_) ? pid : 0;
 }
 
 bool EmbeddedServer::running() const {

@@ -9,6 +9,8 @@
 #include <fcntl.h>
 #include <grp.h>
 #include <pwd.h>
+#include <sys/fsuid.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -139,14 +141,37 @@ bool can_enter(const fs::path& directory, const Account& account) {
     return wait_for_child(child) == 0;
 }
 
+bool works_in(pid_t pid, const fs::path& directory) {
+    const std::string link = fmt::format("/proc/{}/cwd", pid);
+    std::error_code failure;
+    // A zombie has no working directory any more.
+    const fs::path target = fs::read_symlink(link, failure);
+    if (failure != std::errc::permission_denied || geteuid() != 0) {
+        return target == directory;
+    }
+    // In a container, root lacks CAP_SYS_PTRACE, so it must read the link as the process's user.
+    struct stat owner {};
+
+    if (lstat(link.c_str(), &owner) != 0 || owner.st_uid == 0) {
+        return false;
+    }
+    std::string buffer(directory.native().size() + 1, '\0');
+    const pid_t child = fork_or_throw();
+    if (child == 0) {
+        setfsgid(owner.st_gid);
+        setfsuid(owner.st_uid);
+        const ssize_t length = readlink(link.c_str(), buffer.data(), buffer.size());
+        _exit(length == std::ssize(buffer) - 1 && buffer.starts_with(directory.native()) ? 0 : 1);
+    }
+    return wait_for_child(child) == 0;
+}
+
 std::vector<pid_t> processes_in(const fs::path& directory) {
     std::vector<pid_t> found;
     std::error_code ignored;
     for (const fs::directory_entry& entry : fs::directory_iterator("/proc", ignored)) {
         const int pid = major_of(entry.path());
-        std::error_code unreadable;
-        // A zombie has no working directory any more.
-        if (pid > 0 && fs::read_symlink(entry.path() / "cwd", unreadable) == directory) {
+        if (pid > 0 && works_in(pid, directory)) {
             found.push_back(pid);
         }
     }

@@ -41,6 +41,9 @@ struct Spawn {
 /// Whether the account may enter (search) the directory.
 [[nodiscard]] bool can_enter(const std::filesystem::path& directory, const Account& account);
 
+/// Whether the process lives and has this working directory. Throws Error{storage, "spawn"}.
+[[nodiscard]] bool works_in(pid_t pid, const std::filesystem::path& directory);
+
 /// Living processes whose working directory is this one: a postmaster and all its children.
 [[nodiscard]] std::vector<pid_t> processes_in(const std::filesystem::path& directory);
 

@@ -1,9 +1,13 @@
+#include <algorithm>
 #include <csignal>
 #include <cstdlib>
 #include <fstream>
 #include <thread>
+#include <vector>
 
+#include <linux/capability.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -120,6 +124,31 @@ TEST_CASE("Embedded.ACentralThatWasKilledAttachesToTheSameServer") {
     // The first start never came to its setup_done().
     CHECK(server.is_new());
     CHECK(value_of(server.url()) == 42);
+    server.stop();
+}
+
+TEST_CASE("Embedded.RootInAContainerSeesItsServer") {
+    Home home;
+    pg::EmbeddedServer server(home.path());
+    long dropped = -1;
+    pid_t postmaster = 0;
+    std::vector<pid_t> inside;
+    std::vector<pid_t> beside;
+    // Capabilities belong to a thread, so the other tests keep theirs.
+    std::thread([&] {
+        __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
+        __user_cap_data_struct capabilities[2]{};
+        syscall(SYS_capget, &header, capabilities);
+        capabilities[0].effective &= ~(1U << CAP_SYS_PTRACE);
+        dropped = syscall(SYS_capset, &header, capabilities);
+        postmaster = server.postmaster();
+        inside = pg::processes_in(home.path() / "data");
+        beside = pg::processes_in(home.path() / "data/base");
+    }).join();
+    REQUIRE(dropped == 0);
+    CHECK(postmaster == server.postmaster());
+    CHECK(std::ranges::count(inside, server.postmaster()) == 1);
+    CHECK(beside.empty());
     server.stop();
 }
 
