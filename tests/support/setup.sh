@@ -247,8 +247,9 @@ lock_for_tests() {
 
 # configure_preset <preset> [-D...]
 configure_preset() {
-    # A plain `cmake -B build` may have chosen Make there, and CMake can't change a directory's generator.
-    if [ "$1" = release ] && grep -qs '^CMAKE_GENERATOR:INTERNAL=.*Makefiles' "$root/build/CMakeCache.txt"; then
+    # A plain `cmake -B build` shares this preset's directory. CMake would refuse another generator there, and for
+    # another compiler it would silently drop the preset's settings.
+    if [ "$1" = release ] && ! grep -qs '^TAPLINE_SCRIPT_TESTS:BOOL=ON' "$root/build/CMakeCache.txt"; then
         set -- "$@" --fresh
     fi
     with_progress cmake "configuring preset $1" cmake --preset "$@"

@@ -46,6 +46,13 @@ class Configured(Case):
         labels = set(self.output("ctest", "--test-dir", self.work, "--print-labels").split())
         self.assertEqual(labels & {"unit", "pg", "e2e", "tidy"}, {"unit", "pg"})
 
+    def test_the_long_run_has_its_scripts_after_a_plain_build(self):
+        script = 'root=$0; . tests/support/setup.sh; configure_preset release -B "$root/build" -DTAPLINE_LONG=ON'
+        for generator in ("Unix Makefiles", "Ninja"):
+            self.output("cmake", "--fresh", "-B", self.work / "build", "-G", generator)
+            self.output("bash", "-euc", script, self.work)
+            self.assertIn("mixed", self.output("ctest", "--test-dir", self.work / "build", "--print-labels").split())
+
     def test_the_manual_installs_hardened_programs_without_test_hooks(self):
         manual = (ROOT / "docs/reference/install.md").read_text(encoding="utf-8")
         commands = self.default_commands(*re.search(r"^cmake (.*?) &&", manual, re.M)[1].split())
