@@ -120,6 +120,14 @@ class StoredData(StoredCase):
         self.check_rules_and_key_conversion()
         self.check_user_revision_period_and_copies()
 
+    def test_a_change_of_ec4d1831_is_undone_by_restoring_its_backup(self):
+        self.unpack("ec4d1831")
+        self.central("change", "transfer", "--reason", "restored for a test", *CONFIRM)
+        undo = ("change", "undo", "--restore", "--revisions", self.home / "migrations", "--spread", "0", *CONFIRM)
+        self.assertEqual(self.central(*undo)["way"], "restore")
+        self.check_database()
+        self.check_unsent_pours_arrive_once()
+
     def test_pours_that_the_backend_booked_are_not_charged_again(self):
         self.unpack("ec4d1831.outage")
         self.central("upgrade", "--lineage", "tapline")
@@ -156,19 +164,26 @@ class StoredDeployments(StoredCase):
         self.central("change", "transfer", "--reason", "restored for a test", *CONFIRM)
         self.check_accounts()
         self.journals = [str(self.home / f"journal{tap}.db") for tap in (1, 2)]
+        self.start_central()
 
-    def start_fleet(self):
-        """The stored certificates expire, so the devices enrol again with a new CA."""
+    def start_central(self):
+        """The stored certificates expire, so there is a new CA, and the devices enrol again."""
         tls, config = str(self.home / "new_tls"), self.home / "serve.toml"
         config.write_text("[fleet]\nheartbeat_s = 5\n")
         self.central("tls", "init", "--name", "127.0.0.1", "--dir", tls)
-        central = self.start(Central(str(self.home), self.cluster.url("bar"), tls=tls, config=str(config)))
-        central.wait_ready()
-        for tap, journal in enumerate(self.journals, 1):
-            name, state = f"bar-{tap}", str(self.home / f"new-{tap}.state")
-            token = self.central("devices", "enroll", name, "--tap", tap, "--tls", tls)["token"]
-            must("tapline-agent", ["enroll", central.url, "--state-dir", state], stdin=token + "\n", env=DEVICE)
-            self.start(Agent(str(self.home), journal, central.url, name, env=DEVICE, state_dir=state))
+        self.server = self.start(Central(str(self.home), self.cluster.url("bar"), tls=tls, config=str(config)))
+        self.server.wait_ready()
+
+    def start_device(self, tap):
+        name, state = f"bar-{tap}", str(self.home / f"new-{tap}.state")
+        token = self.central("devices", "enroll", name, "--tap", tap, "--tls", self.server.tls)["token"]
+        must("tapline-agent", ["enroll", self.server.url, "--state-dir", state], stdin=token + "\n", env=DEVICE)
+        self.start(Agent(str(self.home), self.journals[tap - 1], self.server.url, name, env=DEVICE, state_dir=state))
+
+    def check_every_pour_is_charged_once(self):
+        query = "SELECT client_tx_id FROM pours"
+        self.assertCountEqual(self.cluster.rows(query), [row for file in self.journals for row in sql(file, query)])
+        self.central("reconcile")
 
     def added_columns(self):
         """Those of PostgreSQL, and of each journal."""
@@ -190,21 +205,26 @@ class StoredDeployments(StoredCase):
         # A device keeps a column until enough pours show that its tap no longer writes it.
         for _ in range(50):
             write_pour(self.journals[0], card, 10)
-        self.start_fleet()
+        self.start_device(1)
+        self.start_device(2)
         self.assertEqual(self.foam_values(), [7, 7, 8])
         losses = ("--lose", "public.pours.glass", "--lose", "public.pours.foam_ml")
         self.assertEqual(self.central("deploy", "--undo", "--taps-updated", *losses, *CONFIRM)["outcome"], "done")
         self.assertEqual(self.added_columns(), [[]] * 3)
+        self.check_every_pour_is_charged_once()
 
     def test_a_waiting_deployment_goes_on_when_its_device_returns(self):
         self.reopen("ec4d1831.deploying")
         self.assertEqual(self.added_columns(), [["glass", "foam_ml"], ["foam_ml"], ["glass", "foam_ml"]])
-        self.start_fleet()
+        deploy = ("deploy", "--taps-updated", "--widen", "--contract", *CONFIRM)
+        self.start_device(1)
+        self.assertEqual(self.central(*deploy, "--timeout", "0s", codes=(6,))["reason"], "devices")
+        self.start_device(2)
         self.assertEqual(self.foam_values(), [7, 7, 9])
-        self.assertEqual(self.central("deploy", "--taps-updated", "--widen", "--contract", *CONFIRM)["outcome"], "done")
+        self.assertEqual(self.central(*deploy)["outcome"], "done")
         self.assertEqual(self.added_columns(), [["foam_ml"]] * 3)
         self.assertEqual(self.central("check")["findings"], [])
-        self.central("reconcile")
+        self.check_every_pour_is_charged_once()
 
 
 if __name__ == "__main__":
