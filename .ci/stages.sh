@@ -9,8 +9,9 @@ run_stage() {
     local name=$1 started_s=$SECONDS result=passed
     shift
     say "== $name"
+    [ "$name" != tidy ] || [ "$(debian_release)" = bookworm ] || result=skipped
     "$@" || { result=FAILED && failed_stages+=("$name"); }
-    stage_results+=("$(printf '%-12s %s %5d s' "$name" $result $((SECONDS - started_s)))")
+    stage_results+=("$(printf '%-12s %-7s %5d s' "$name" $result $((SECONDS - started_s)))")
 }
 
 # Fails if a stage has failed.

@@ -26,7 +26,8 @@ jobs:
         command: >-
           ${{ fromJSON((github.event_name == 'pull_request' || github.event_name == 'push' && github.ref_type == 'branch')
           && '[".ci/run", "./package all"]'
-          || '[".ci/full test", ".ci/full rest", ".ci/full tidy", ".ci/full alone", "./package all"]') }}
+          || '[".ci/full test", ".ci/full rest", ".ci/full tidy", ".ci/full alone", "./package all",
+          "cmake/install_packages && cmake -B build && cmake --build build -j 4 && ctest --test-dir build"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:

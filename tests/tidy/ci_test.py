@@ -28,8 +28,9 @@ class Tiers(unittest.TestCase):
         self.write(".gitignore", "/build/\n")
         self.write("build/os-release", "VERSION_CODENAME=bookworm\n")
         self.write("cmake/packages.txt", "git\n")
-        for path in ("same.cpp", "edited.hpp", "moved.cpp", "tests/e2e/undo/same.py"):
+        for path in ("same.cpp", "edited.hpp", "moved.cpp", "tests/e2e/undo/same.py", "tests/tidy/lint_test.py"):
             self.write(path, path)
+        self.write("tests/tidy/before_lint.txt", "same.cpp\n")
         self.git("init")
         self.first = self.commit()
         self.write(".ci/verified", self.first)
@@ -75,9 +76,23 @@ class Tiers(unittest.TestCase):
         self.assertEqual(self.run_tier(".ci/run"),
                          (0, [*LINTERS, f"alone {files}", f"tidy {files}", "test --also added.py"]))
 
+    def test_a_change_of_the_checks_is_checked(self):
+        self.write("tests/tidy/before_lint.txt")
+        self.write(".clang-tidy")
+        self.assertEqual(self.run_tier(".ci/run"),
+                         (0, [*LINTERS, "alone same.cpp", "tidy same.cpp", "test --also lint_test.py"]))
+
+    def test_after_a_rebase_the_earlier_verified_commit_counts(self):
+        self.commit()
+        self.write("edited.hpp")
+        self.write(".ci/verified", self.commit())
+        self.git("commit", "--all", "--amend", "--no-edit")
+        self.assertEqual(self.run_tier(".ci/run"),
+                         (0, [*LINTERS, "alone edited.hpp", "tidy edited.hpp", "test --also"]))
+
     def test_without_the_verified_commit_everything_has_changed(self):
         files = "edited.hpp moved.cpp same.cpp"
-        everything = (0, [*LINTERS, f"alone {files}", f"tidy {files}", "test --also same.py"])
+        everything = (0, [*LINTERS, f"alone {files}", f"tidy {files}", "test --also lint_test.py same.py"])
         for text in ("0" * 40, "HEAD", "", self.first):
             if text == self.first:
                 shutil.rmtree(self.tree / ".git")
@@ -114,6 +129,7 @@ class Tiers(unittest.TestCase):
         self.commit()
         self.write("build/os-release", "VERSION_CODENAME=trixie\n")
         self.assertEqual((self.run_tier(".ci/full")[0], self.verified()), (0, self.first))
+        self.assertIn(["tidy", "skipped"], [line.split()[:2] for line in self.lines])
 
     def test_an_unknown_stage_runs_nothing(self):
         self.assertEqual(self.run_tier(".ci/full", "test", "lint"), (2, []))

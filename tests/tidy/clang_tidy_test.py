@@ -75,6 +75,7 @@ class ClangTidy(unittest.TestCase):
         self.assertEqual(self.tidy("tests/"), (1, ["tests/new.cpp:4"], 1))
         self.assertEqual(self.tidy("common/old.cpp"), (0, [], 0))
         self.assertEqual(self.tidy("common/mistyped.cpp"), (2, [], 0))
+        self.assertEqual(self.tidy(ROOT / "common"), (2, [], 0))
 
     def test_a_result_is_cached_until_an_included_file_changes(self):
         self.assertEqual(self.tidy(), (0, [], 1))

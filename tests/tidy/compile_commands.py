@@ -43,9 +43,9 @@ def nearest_unit(path: str, compiled: dict[str, Unit]) -> Unit:
 
 def select_files(paths: list[str], wanted: Sequence[str]) -> list[str]:
     """Returns the C++ files that are wanted or lie in a wanted folder. If nothing is named, all are wanted."""
-    places = {pathlib.Path(os.path.relpath(name)) for name in wanted or ["."]}
-    if absent := sorted(str(place) for place in places if not place.exists()):
-        print(f"there is no {', '.join(absent)}; name files and folders from the top of the tree")
+    places = {pathlib.Path(os.path.relpath(os.path.realpath(name))) for name in wanted or ["."]}
+    if absent := sorted(str(place) for place in places if not place.exists() or ".." in place.parts):
+        print(f"there is no {', '.join(absent)} in this tree; name files and folders from its top")
         sys.exit(2)
     return [str(file) for file in map(pathlib.Path, paths)
             if places & {file, *file.parents} and kind(file) == "c++" and str(file) != UNCOMPILABLE]
