@@ -53,8 +53,9 @@ TEST_CASE("A converted tree of libpg_query 18 reads like the tree of 17", "[sql]
         INFO(entry.key());
         Tree parsed = Tree::parse(entry.key());
         REQUIRE_FALSE(parsed.problem());
+        const auto expected = outline(std::move(parsed).release());
         convert_newer_tree(entry.value());
-        CHECK(outline(entry.value()) == outline(std::move(parsed).release()));
+        CHECK(outline(entry.value()) == expected);
     }
 }
 
