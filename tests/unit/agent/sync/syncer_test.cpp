@@ -484,7 +484,7 @@ TEST_CASE("Syncer: a hello measures the clock, and a wrong one is reported until
     bar.start();
     REQUIRE(bar.file.measurements.size() == 1);
     const auto ahead_ms = bar.syncer.status().clock_ahead_ms;
-    CHECK(sync::wrong_clock_text(ahead_ms.value()) == "3 days ahead of central's");
+    CHECK(tapline::sync::wrong_clock_text(ahead_ms.value()) == "3 days ahead of central's");
     bar.clock.step(-72h);
     bar.syncer.wake();
     bar.turn();
