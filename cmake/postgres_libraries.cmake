@@ -1,5 +1,5 @@
-# Defines pqxx::pqxx and pg_query::pg_query. They are the system's, or those in CMAKE_PREFIX_PATH, if both are new
-# enough, as on Debian 13. Otherwise cmake/backports builds them, or says that it can't. Nothing here is kept in CMake's
+# Defines pqxx::pqxx and pg_query::pg_query. They are the system's, or those in CMAKE_PREFIX_PATH, if both versions
+# fit, as on Debian 13. Otherwise cmake/backports builds them, or says that it can't. Nothing here is kept in CMake's
 # cache, because a build directory is linked both with and without TAPLINE_PORTABLE, and may have seen older versions.
 
 # tapline_find_headers(<name> <header> <macro>): sets <name>_headers to the folder, and <name>_version to the macro.
@@ -38,14 +38,15 @@ block()
     tapline_find_headers(pqxx pqxx/version.hxx PQXX_VERSION)
     tapline_find_headers(pg_query pg_query.h PG_MAJORVERSION)
     set(prefix "")
-    if(pqxx_version VERSION_LESS 7.10 OR pg_query_version VERSION_LESS 17)
+    # central/db/pg derives from libpqxx's transactions, which version 8 has changed or made final.
+    if(pqxx_version VERSION_LESS 7.10 OR pqxx_version VERSION_GREATER_EQUAL 8 OR pg_query_version VERSION_LESS 17)
         message(STATUS "Preparing libpqxx and libpg_query, which takes minutes the first time")
         execute_process(
             COMMAND ${CMAKE_CURRENT_LIST_DIR}/backports ${TAPLINE_TRIPLE} ${TAPLINE_SYSROOT}
             OUTPUT_VARIABLE prefix OUTPUT_STRIP_TRAILING_WHITESPACE RESULT_VARIABLE result)
         if(NOT result EQUAL 0)
-            message(FATAL_ERROR "tapline-central needs libpqxx 7.10 or later (found: ${pqxx_version}) and libpg_query "
-                "17 or later (found: ${pg_query_version}). Install them, name their place with "
+            message(FATAL_ERROR "tapline-central needs libpqxx 7.10 or a later 7.x (found: ${pqxx_version}) and "
+                "libpg_query 17 or later (found: ${pg_query_version}). Install them and name their place with "
                 "-DCMAKE_PREFIX_PATH=DIR, or build only the agent with -DTAPLINE_CENTRAL=OFF.")
         endif()
         set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/backports)

@@ -33,7 +33,7 @@ require_debian() {
     esac
     cat >&2 <<END
 These scripts need Debian 12 or 13, and this is $(system_name). Nothing was installed.
-CMake alone can build tapline here if you have its libraries, among them libpqxx 7.10 and libpg_query 17 or later:
+CMake alone can build tapline here if you have its libraries, among them libpqxx 7.10 and libpg_query 17 or 18:
 see "From the sources" in docs/reference/install.md.
 END
     suggest_container

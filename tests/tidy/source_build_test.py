@@ -98,14 +98,14 @@ class OtherSystem(Case):
         self.assertFalse((self.work / "build").exists())
 
     def test_libraries_that_are_new_enough_are_taken(self):
-        for pqxx, pg_query in (("7.10.0", 17), ("8.0.2", 18), ("10.0.0", 19)):
+        for pqxx, pg_query in (("7.10.0", 17), ("7.11.2", 18), ("7.20.0", 19)):
             printed = self.configure_with(pqxx, pg_query)
             for path in ("lib/libpqxx.so", "lib/libpg_query.a", "include"):
                 self.assertIn(f'"{self.work}/{path}', printed)
             self.assertEqual("CMake Warning" in printed, pg_query > 18)
 
-    def test_libraries_that_are_too_old_are_named(self):
-        for pqxx, pg_query in (("7.8.1", 17), ("7.10.0", 16)):
+    def test_libraries_that_do_not_fit_are_named(self):
+        for pqxx, pg_query in (("7.8.1", 17), ("7.10.0", 16), ("8.0.2", 17)):
             printed = self.configure_with(pqxx, pg_query, code=1)
             self.assertIn(CONTAINER_COMMAND, printed)
             self.assertEqual(re.findall(r"\(found:\s+(\S+)\)", printed), [pqxx, str(pg_query)])
