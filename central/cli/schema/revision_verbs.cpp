@@ -312,7 +312,8 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
     update_settling_roles(context, job->session(), !report.steps.empty());
     const auto needs_grants = [](const revision::StepDone& step) {
         return step.id == "t0014_periods" || step.id == "t0017_pour_values" ||
-               step.id == "t0018_fleet" || step.id == "t0019_server" || step.id == "t0021_bar_days";
+               step.id == "t0018_fleet" || step.id == "t0019_server" ||
+               step.id == "t0021_bar_days" || step.id == "t0023_checks";
     };
     if (direction == Direction::upgrade && std::ranges::any_of(report.steps, needs_grants)) {
         warn_of_outdated_roles(job->session());

@@ -33,6 +33,7 @@ constexpr const char* since_t0017 = "tapline.pour_value";
 constexpr const char* since_t0018 = "tapline.alert";
 constexpr const char* since_t0019 = "tapline.central";
 constexpr const char* since_t0021 = "tapline.former_bar";
+constexpr const char* since_t0023 = "tapline.check_result";
 
 constexpr Right rights[] = {
     {"tapline.alembic_version", "SELECT"},
@@ -82,6 +83,10 @@ constexpr Right rights[] = {
     {"tapline.controller_event", "SELECT (event_id, controller, action, detail)", since_t0018},
     {"tapline.backup", "SELECT (copied_at)", since_t0019},
     {"tapline.central", "SELECT, INSERT, UPDATE, DELETE", since_t0019},
+    {"tapline.check_result", "SELECT, INSERT, UPDATE, DELETE", since_t0023},
+    {"tapline.backup", "SELECT (backup_id, host, directory, fault)", since_t0023},
+    {"tapline.backup", "UPDATE (host, directory, fault)", since_t0023},
+    {"tapline.backup_cursor", "SELECT", since_t0023},
 };
 
 /// What the page reads, and what the verbs behind its forms write. It can't create an account, or
@@ -123,6 +128,7 @@ constexpr Right page_rights[] = {
     {"tapline.former_bar, tapline.former_controller", "SELECT", since_t0021},
     {"tapline.archived_takings", "SELECT", since_t0021},
     {"tapline.planned_window", "DELETE", since_t0021},
+    {"tapline.check_result", "SELECT", since_t0023},
 };
 
 constexpr std::string_view columns_read_sql = R"sql(

@@ -35,6 +35,7 @@ constexpr Marker markers[] = {
     {Feature::centrals, "t0019_server", "central"},
     {Feature::bar_days, "t0021_bar_days", "former_bar"},
     {Feature::bookings, "t0022_bookings", "receipt_outage_idx"},
+    {Feature::stored_checks, "t0023_checks", "check_result"},
     {Feature::stored_rules, "t0008_rules", "settling_rules"},
     {Feature::pour_values, "t0017_pour_values", "pour_value"},
     {Feature::revision_log, "", "revision_log"},

@@ -28,6 +28,7 @@ enum class Feature {
     centrals,
     bar_days,
     bookings,
+    stored_checks,
     // The runner creates these when it needs them, so they may come before their revision.
     stored_rules,
     pour_values,

@@ -43,7 +43,7 @@ SELECT format('%I.%I', n.nspname, c.relname) FROM pg_class c JOIN pg_namespace n
 WHERE c.relkind IN ('r', 'p') AND $1::name IN ('', n.nspname) AND c.relname = $2::name
 )sql";
 constexpr std::string_view cursors_sql = R"sql(
-SELECT c.journal_id, c.epoch, c.cursor, c.prunable_through,
+SELECT c.journal_id, c.epoch, c.cursor, greatest(c.prunable_through, (to_jsonb(c) ->> 'was_prunable_through')::bigint),
     @in_use(j) IS NOT TRUE OR NOT @in_service(k), j.controller,
     -- A card that died: its controller goes on with another one, or isn't heard any more.
     @silent(j) OR coalesce(j.reported_at + make_interval(secs => coalesce((to_jsonb(j) ->> 'heartbeat_s')::integer, 0))

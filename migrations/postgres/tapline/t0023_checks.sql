@@ -1,0 +1,66 @@
+-- checks: the results of checks that run in the background, and where the files of backups are
+-- Revision ID: t0023_checks
+-- Revises: t0022_bookings
+-- Create Date: 2027-01-03
+-- Phase: expand
+
+-- tapline: upgrade
+
+CREATE TABLE tapline.check_result (
+    source text NOT NULL,
+    check_id text NOT NULL,
+    code text NOT NULL,
+    subject text NOT NULL,
+    verdict text NOT NULL CHECK (verdict IN ('ok', 'skip', 'unknown', 'warn', 'fail')),
+    measured text NOT NULL,
+    remedy text NOT NULL,
+    first_seen_at timestamptz NOT NULL DEFAULT now(),
+    measured_at timestamptz NOT NULL DEFAULT now(),
+    expires_at timestamptz,
+    PRIMARY KEY (source, check_id, code, subject)
+);
+COMMENT ON TABLE tapline.check_result IS 'the last result of each check that is too slow or too local for status';
+COMMENT ON COLUMN tapline.check_result.source IS 'the name of a central; empty if the result concerns them all';
+COMMENT ON COLUMN tapline.check_result.expires_at IS 'when the check is overdue; NULL: never';
+
+ALTER TABLE tapline.central ADD COLUMN report_s integer, ADD COLUMN accepted_problems text[];
+COMMENT ON COLUMN tapline.central.report_s IS 'seconds between its reports; NULL: 30';
+COMMENT ON COLUMN tapline.central.accepted_problems IS 'its setting alerts.ignore';
+
+ALTER TABLE tapline.backup ADD COLUMN host text, ADD COLUMN directory text, ADD COLUMN fault text;
+COMMENT ON COLUMN tapline.backup.host IS 'where its files were last seen; NULL for a backup of another tool';
+COMMENT ON COLUMN tapline.backup.fault IS 'missing or damaged; NULL if no fault is known';
+
+ALTER TABLE tapline.cursor ADD COLUMN was_prunable_through bigint;
+COMMENT ON COLUMN tapline.cursor.was_prunable_through IS 'the highest prunable_through that the loss of a backup has lowered';
+
+ALTER TABLE tapline.alert ADD COLUMN severity text;
+COMMENT ON COLUMN tapline.alert.severity IS 'the highest that was announced';
+
+ALTER TABLE tapline.controller ADD COLUMN returned_at timestamptz;
+COMMENT ON COLUMN tapline.controller.returned_at IS 'when it was heard again after a long absence, so its report is not due yet';
+-- A trigger does this, because the statements of a hello must work on every revision.
+CREATE FUNCTION tapline.note_return() RETURNS trigger
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $body$
+BEGIN
+    NEW.returned_at := NEW.last_seen;
+    RETURN NEW;
+END
+$body$;
+CREATE TRIGGER note_return BEFORE UPDATE ON tapline.controller
+    FOR EACH ROW WHEN (NEW.last_seen > OLD.last_seen + interval '65 minutes') EXECUTE FUNCTION tapline.note_return();
+
+-- tapline: downgrade
+
+DROP TRIGGER note_return ON tapline.controller;
+DROP FUNCTION tapline.note_return();
+ALTER TABLE tapline.controller DROP COLUMN returned_at;
+ALTER TABLE tapline.alert DROP COLUMN severity;
+-- An undo by restore must still know how far devices may have pruned.
+-- tapline: allow slow_work_under_lock: the table has one row per journal and epoch
+-- tapline: allow whole_table_write: the table has one row per journal and epoch
+UPDATE tapline.cursor SET prunable_through = was_prunable_through WHERE was_prunable_through > prunable_through;
+ALTER TABLE tapline.cursor DROP COLUMN was_prunable_through;
+ALTER TABLE tapline.backup DROP COLUMN fault, DROP COLUMN directory, DROP COLUMN host;
+ALTER TABLE tapline.central DROP COLUMN accepted_problems, DROP COLUMN report_s;
+DROP TABLE tapline.check_result;
