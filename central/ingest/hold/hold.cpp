@@ -98,9 +98,9 @@ constexpr std::string_view end_sessions_sql =
 constexpr std::string_view take_lock_sql = "SELECT pg_try_advisory_lock(8386107590299353089)";
 constexpr std::string_view drop_lock_sql = "SELECT pg_advisory_unlock(8386107590299353089)";
 // The busiest hour among the last pours of each journal, by the index that leads to them. A hello
-// without free_bytes leaves 0.
+// without free_bytes leaves NULL.
 constexpr std::string_view keepers_sql = R"sql(
-SELECT j.controller, j.journal_id, coalesce(j.depth, 0), nullif(j.free_bytes, 0),
+SELECT j.controller, j.journal_id, coalesce(j.depth, 0), j.free_bytes,
     coalesce(floor(extract(epoch FROM clock_timestamp() - j.reported_at)), 2147483647)::bigint,
     coalesce(j.reported_at > (SELECT max(h.opened_at) FROM tapline.hold h WHERE h.closed_at IS NULL),
              false),

@@ -113,12 +113,12 @@ class Hold(unittest.TestCase):
             code, out, _ = self.verb("open", "--reason", "x", "--for", "24h")
             self.assertEqual((code, len(out["error"]["journals"])), (3, 2))
             self.assertEqual(out["error"]["message"].count(name), 1, "once in the text")
-            for sql in ("UPDATE tapline.journal SET free_bytes = NULL RETURNING 1",
-                        "UPDATE tapline.journal SET free_bytes = 0 RETURNING 1"):
-                self.count(sql)
-                code, out, err = self.verb("open", "--reason", "unknown stops nobody", "--for", "24h")
-                self.assertEqual((code, [each["buffer_s"] for each in out["journals"]]), (0, [None, None]), err)
-                self.verb("close")
+            self.count("UPDATE tapline.journal SET free_bytes = 0 RETURNING 1")
+            self.assertEqual(self.verb("open", "--reason", "a full card", "--for", "1h")[0], 3)
+            self.count("UPDATE tapline.journal SET free_bytes = NULL RETURNING 1")
+            code, out, err = self.verb("open", "--reason", "unknown stops nobody", "--for", "24h")
+            self.assertEqual((code, [each["buffer_s"] for each in out["journals"]]), (0, [None, None]), err)
+            self.verb("close")
             self.count("UPDATE tapline.journal SET free_bytes = 70000000 RETURNING 1")
             for status in ("revoked", "retired"):
                 self.count(f"UPDATE tapline.controller SET status = '{status}' RETURNING 1")
