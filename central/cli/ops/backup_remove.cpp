@@ -7,6 +7,7 @@
 #include "central/cli/ops/change_common.hpp"
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/ops/backup/take.hpp"
 #include "common/strings.hpp"
 #include "common/system/clock.hpp"
 
@@ -74,17 +75,35 @@ void refuse_if_change_is_open(const Context& context, const backup::Manifest& ma
     }
 }
 
+/// Returns nullopt for a damaged backup, which nothing can need.
+std::optional<backup::Manifest> read_if_intact(const backup::Store& store, const std::string& id) {
+    try {
+        backup::Manifest manifest = store.read(id);
+        const bool is_intact =
+            store.has_dump(manifest) && backup::file_digest(store.dump(id)) == manifest.sha256;
+        return is_intact ? std::optional(manifest) : std::nullopt;
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::data) {
+            throw;
+        }
+        return std::nullopt;
+    }
+}
+
 void remove_named(const Context& context, const RemoveOptions& options) {
     const backup::Store store = options.common.store(context);
     const auto needed = backup::needed_backups(
         list_for_removal(store), retention_of(context, options.common), now_in_seconds()
     );
     for (const std::string& id : options.ids) {
-        const backup::Manifest manifest = store.read(id);
-        refuse_if_change_is_open(context, manifest);
+        const auto manifest = read_if_intact(store, id);
+        if (!manifest) {
+            continue;
+        }
+        refuse_if_change_is_open(context, *manifest);
         if (needed.contains(id) &&
             !(options.lose_rollback && needed.at(id) == backup::KeepReason::rollback)) {
-            refuse_removal(manifest, needed.at(id));
+            refuse_removal(*manifest, needed.at(id));
         }
     }
     if (!options.allows(context, [&] { return "would delete " + joined(options.ids) + "\n"; })) {
