@@ -16,7 +16,7 @@ tapline_library(tapline_central_cli SMALL
         support/context.cpp support/credentials.cpp support/fleet_text.cpp support/interrupt.cpp
         support/journal_check.cpp support/operator_name.cpp support/production_hints.cpp support/revision_options.cpp
         support/typed_word.cpp web/page_options.cpp web/page_verbs.cpp ops/sql_settings.cpp support/settings_advice.cpp
-        ops/uninstall.cpp
+        ops/uninstall.cpp support/doctor_scope.cpp
         schema/revision_column.cpp
         ops/deploy.cpp ops/deploy_context.cpp ops/deploy_journals.cpp ops/deploy_undo.cpp
     LINK tapline_rebuild tapline_central_doctor tapline_central_service tapline_change tapline_import tapline_draft tapline_reconcile tapline_setup

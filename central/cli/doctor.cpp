@@ -5,10 +5,10 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/support/credentials.hpp"
+#include "central/cli/support/doctor_scope.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/fleet/devices/centrals.hpp"
-#include "central/ops/backup/recovery_key.hpp"
-#include "central/ops/doctor/doctor.hpp"
+#include "central/ops/doctor/nightly.hpp"
 #include "central/service/start_checks.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
@@ -50,7 +50,7 @@ central_doctor::Report check_central_settings(Context& context) {
 
 void print_doctor_report(const Context& context, const central_doctor::Report& report) {
     std::string text = checks::report_text(report.checks(), true);
-    text += "`tapline-central status` lists the problems of devices and pours.\n";
+    text += "`tapline-central status` also checks kegs, takings and changes.\n";
     print(
         context,
         {{"checks", checks::checks_json(report.checks())},
@@ -59,18 +59,17 @@ void print_doctor_report(const Context& context, const central_doctor::Report& r
     );
 }
 
-void run_doctor(Context& context, const std::string& tls_directory) {
+void run_doctor(Context& context, const std::string& tls_directory, bool is_full) {
     central_doctor::Report report = check_central_settings(context);
-    const Settings& settings = context.settings();
-    central_doctor::Scope scope;
-    scope.database = [&] { return context.database(); };
+    central_doctor::Scope scope = doctor_scope(context);
     scope.tls = [&] { return doctor_tls(context, tls_directory); };
     scope.check_revisions = servable_revisions;
-    scope.backup_directory = settings.backup.directory;
-    scope.changes_directory = settings.change.directory;
-    scope.public_key_file = context.beside_config(backup::public_key_name);
-    scope.has_copy_command = !settings.backup.copy_command.empty();
-    scope.backup_age_h = settings.change.backup_age_h;
+    scope.has_run_nightly = is_full;
+    if (is_full) {
+        report.attempt("nightly", [&] {
+            central_doctor::run_nightly_checks(scope, context.connect_options(), report);
+        });
+    }
     central_doctor::examine(scope, report);
     print_doctor_report(context, report);
     context.exit_code = checks::exit_code_of(report.checks());
@@ -89,6 +88,10 @@ void add_doctor_command(Command& app, Context& context) {
     const auto tls = std::make_shared<std::string>();
     command->add_option("--tls", *tls, "the directory given to `serve --tls`, if any")
         ->type_name("DIR");
+    const auto is_full = std::make_shared<bool>(false);
+    command->add_flag(
+        "--full", *is_full, "also run the nightly checks now, and store their results"
+    );
 
     const auto name = std::make_shared<std::string>();
     Command* forget =
@@ -98,14 +101,14 @@ void add_doctor_command(Command& app, Context& context) {
 
     command->footer(
         "Checks database, replication, rules, certificates, backups, disks and clock.\n"
-        "It changes nothing, and also works while the database is down.\n"
+        "Without --full it writes nothing. It also works while the database is down.\n"
         "Example:\n"
         "  sudo tapline-central doctor\n  tapline-central doctor forget old-server:8443\n"
         "Exit codes: 0 healthy, 1 a warning, 2 usage, 5 something has failed."
     );
-    command->callback([&context, command, tls] {
+    command->callback([&context, command, tls, is_full] {
         if (!command->got_subcommand()) {
-            run_doctor(context, *tls);
+            run_doctor(context, *tls, *is_full);
         }
     });
 }

@@ -3,6 +3,7 @@
 
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/credentials.hpp"
+#include "central/cli/support/doctor_scope.hpp"
 #include "central/cli/web/page_options.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/service/service.hpp"
@@ -99,7 +100,7 @@ void run_serve(const Context& context, const ServeFlags& flags) {
     }
     options.page = page_options(context, flags.page);
     options.alerts = settings.alerts;
-    options.alerts.backup_age_h = settings.change.backup_age_h;
+    options.checks = doctor_scope(context);
     options.alerts.state_directory = context.environment("STATE_DIRECTORY").value_or("");
     options.watched_directories = {settings.backup.directory, settings.change.directory};
     if (flags.embedded.empty()) {

@@ -29,8 +29,8 @@ namespace tapline::cli {
 
 namespace {
 
-/// With the figures above them and a prompt below, these fill a screen of 24 lines.
-constexpr std::size_t max_problem_lines = 15;
+/// With a prompt below, this fills a screen of 24 lines.
+constexpr std::size_t max_status_lines = 22;
 
 struct StatusOptions {
     std::optional<std::string> bar;
@@ -127,11 +127,9 @@ StatusReport read_status(
         keep_only_bar(data, options.bar->empty() ? "" : fleet::get_bar(session, *options.bar).name);
     }
     page::Findings& findings = report.findings;
-    findings = page::evaluate(
-        data,
-        settings.backup_age_h,
-        options.all || context.json ? SIZE_MAX : page::max_alerts_per_kind
-    );
+    data.policy = context.settings().alerts.policy;
+    findings =
+        page::evaluate(data, options.all || context.json ? SIZE_MAX : page::max_alerts_per_kind);
     if (const auto problem = health::no_central_problem(data)) {
         findings.alerts.insert(findings.alerts.begin(), *problem);
         ++findings.severities[ProblemSeverity::critical];
@@ -171,8 +169,10 @@ std::string status_problems_text(const StatusReport& report, std::size_t most) {
 
 std::string status_text(const StatusReport& report, const StatusOptions& options) {
     const page::DashboardData& data = report.data;
-    std::string text = verdict_line(
-        report.count(ProblemSeverity::critical), report.count(ProblemSeverity::warning)
+    std::string text = headline_text(
+        report.count(ProblemSeverity::critical),
+        report.count(ProblemSeverity::warning),
+        report.findings.unchecked
     );
     const auto add = [&](const char* title, const char* part, const std::string& value) {
         text += wrapped(
@@ -208,6 +208,14 @@ std::string status_text(const StatusReport& report, const StatusOptions& options
         "rollout",
         data.rollout ? split_at(rollout_heading(data.rollout->overview), '\n').front() : "none");
     add("Last backup", "safety", time_with_age(data.backup, data.now));
+    if (const auto& unchecked = report.findings.unchecked; !unchecked.empty()) {
+        add("Not checked", "", joined(unchecked) + "; `tapline-central doctor` says why");
+    }
+    if (const auto& accepted = report.findings.accepted; !accepted.empty()) {
+        add("Accepted", "", joined(accepted));
+    }
+    const auto lines = static_cast<std::size_t>(std::ranges::count(text, '\n'));
+    const std::size_t max_problem_lines = max_status_lines - std::min(lines, max_status_lines - 4);
     std::size_t most = options.all ? SIZE_MAX : max_problem_lines;
     std::string problems = status_problems_text(report, most);
     while (!options.all && most > 1 && split_at(problems, '\n').size() > max_problem_lines + 1) {
@@ -242,6 +250,8 @@ nlohmann::ordered_json status_json(const StatusReport& report, int exit_code) {
          data.rollout ? ordered_json(to_string(data.rollout->overview.progress)) : ordered_json()},
         {"last_backup", data.backup.known() ? ordered_json(data.backup.iso_utc()) : ordered_json()},
         {"problems", problems_json(report.findings.alerts)},
+        {"not_checked", report.findings.unchecked},
+        {"accepted", report.findings.accepted},
         {"exit_code", exit_code}};
 }
 
@@ -286,8 +296,7 @@ void add_status_command(Command& app, Context& context) {
         "status",
         "show what is wrong, and what to do about it",
         "Examples:\n  tapline-central status\n  tapline-central status --bar Harbour --watch\n"
-        "It reads only the database. `doctor` also examines this machine, and `reconcile` every "
-        "balance.\n"
+        "It reads only the database, where `serve` and `backup take` store what they check.\n"
         "Exit codes: 0 all is well, 1 a warning, 4 the database is unreachable, 5 a critical "
         "problem."
     );

@@ -14,6 +14,7 @@
 #include "central/ingest/gateway/pg_backend.hpp"
 #include "central/ingest/settle/settler.hpp"
 #include "central/ops/alerts/monitor.hpp"
+#include "central/ops/doctor/background.hpp"
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "central/service/gateway_run.hpp"
@@ -115,6 +116,14 @@ settle::SettleOptions settle_options_for(const ServeOptions& options, const std:
     return settling;
 }
 
+central_doctor::BackgroundChecks background_checks(
+    const ServeOptions& options, const std::string& url, const std::string& name
+) {
+    central_doctor::Scope scope = options.checks;
+    scope.database = [url] { return pg::parse_database_url(url, "DATABASE_URL"); };
+    return {scope, name, std::chrono::seconds(3 * options.alerts.check_s)};
+}
+
 }  // namespace
 
 bool is_loopback(const ListenAddress& address) {
@@ -198,10 +207,14 @@ void serve(const ServeOptions& options) {
             };
             gateway::PgBackend backend(settler, std::move(backend_options));
             const std::string name = health::central_name(options.listen.host, options.listen.port);
-            health::Reporter reporter(url, name, options.watched_directories);
+            health::Reporter reporter(
+                url, name, options.watched_directories, options.alerts.ignore
+            );
             GatewayRun gateway(options, material, GatewayParts{settler, backend, reporter, url});
             reporter.report_if_due();
             const PeriodicTask reports(health::Reporter::period, [&] { reporter.report_if_due(); });
+            auto checks = background_checks(options, url, name);
+            const PeriodicTask own_checks(checks.tick, [&checks] { checks.run_if_due(); });
             const PeriodicTask alert_checks(std::chrono::seconds(options.alerts.check_s), [&] {
                 monitor.check(gateway.certificate_end_s());
             });

@@ -12,6 +12,7 @@
 #include "central/ingest/gateway/routes.hpp"
 #include "central/ingest/trust/files.hpp"
 #include "central/ops/alerts/settings.hpp"
+#include "central/ops/doctor/doctor.hpp"
 #include "central/web/service.hpp"
 
 namespace tapline::cli {
@@ -54,6 +55,7 @@ struct ServeOptions {
     std::optional<ListenAddress> metrics;  ///< of the loopback
     std::optional<page::Options> page;
     alerts::Settings alerts;
+    central_doctor::Scope checks;  ///< its database is replaced by the one that is served
     std::vector<std::string> watched_directories;  ///< for their free space
 };
 

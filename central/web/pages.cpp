@@ -111,7 +111,8 @@ const Snapshot& Pages::snapshot(pg::Session& session) {
     pg::Session* second = dashboard.devices.size() >= large_fleet ? second_() : nullptr;
     dashboard = read_dashboard(session, second, options_.change.directory, idle_taps_);
     dashboard.server_certificate_ends = options_.fleet_certificate_ends;
-    snapshot_.findings = evaluate(dashboard, options_.change.backup_age_h);
+    dashboard.policy = options_.policy;
+    snapshot_.findings = evaluate(dashboard);
     if (const std::chrono::milliseconds least(options_.settings.cache_s * 1'000);
         least.count() > 0) {
         const MonoTime now = system_clock().now_mono();

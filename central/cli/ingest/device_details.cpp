@@ -31,12 +31,12 @@ std::string device_facts_text(const page::DeviceDetails& details, health::When n
             details.quarantined
         ));
     add("Agent", details.agent_version);
-    if (device.free_bytes > 0) {
+    if (device.free_bytes) {
         const auto lasts = details.keeps.find(device.name);
         add("Free space",
             fmt::format(
                 "{} MiB{}",
-                device.free_bytes >> 20,
+                *device.free_bytes >> 20,
                 lasts == details.keeps.end()
                     ? ""
                     : ", enough for " + span_text(lasts->second) + " without central"

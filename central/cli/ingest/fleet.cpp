@@ -19,6 +19,7 @@
 #include "central/ingest/fleet/silence.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ingest/rollout/overview.hpp"
+#include "central/ops/health/assessment.hpp"
 #include "central/ops/health/read.hpp"
 #include "central/ops/health/server_problems.hpp"
 #include "central/schema/preflight/blockers.hpp"
@@ -85,7 +86,7 @@ Json line_json(const fleet::FleetLine& one, std::optional<std::int64_t> buffer_s
         {"oldest_unacked", known(one.oldest_unacked)},
         {"depth", known(one.depth)},
         {"waiting", known(one.waiting)},
-        {"free_bytes", one.free_bytes > 0 ? Json(one.free_bytes) : Json(nullptr)},
+        {"free_bytes", one.free_bytes >= 0 ? Json(one.free_bytes) : Json(nullptr)},
         {"buffer_s", buffer_s}};
 }
 
@@ -105,6 +106,7 @@ struct FleetListing {
     fleet::Silence silence;
     std::vector<fleet::WrongClock> clocks;
     std::map<std::string, std::string> bar_of_device{};
+    std::set<std::string> switched_off{};  ///< until their bar opens
 };
 
 FleetListing read_listing(pg::Session& session, const std::optional<std::string>& only_bar) {
@@ -116,7 +118,13 @@ FleetListing read_listing(pg::Session& session, const std::optional<std::string>
         fleet::find_wrong_clocks(session)};
     for (const health::Device& device : all.state.devices) {
         all.bar_of_device[device.name] = device.bar;
+        if (device.is_in_service() && device.is_off_until_opening(all.state.now)) {
+            all.switched_off.insert(device.name);
+        }
     }
+    std::erase_if(all.silence.controllers, [&all](const fleet::SilentController& one) {
+        return all.switched_off.contains(one.name);
+    });
     if (only_bar) {
         const std::string name = only_bar->empty() ? "" : fleet::get_bar(session, *only_bar).name;
         const auto keep = [&](auto& list, auto device) {
@@ -164,7 +172,9 @@ std::string devices_table(FleetListing& listing) {
         text += table.row(
             one.controller,
             or_dash(listing.bar_of_device[one.controller]),
-            silent.contains(one.controller) ? "silent" : one.status,
+            silent.contains(one.controller)                 ? "silent"
+            : listing.switched_off.contains(one.controller) ? "off"
+                                                            : one.status,
             or_dash(own == revisions.end() ? one.revision : own->second),
             one.journal_id.empty() ? "-" : std::to_string(one.waiting),
             one.last_seen ? age_of(*one.last_seen, listing.state.now) : "never",
@@ -280,6 +290,16 @@ void print_controllers(const Context& context) {
     print(context, {{"controllers", controllers}}, text.empty() ? "no controllers\n" : text);
 }
 
+std::string devices_headline(const std::vector<health::Problem>& problems) {
+    const auto critical =
+        std::ranges::count(problems, ProblemSeverity::critical, health::severity_of);
+    const auto warnings =
+        std::ranges::count(problems, ProblemSeverity::warning, health::severity_of);
+    return critical + warnings > 0
+               ? verdict_line(critical, warnings)
+               : "No problem was found here; `tapline-central status` checks more.\n";
+}
+
 void list_fleet(const Context& context, const std::optional<std::string>& only_bar) {
     pg::Session session(context.connect_options());
     session.run("SET jit = off");
@@ -294,8 +314,10 @@ void list_fleet(const Context& context, const std::optional<std::string>& only_b
             line_json(one, buffer == buffers.end() ? std::nullopt : std::optional(buffer->second))
         );
     }
-    const health::State& state = listing.state;
-    auto problems = health::find_problems(state, context.settings().change.backup_age_h);
+    health::State& state = listing.state;
+    state.policy = context.settings().alerts.policy;
+    auto problems = health::find_problems(state);
+    health::remove_accepted(health::accepted_names(state), problems);
     if (const auto problem = health::no_central_problem(state)) {
         problems.insert(problems.begin(), *problem);
     }
@@ -307,7 +329,7 @@ void list_fleet(const Context& context, const std::optional<std::string>& only_b
         {"wrong_clocks", listing.clocks},
         {"problems", problems_json(problems)},
         {"upgrades_readable", listing.silence.history_readable}};
-    std::string text = verdict_of(problems) + devices_table(listing);
+    std::string text = devices_headline(problems) + devices_table(listing);
     if (!terms.minimum.empty()) {
         text += fmt::format(
             "Since {}, journals must be at {} or later.\n", terms.contract, terms.minimum

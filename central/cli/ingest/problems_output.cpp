@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/web/data/alerts.hpp"
+#include "common/counted.hpp"
 #include "common/system/terminal.hpp"
 
 namespace tapline::cli {
@@ -52,7 +53,7 @@ std::string problems_text(std::vector<health::Problem> problems, health::When no
         if (const auto group = by_remedy.extract(health::remedy_of(problem))) {
             // The command gets a line of its own, so that it can be pasted.
             std::string advice = group.key();
-            std::string command = problem_command(health::code_of(problem), problem.key);
+            std::string command = health::command_of(problem);
             command.resize(advice.ends_with(command) ? command.size() : 0);
             advice.resize(advice.size() - command.size());
             text += group.mapped() + (advice.empty() ? "" : wrapped(advice, "    "));
@@ -67,10 +68,15 @@ std::string time_with_age(health::When time, health::When now) {
                         : "never";
 }
 
-std::string verdict_of(const std::vector<health::Problem>& problems) {
-    return verdict_line(
-        std::ranges::count(problems, ProblemSeverity::critical, health::severity_of),
-        std::ranges::count(problems, ProblemSeverity::warning, health::severity_of)
+std::string headline_text(
+    std::int64_t critical, std::int64_t warnings, const std::vector<std::string>& unchecked
+) {
+    if (critical + warnings > 0 || unchecked.empty()) {
+        return verdict_line(critical, warnings);
+    }
+    return fmt::format(
+        "No problem was found, but {} no result.\n",
+        counted(unchecked.size(), "check has", "checks have")
     );
 }
 

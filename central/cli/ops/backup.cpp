@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/ops/backup_offsite.hpp"
+#include "central/cli/support/doctor_scope.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/fleet/backups.hpp"
 #include "central/schema/revision/ledger.hpp"
@@ -45,6 +46,7 @@ void mark_verified(const Context& context, const std::string& id, bool is_copied
     print(
         context, {{"backup", id}, {"moved", moved}}, fmt::format("{} is verified; {}\n", id, effect)
     );
+    check_after_backup(context, context.settings().backup.directory);
 }
 
 }  // namespace

@@ -9,6 +9,8 @@
 #include "central/cli/ops/backup_remove.hpp"
 #include "central/cli/ops/backup_sources.hpp"
 #include "central/cli/ops/backup_work.hpp"
+#include "central/cli/support/doctor_scope.hpp"
+#include "central/cli/support/interrupt.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/url.hpp"
@@ -126,6 +128,21 @@ void take(Context& context, const BackupFileOptions& options) {
     );
 }
 
+/// This is the nightly job.
+void take_and_check(Context& context, const BackupFileOptions& options) {
+    try {
+        take(context, options);
+    } catch (const std::exception& error) {
+        if (!stop_requested()) {
+            record_backup_failure(context, error.what());
+        }
+        throw;
+    }
+    if (!options.no_verify) {
+        check_after_backup(context, options.common.store(context).directory());
+    }
+}
+
 void verify(Context& context, const BackupFileOptions& options) {
     const Store store = options.common.store(context);
     Manifest made = store.read(options.id);
@@ -142,6 +159,9 @@ void verify(Context& context, const BackupFileOptions& options) {
     json.update(copies);
     std::cerr << (context.json ? "" : missing_text(missing));
     print(context, json, manifest_line(made));
+    if (store.list().front().id == made.id) {
+        check_after_backup(context, store.directory());
+    }
 }
 
 /// Under a name of its own: nothing here writes into a database that is there.
@@ -258,10 +278,11 @@ void add_backup_file_verbs(Command& family, Context& context) {
     verb->footer(
         "The bar stays open. Devices may prune pours that are in a verified backup.\n"
         "With backup.copy_command, the backup must also have been copied off this machine.\n"
+        "Afterwards it checks the newest dumps, the schema and the books, for `status`.\n"
         "Example:\n"
         "  tapline-central backup take --backups /srv/backups --keep-days 14"
     );
-    verb->callback([&context, options] { take(context, *options); });
+    verb->callback([&context, options] { take_and_check(context, *options); });
 
     verb = add_verb(
         family, context, "verify", "restore a backup into a scratch database and compare it"

@@ -241,6 +241,10 @@ Settings read_settings(const std::string& path, bool required) {
     settings.change = read_change(file);
     settings.page = read_page(file);
     settings.alerts = alerts::read_settings(file, settings.change.receivers);
+    settings.alerts.policy = {
+        settings.change.backup_age_h,
+        settings.alerts.ignore,
+        !settings.backup.copy_command.empty()};
     file.finish();
     if (price != "beverage" && price != "journal") {
         bad_word(path, "settle.price", "beverage, journal");

@@ -86,6 +86,7 @@ std::optional<page::Options> page_options(const Context& context, const std::str
     page::Options options;
     options.settings = all.page;
     options.change = all.change;
+    options.policy = all.alerts.policy;
     options.price_from_journal = all.price_from_journal;
     options.guess_uncertain = all.guess_uncertain;
     options.host = address->host;

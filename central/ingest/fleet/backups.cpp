@@ -36,6 +36,17 @@ constexpr std::string_view move_backup_sql =
     "UPDATE tapline.cursor AS c SET prunable_through = least(c.cursor, b.cursor) "
     "FROM tapline.backup_cursor b WHERE b.backup_id = $1 AND b.journal_id = c.journal_id "
     "AND b.epoch = c.epoch AND c.prunable_through < least(c.cursor, b.cursor)";
+// The rows are locked in the order in which settling locks them.
+constexpr std::string_view withdraw_pruning_sql = R"sql(
+WITH held AS (
+    SELECT k.journal_id, k.epoch, max(k.cursor) AS cursor FROM tapline.backup_cursor k JOIN tapline.backup b USING (backup_id)
+    WHERE b.verified_at IS NOT NULL AND (b.fault IS NULL OR b.copied_at IS NOT NULL) GROUP BY 1, 2),
+too_far AS (
+    SELECT c.journal_id, c.epoch, coalesce(h.cursor, 0) AS cursor FROM tapline.cursor c LEFT JOIN held h USING (journal_id, epoch)
+    WHERE c.prunable_through > coalesce(h.cursor, 0) ORDER BY c.journal_id, c.epoch FOR UPDATE OF c)
+UPDATE tapline.cursor c SET prunable_through = t.cursor, was_prunable_through = greatest(c.was_prunable_through, c.prunable_through)
+FROM too_far t WHERE (c.journal_id, c.epoch) = (t.journal_id, t.epoch)
+)sql";
 constexpr std::string_view list_backups_sql = R"sql(
 SELECT b.backup_id, to_char(b.begun_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
     b.begun_by, b.note,
@@ -121,6 +132,10 @@ std::optional<std::int64_t> mark_backup_copied(pg::Session& session, const std::
     const std::int64_t moved = allow_pruning(session, id);
     transaction.commit();
     return moved;
+}
+
+void withdraw_pruning(pg::Session& session) {
+    session.query(withdraw_pruning_sql);
 }
 
 bool is_copy_required(pg::Session& session) {

@@ -39,6 +39,10 @@ struct BegunBackup {
     pg::Session& session, const std::string& id
 );
 
+/// Lowers prunable_through to what the remaining backups hold. It needs t0023_checks, and an open
+/// transaction.
+void withdraw_pruning(pg::Session& session);
+
 /// The requirement is kept in the database, so that it binds every central.
 [[nodiscard]] bool is_copy_required(pg::Session& session);
 void set_copy_required(pg::Session& session, bool required);

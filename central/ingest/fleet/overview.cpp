@@ -16,7 +16,7 @@ SELECT c.name, c.status, coalesce(c.agent_version, ''),
     CASE WHEN j.reported_at IS NOT NULL
          THEN to_char(j.reported_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"') END,
     coalesce(j.journal_id::text, ''), coalesce(j.revision, ''),
-    coalesce(j.oldest_unacked_revision, ''), coalesce(j.depth, 0), coalesce(j.free_bytes, 0),
+    coalesce(j.oldest_unacked_revision, ''), coalesce(j.depth, 0), coalesce(j.free_bytes, -1),
     @waiting(j)
 FROM tapline.controller c LEFT JOIN tapline.journal j ON j.controller = c.name
 ORDER BY c.name, j.journal_id

@@ -1,7 +1,10 @@
 #include "central/ops/alerts/decide.hpp"
 
 #include <algorithm>
+#include <array>
+#include <set>
 
+#include "central/ops/health/kinds.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::alerts {
@@ -20,15 +23,18 @@ constexpr std::int64_t delays_to_resolve = 2;
 constexpr std::int64_t delays_to_resolve_partly = 6;
 constexpr std::int64_t delays_to_resolve_recurring = 30;
 
+constexpr std::array<std::string_view, 2> setup_codes{"no_copy_command", "no_recovery_key"};
+
 /// Some problems are normal for a while, during setup, enrolment, a change or a rotation.
 std::int64_t normal_for_s(const health::Problem& problem) {
     const std::string& kind = problem.kind;
     if (kind == "old_root" || kind == "old_issuer" || kind == "old_address" ||
-        (kind == "backup" && !problem.since.known())) {
+        (kind == "backup" && !problem.since.known()) ||
+        has_item(setup_codes, health::code_of(problem))) {
         return health::day_s;
     }
-    const bool passes = kind == "hold" || kind == "unheard" || kind == "unread" ||
-                        kind == "tls_differs" || kind == "webhook";
+    const bool passes =
+        kind == "hold" || kind == "unread" || kind == "tls_differs" || kind == "webhook";
     return passes ? health::hour_s / 2 : 0;
 }
 
@@ -42,13 +48,18 @@ class Round {
           situation_(situation),
           settings_(settings),
           now_s_(situation.state.now.utc_s) {
-        all_closed_ = !situation.closed_bars.empty();
+        bool has_open_bar = false;
         for (const health::Device& device : situation.state.devices) {
-            if (device.is_in_service()) {
-                devices_[device.name] = &device;
-                all_closed_ = all_closed_ && situation.closed_bars.contains(device.bar);
+            if (!device.is_in_service()) {
+                continue;
+            }
+            devices_[device.name] = &device;
+            has_open_bar = has_open_bar || !device.closed_since.known();
+            if (device.closed_since.known()) {
+                closed_bars_.insert(device.bar);
             }
         }
+        all_closed_ = !closed_bars_.empty() && !has_open_bar;
         for (const health::Problem& problem : situation.problems) {
             present_[{problem.kind, problem.key}] = &problem;
             if (problem.kind == "silent" || problem.kind == "fork" || problem.kind == "pending") {
@@ -70,6 +81,7 @@ class Round {
                 alert.phase = Phase::pending;
                 alert.began_s = now_s_;
                 alert.recurring = !is_new;
+                alert.severity.reset();
             }
             alert.bar = problem->bar;
             alert.device = problem->device;
@@ -105,8 +117,9 @@ class Round {
         BarsByCode waiting;
         BarsByCode due;
         for (auto& [key, alert] : alerts_) {
-            if (alert.phase != Phase::pending || !present_.contains(key) || is_quiet(alert) ||
-                awaits_device(alert)) {
+            if (!present_.contains(key) || !is_news(alert, *present_.at(key)) ||
+                awaits_device(alert) ||
+                (is_closed(alert) && !health::stops_opening(*present_.at(key)))) {
                 continue;
             }
             candidates.emplace_back(&alert, present_.at(key));
@@ -120,6 +133,7 @@ class Round {
             if (goes_along(*alert, due, waiting)) {
                 alert->phase = Phase::firing;
                 alert->summary = health::summary_of(*problem);
+                alert->severity = health::severity_of(*problem);
                 begun.push_back(*problem);
             }
         }
@@ -132,7 +146,7 @@ class Round {
         for (auto& [key, alert] : alerts_) {
             if (alert.phase == Phase::firing && alert.cleared_s == 0) {
                 lasting[alert.code].insert(alert.bar);
-            } else if (alert.phase == Phase::firing && !is_quiet(alert)) {
+            } else if (alert.phase == Phase::firing && (!is_closed(alert) || stopped_opening(alert))) {
                 candidates.push_back(&alert);
             }
         }
@@ -168,17 +182,27 @@ class Round {
                                             waiting.at(alert.code).size() >= widespread_bars);
     }
 
+    [[nodiscard]] static bool is_news(const Alert& alert, const health::Problem& problem) {
+        return alert.phase == Phase::pending ||
+               (alert.severity && health::severity_of(problem) > *alert.severity);
+    }
+
+    [[nodiscard]] static bool stopped_opening(const Alert& alert) {
+        return alert.severity == ProblemSeverity::critical &&
+               has_item(health::opening_kinds, alert.code);
+    }
+
     /// Whether a problem may last although it isn't listed.
     [[nodiscard]] bool is_hidden(const Alert& alert) const {
         // Of the reasons why a device's pours don't arrive, only the first is listed.
         const bool outranks_silence = alert.code == "pending" || alert.code == "fork";
         return !health::was_checked(situation_.state, alert.code) ||
                (cut_off_.contains(alert.device) && !outranks_silence) ||
-               (alert.code == "stuck" && situation_.state.hold_since.known());
+               (alert.code == "stuck" && is_blocked_);
     }
 
-    [[nodiscard]] bool is_quiet(const Alert& alert) const {
-        return alert.bar.empty() ? all_closed_ : situation_.closed_bars.contains(alert.bar);
+    [[nodiscard]] bool is_closed(const Alert& alert) const {
+        return alert.bar.empty() ? all_closed_ : closed_bars_.contains(alert.bar);
     }
 
     /// Whether the problem may be a mere effect of central's downtime or of the device's silence.
@@ -212,7 +236,9 @@ class Round {
     const Situation& situation_;
     const Settings& settings_;
     std::int64_t now_s_;
+    bool is_blocked_ = health::is_settling_blocked(situation_.state);
     bool all_closed_ = false;
+    std::set<std::string> closed_bars_;
     std::map<std::string, const health::Device*> devices_;
     std::map<Alerts::key_type, const health::Problem*> present_;
     std::set<std::string> cut_off_;  ///< devices whose other problems central can't see now

@@ -4,7 +4,7 @@
 
 #include <cstdint>
 #include <map>
-#include <set>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -27,6 +27,8 @@ struct Alert {
     std::int64_t began_s = 0;    ///< its delay counts from here
     std::int64_t cleared_s = 0;  ///< 0 while the problem lasts
     bool recurring = false;
+    /// The highest that was announced. It is absent before t0023_checks.
+    std::optional<ProblemSeverity> severity{};
 
     bool operator==(const Alert&) const = default;
 };
@@ -37,7 +39,6 @@ using Alerts = std::map<std::pair<std::string, std::string>, Alert>;
 struct Situation {
     health::State state;
     std::vector<health::Problem> problems;
-    std::set<std::string> closed_bars;
     std::int64_t resumed_s = 0;  ///< the end of central's last downtime; 0 if none is known
 };
 

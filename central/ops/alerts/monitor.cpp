@@ -47,7 +47,8 @@ void Monitor::look(std::optional<std::int64_t> server_certificate_end_s) {
     Situation situation;
     situation.state = health::read_state(session, idle_taps_);
     situation.state.server_certificate_ends.utc_s = server_certificate_end_s.value_or(0);
-    situation.problems = health::find_problems(situation.state, settings_.backup_age_h);
+    situation.state.policy = settings_.policy;
+    situation.problems = health::find_problems(situation.state);
     if (const std::int64_t expired = record(session, std::move(situation), settings_)) {
         spdlog::error("dropped {} that found no receiver for a day", counted(expired, "alert"));
     }

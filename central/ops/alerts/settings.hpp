@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "central/ops/health/policy.hpp"
 #include "central/ops/webhook/receiver.hpp"
 
 namespace tapline::alerts {
@@ -13,10 +14,9 @@ struct Settings {
     std::vector<webhook::Receiver> receivers;  ///< empty: alerts are off
     std::vector<std::string> ignore;           ///< kinds or codes of problems
     std::int64_t check_s = 10;
-    std::int64_t delay_s = 60;  ///< how long a problem lasts before it is announced
-    // `serve` sets these two, from [change] and from systemd.
-    std::int64_t backup_age_h = 24;
-    std::string state_directory;
+    std::int64_t delay_s = 60;    ///< how long a problem lasts before it is announced
+    health::Policy policy;        ///< `ignore`, with the settings of other tables
+    std::string state_directory;  ///< from systemd
 };
 
 /// The fallback applies if the table names no webhook. Throws Error{usage, "config"}.

@@ -26,16 +26,11 @@ WHERE c.checked_at <= excluded.checked_at OR c.checked_at > clock_timestamp()
 RETURNING coalesce(extract(epoch FROM resumed_at)::bigint, 0)
 )sql";
 
-// Devices that are switched on at opening time need a few minutes.
-constexpr std::string_view closed_bars_sql = R"sql(
-SELECT name FROM tapline.bar
-WHERE NOT (tapline.bar_is_open(name, now()) AND tapline.bar_is_open(name, now() - interval '5 minutes'))
-)sql";
-
+// The column severity is read through JSON, because it doesn't exist before t0023_checks.
 constexpr std::string_view select_alerts_sql = R"sql(
 SELECT code, subject, bar, device, summary, state, extract(epoch FROM began_at)::bigint,
-    coalesce(extract(epoch FROM cleared_at)::bigint, 0), recurring
-FROM tapline.alert
+    coalesce(extract(epoch FROM cleared_at)::bigint, 0), recurring, to_jsonb(a) ->> 'severity'
+FROM tapline.alert a
 )sql";
 
 constexpr pg::Statement upsert_alert{"alert_upsert", R"sql(
@@ -45,6 +40,10 @@ ON CONFLICT (code, subject) DO UPDATE SET bar = excluded.bar, device = excluded.
     summary = excluded.summary, state = excluded.state, began_at = excluded.began_at,
     cleared_at = excluded.cleared_at, recurring = excluded.recurring
 )sql"};
+
+constexpr pg::Statement update_severity{
+    "alert_severity",
+    "UPDATE tapline.alert SET severity = nullif($3, '') WHERE code = $1 AND subject = $2"};
 
 constexpr pg::Statement delete_alert{
     "alert_delete", "DELETE FROM tapline.alert WHERE code = $1 AND subject = $2"};
@@ -85,6 +84,7 @@ RETURNING message_id, message, attempts, extract(epoch FROM now() - queued_at)::
 constexpr std::string_view unconverted_text_sql = "SET LOCAL client_encoding = 'SQL_ASCII'";
 
 void write_changes(pg::Session& session, const Alerts& before, const Alerts& after) {
+    const bool has_severity = before != after && level::has(session, level::Feature::stored_checks);
     for (const auto& [key, alert] : before) {
         if (!after.contains(key)) {
             session.exec(delete_alert, alert.code, alert.subject);
@@ -106,6 +106,14 @@ void write_changes(pg::Session& session, const Alerts& before, const Alerts& aft
             alert.cleared_s,
             alert.recurring
         );
+        if (has_severity) {
+            session.exec(
+                update_severity,
+                alert.code,
+                alert.subject,
+                alert.severity ? severity_name(*alert.severity) : ""
+            );
+        }
     }
 }
 
@@ -132,6 +140,7 @@ Alerts read_alerts(pg::Session& session) {
     for (const pg::Row row : session.run(select_alerts_sql)) {
         Alert alert;
         std::string_view phase;
+        std::string_view severity;
         pg::decode_into(
             row,
             alert.code,
@@ -142,8 +151,10 @@ Alerts read_alerts(pg::Session& session) {
             phase,
             alert.began_s,
             alert.cleared_s,
-            alert.recurring
+            alert.recurring,
+            severity
         );
+        alert.severity = parse_severity(severity);
         alert.phase =
             static_cast<Phase>(std::ranges::find(phase_names, phase) - phase_names.begin());
         alerts[{alert.code, alert.subject}] = alert;
@@ -159,9 +170,6 @@ std::int64_t record(pg::Session& session, Situation situation, const Settings& s
         return 0;
     }
     situation.resumed_s = check[0].integer(0);
-    for (const pg::Row row : session.run(closed_bars_sql)) {
-        situation.closed_bars.emplace(row.text(0));
-    }
     session.run(unconverted_text_sql);
     const Alerts before = read_alerts(session);
     Alerts after = before;

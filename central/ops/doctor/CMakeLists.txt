@@ -1,3 +1,4 @@
 tapline_library(tapline_central_doctor SMALL
     SOURCES database_checks.cpp doctor.cpp machine_checks.cpp record_checks.cpp report.cpp
-    LINK tapline_backup tapline_change_plan tapline_health)
+        background.cpp backup_audit.cpp nightly.cpp
+    LINK tapline_backup tapline_change_plan tapline_health tapline_migration tapline_reconcile)

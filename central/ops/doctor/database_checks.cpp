@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <array>
 #include <set>
 
@@ -6,7 +7,10 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/settling_rules/indexes.hpp"
 #include "central/ops/doctor/checks.hpp"
+#include "central/ops/health/assessment.hpp"
+#include "central/ops/health/check_results.hpp"
 #include "central/ops/health/kinds.hpp"
+#include "central/ops/health/machine.hpp"
 #include "central/ops/health/read.hpp"
 #include "central/ops/health/reporter.hpp"
 #include "central/ops/health/server_problems.hpp"
@@ -46,28 +50,32 @@ constexpr std::array state_check_ids{
     "centrals",
     "alerts",
     "backup",
-    "backup_copy"};
+    "backup_copy",
+    "drift",
+    "balances",
+    "fleet"};
 
-/// Each check shows the problems of one part of the state, so a new kind needs no code here.
+/// Each check takes its problems from the list that `status` shows, and `fleet` takes the rest.
 class StateChecks {
   public:
-    StateChecks(const Scope& scope, const health::State& state, Report& report)
-        : scope_(scope),
-          state_(state),
-          report_(report),
-          problems_(health::find_problems(state, scope.backup_age_h)) {}
+    StateChecks(const health::State& state, Report& report)
+        : state_(state), report_(report), problems_(health::find_problems(state)) {
+        // The doctor measures these itself, at this moment.
+        std::erase_if(problems_, [](const health::Problem& problem) {
+            return problem.kind == "backup_missing" || problem.kind == "backup_damaged";
+        });
+    }
 
     void check_part(const std::string& part, const std::string& if_healthy) {
-        report_.add_problems(part, problems_in(part), if_healthy);
+        report_.add_problems(part, take_part(part), if_healthy);
     }
 
-    void check_hold() {
-        report_.add_problems("hold", problems_in("safety", "hold"), "none is open");
-    }
+    void check_hold() { report_.add_problems("hold", take_part("safety", "hold"), "none is open"); }
 
     void check_replication() {
         const health::Replication& replication = state_.replication;
-        if (replication.standbys.empty() && problems_in("replication").empty()) {
+        const auto problems = take_part("replication");
+        if (replication.standbys.empty() && problems.empty()) {
             const char* why = replication.is_primary ? "there is no standby" : "this is a standby";
             report_.add({"replication", Verdict::skip, why});
             return;
@@ -80,7 +88,7 @@ class StateChecks {
                           : name + " is connected (its lag needs a slot or pg_read_all_stats)"
             );
         }
-        check_part("replication", joined(parts, "; "));
+        report_.add_problems("replication", problems, joined(parts, "; "));
     }
 
     void check_centrals() {
@@ -96,7 +104,7 @@ class StateChecks {
             report_.add(
                 {"centrals",
                  Verdict::unknown,
-                 "this needs the revision t0019_server and its grants",
+                 "this needs the revision t0019_server",
                  "Run `tapline-central upgrade` (`change apply` in production), and repeat "
                  "`grants`."}
             );
@@ -109,58 +117,152 @@ class StateChecks {
         } else if (state_.alerts) {
             report_.add({"alerts", Verdict::skip, "no central sends alerts"});
         } else {
-            report_.add({"alerts", Verdict::unknown, "this needs the revision t0018 and its grants"}
-            );
+            report_.add({"alerts", Verdict::unknown, "this needs the revision t0018_fleet"});
         }
     }
 
     void check_backups() {
+        auto problems = take_part("safety", "backup");
+        std::ranges::copy(take_stored(health::backup_job_check), std::back_inserter(problems));
         report_.add_problems(
-            "backup",
-            problems_in("safety", "backup"),
-            "the newest verified one is from " + state_.backup.iso_utc()
+            "backup", problems, "the newest verified one is from " + state_.backup.iso_utc()
         );
-        const auto problems = problems_in("safety", "backup_copy");
+        problems = take_part("safety");
         const health::OffsiteCopy& copy = state_.offsite;
-        if (!problems.empty() || (copy.required_since.known() && copy.newest.known())) {
+        if (!problems.empty() || copy.newest.known()) {
             report_.add_problems(
                 "backup_copy", problems, "the newest copied backup is from " + copy.newest.iso_utc()
             );
-        } else if (!copy.required_since.known() && !scope_.has_copy_command) {
-            report_.add_finding(
-                "backup_copy", "no_copy_command", "No command copies the backups off the machine."
-            );
-        } else if (copy.is_recorded) {
-            report_.add_finding("backup_copy", "backup_copy", "No backup has been copied yet.");
         } else {
-            report_.add(
-                {"backup_copy",
-                 Verdict::unknown,
-                 "this needs the revision t0019_server and its grants"}
-            );
+            const char* why = copy.is_recorded ? "the first copy isn't due yet"
+                                               : "this needs the revision t0019_server";
+            report_.add({"backup_copy", Verdict::unknown, why});
         }
+    }
+
+    void check_nightly(const std::string& id, bool is_shown) {
+        const auto problems = take_stored(id);
+        const auto results = state_.checks.value_or(std::vector<health::CheckResult>());
+        const auto result =
+            std::ranges::find(results, id, [](const auto& one) { return one.check.id; });
+        if (!is_shown) {
+            return;
+        }
+        if (!problems.empty()) {
+            report_.add_problems(id, problems, "");
+        } else if (result == results.end() || result->expires.utc_s < state_.now.utc_s) {
+            report_.add(
+                {id,
+                 Verdict::unknown,
+                 "no recent `backup take` has checked this",
+                 "Run `tapline-central doctor --full`."}
+            );
+        } else {
+            Check check = result->check;
+            check.measured += ", at " + result->measured.iso_utc();
+            report_.add(check);
+        }
+    }
+
+    void check_fleet() {
+        constexpr std::size_t max_listed = 20;
+        std::erase_if(problems_, [this](const health::Problem& problem) {
+            return health::severity_of(problem) == ProblemSeverity::notice ||
+                   is_measured_here(problem);
+        });
+        health::remove_accepted(health::accepted_names(state_), problems_);
+        std::ranges::stable_sort(problems_, std::greater(), health::severity_of);
+        problems_.resize(std::min(problems_.size(), max_listed));
+        report_.add_problems("fleet", problems_, "no device or pour needs attention");
     }
 
   private:
-    [[nodiscard]] std::vector<health::Problem> problems_in(
-        std::string_view part, std::string_view only_kind = {}
-    ) const {
-        std::vector<health::Problem> found;
-        for (const health::Problem& problem : problems_) {
-            const bool belongs = only_kind.empty() ? health::find_kind(problem.kind)->part == part
-                                                   : problem.kind == only_kind;
-            if (belongs || (problem.kind == "unread" && problem.key == part)) {
-                found.push_back(problem);
-            }
-        }
-        return found;
+    [[nodiscard]] std::vector<health::Problem> take(const auto& belongs) {
+        std::vector<health::Problem> taken;
+        std::ranges::copy_if(problems_, std::back_inserter(taken), belongs);
+        std::erase_if(problems_, belongs);
+        return taken;
     }
 
-    const Scope& scope_;
+    [[nodiscard]] std::vector<health::Problem> take_part(
+        std::string_view part, std::string_view only_kind = {}
+    ) {
+        return take([&](const health::Problem& problem) {
+            const bool belongs = only_kind.empty() ? health::find_kind(problem.kind)->part == part
+                                                   : problem.kind == only_kind;
+            return belongs || (problem.kind == "unread" && problem.key == part);
+        });
+    }
+
+    [[nodiscard]] std::vector<health::Problem> take_stored(std::string_view id) {
+        return take([id](const health::Problem& problem) {
+            return health::find_kind(problem.kind)->part == "checks" && problem.subject == id;
+        });
+    }
+
+    /// Whether only a central on this machine has stored it, whose checks the doctor repeats.
+    [[nodiscard]] bool is_measured_here(const health::Problem& problem) const {
+        return problem.kind == "server_check" &&
+               std::ranges::none_of(*state_.checks, [&problem](const health::CheckResult& result) {
+                   return result.check.code == problem.code &&
+                          !health::is_on_this_host(result.source);
+               });
+    }
+
     const health::State& state_;
     Report& report_;
     std::vector<health::Problem> problems_;
 };
+
+void check_revisions(const Scope& scope, pg::Session& session, Report& report) {
+    try {
+        report.add({"revisions", Verdict::ok, scope.check_revisions(session)});
+    } catch (const Error& error) {
+        report.add_error("revisions", error);
+    }
+}
+
+DatabaseFacts check_state(const Scope& scope, const pg::DatabaseUrl& url, Report& report) {
+    pg::Session session = health::connect_for_checks(url.url, doctor_application);
+    DatabaseFacts facts;
+    health::IdleTapFinder idle_taps;
+    facts.state = health::read_state(session, idle_taps);
+    facts.state.policy = scope.policy;
+    report.ignore(health::accepted_names(facts.state));
+    facts.clock_offset_ms = health::measure_clock_offset_ms(session);
+    facts.data_directory = session.run(data_directory_sql)[0].text(0);
+
+    const health::DatabaseServer& server = facts.state.database;
+    StateChecks checks(facts.state, report);
+    checks.check_part(
+        "database",
+        fmt::format(
+            "PostgreSQL {} is writable; {} of {} connections; WAL archiving is {}",
+            session.server_version() / 10'000,
+            server.connections,
+            server.max_connections,
+            server.archives_wal ? "on" : "off"
+        )
+    );
+    checks.check_part("durability", "fsync, full_page_writes and autovacuum are on");
+    check_locale(session, report);
+    check_revisions(scope, session, report);
+    checks.check_part("rules", "the settling rules fit the schema");
+    check_indexes(session, report);
+    checks.check_hold();
+    checks.check_part("gaps", "no lost period waits for review");
+    checks.check_replication();
+    checks.check_centrals();
+    checks.check_alerts();
+    checks.check_backups();
+    for (const std::string_view id : health::nightly_checks) {
+        checks.check_nightly(std::string(id), !scope.has_run_nightly);
+    }
+    checks.check_fleet();
+    return facts;
+}
+
+}  // namespace
 
 /// Asks each host by itself, because libpq passes over a dead one and a second primary in silence.
 void check_hosts(const pg::DatabaseUrl& url, Report& report) {
@@ -191,14 +293,6 @@ void check_hosts(const pg::DatabaseUrl& url, Report& report) {
     } else if (!roles.empty()) {
         const char* code = primaries.empty() ? "database_read_only" : "two_primaries";
         report.add_finding(id, code, joined(roles, "; "));
-    }
-}
-
-void check_revisions(const Scope& scope, pg::Session& session, Report& report) {
-    try {
-        report.add({"revisions", Verdict::ok, scope.check_revisions(session)});
-    } catch (const Error& error) {
-        report.add_error("revisions", error);
     }
 }
 
@@ -257,46 +351,6 @@ void check_indexes(pg::Session& session, Report& report) {
         );
     }
 }
-
-DatabaseFacts check_state(const Scope& scope, const pg::DatabaseUrl& url, Report& report) {
-    pg::Session session = health::connect_for_checks(url.url, doctor_application);
-    DatabaseFacts facts;
-    facts.state = health::read_server_state(session);
-    facts.clock_offset_ms = health::measure_clock_offset_ms(session);
-    facts.data_directory = session.run(data_directory_sql)[0].text(0);
-    const bool syncs = session.run("SELECT current_setting('fsync')::boolean")[0].boolean(0);
-
-    const health::DatabaseServer& server = facts.state.database;
-    StateChecks checks(scope, facts.state, report);
-    checks.check_part(
-        "database",
-        fmt::format(
-            "PostgreSQL {} is writable; {} of {} connections; WAL archiving is {}",
-            session.server_version() / 10'000,
-            server.connections,
-            server.max_connections,
-            server.archives_wal ? "on" : "off"
-        )
-    );
-    if (syncs) {
-        report.add({"durability", Verdict::ok, "fsync is on"});
-    } else {
-        report.add_finding("durability", "fsync_off", "PostgreSQL runs with fsync off.");
-    }
-    check_locale(session, report);
-    check_revisions(scope, session, report);
-    checks.check_part("rules", "the settling rules fit the schema");
-    check_indexes(session, report);
-    checks.check_hold();
-    checks.check_part("gaps", "no lost period waits for review");
-    checks.check_replication();
-    checks.check_centrals();
-    checks.check_alerts();
-    checks.check_backups();
-    return facts;
-}
-
-}  // namespace
 
 std::optional<DatabaseFacts> check_database(const Scope& scope, Report& report) {
     std::optional<pg::DatabaseUrl> url;

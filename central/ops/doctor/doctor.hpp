@@ -22,8 +22,9 @@ struct Scope {
     std::string backup_directory;
     std::string changes_directory;
     std::filesystem::path public_key_file;
-    bool has_copy_command = false;
-    std::int64_t backup_age_h = 24;
+    std::vector<std::string> revision_directories;
+    health::Policy policy;
+    bool has_run_nightly = false;  ///< the report already has those results
 };
 
 void examine(const Scope& scope, Report& report);

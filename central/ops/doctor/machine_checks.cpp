@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/ops/backup/bundle.hpp"
+#include "central/ops/doctor/backup_audit.hpp"
 #include "central/ops/doctor/checks.hpp"
 #include "central/ops/health/machine.hpp"
 #include "central/ops/health/server_problems.hpp"
@@ -81,18 +82,26 @@ class MachineChecks {
 
     void check_backup_files() {
         require_permission(scope_.backup_directory);
-        std::vector<std::string> unreadable;
-        // A Store would create the directory.
-        const auto all = std::filesystem::is_directory(scope_.backup_directory)
-                             ? backup::Store(scope_.backup_directory).list(&unreadable)
-                             : std::vector<backup::Manifest>();
+        const bool has_list = facts_ && !facts_->state.backups.empty();
+        const Backups backups =
+            has_list ? facts_->state.backups : backups_in(scope_.backup_directory);
+        std::vector<health::Problem> problems;
+        health::add_backup_faults(
+            BackupAudit(scope_.backup_directory, {}).inspect(backups), problems
+        );
+        if (problems.empty()) {
+            check_newest_bundle();
+        } else {
+            report_.add_problems(id_, problems, "");
+        }
+    }
+
+    void check_newest_bundle() {
+        require_permission(scope_.backup_directory);
+        const auto all = verified_manifests();
         // A backup of a change may be newer, but a rebuild normally starts from a nightly one.
-        const auto newest = std::ranges::find_if(all, [](const backup::Manifest& one) {
-            return !one.verified_at.empty() && one.change.empty();
-        });
-        if (!unreadable.empty()) {
-            report_.add_finding(id_, "backup_damaged", first_few(unreadable, 3, "; "));
-        } else if (newest == all.end()) {
+        const auto newest = std::ranges::find(all, "", &backup::Manifest::change);
+        if (newest == all.end()) {
             report_.add(
                 {id_,
                  Verdict::skip,
@@ -149,50 +158,58 @@ class MachineChecks {
         }
     }
 
+    [[nodiscard]] std::vector<backup::Manifest> verified_manifests() const {
+        // A Store would create the directory.
+        auto all = std::filesystem::is_directory(scope_.backup_directory)
+                       ? backup::Store(scope_.backup_directory).list()
+                       : std::vector<backup::Manifest>();
+        std::erase_if(all, [](const backup::Manifest& one) { return one.verified_at.empty(); });
+        return all;
+    }
+
     [[nodiscard]] bool awaits_reload(const health::ServerCertificates& files) const {
         if (!facts_) {
             return false;
         }
         auto local = health::running_centrals(facts_->state);
-        std::erase_if(local, std::not_fn(health::is_on_this_host));
+        std::erase_if(local, [](const health::Central& one) {
+            return !health::is_on_this_host(one.name);
+        });
         return !local.empty() && std::ranges::none_of(local, [&files](const health::Central& one) {
             return one.certificates.root_ids == files.root_ids &&
                    one.certificates.issuer_id == files.issuer_id;
         });
     }
 
-    [[nodiscard]] bool is_replaced_key(const std::string& fingerprint) const {
+    void check_files_of(const backup::Manifest& manifest) {
         require_permission(scope_.public_key_file);
         const auto key = backup::read_public_key(scope_.public_key_file);
-        return key && key->fingerprint() != fingerprint;
-    }
-
-    void check_files_of(const backup::Manifest& manifest) {
         const backup::Store store(scope_.backup_directory);
-        const auto dump = store.dump(manifest.id);
-        const auto bytes = static_cast<std::uintmax_t>(manifest.bytes);
-        if (std::error_code missing; std::filesystem::file_size(dump, missing) != bytes) {
-            report_.add_finding(
-                id_, "backup_damaged", dump.string() + " is missing or has the wrong size."
-            );
-            return;
-        }
         const auto bundle = backup::read_bundle(store, manifest.id);
+        const auto bytes = static_cast<std::uintmax_t>(manifest.bytes);
         // Only a superuser can read the roles' passwords, so it is normal that they are missing.
-        if (!bundle || bundle->sealed_to.empty() ||
-            bundle->missing.size() > (bundle->has_passwords ? 0U : 1U)) {
+        const bool is_complete = bundle && !bundle->sealed_to.empty() &&
+                                 bundle->missing.size() <= (bundle->has_passwords ? 0U : 1U);
+        // Without a key, the check of the key says what is missing.
+        if (key && !is_complete) {
             const std::string lacks =
                 bundle ? first_few(bundle->missing, 5, "; ") : "all but the database";
             report_.add_finding(id_, "backup_incomplete", manifest.id + " lacks: " + lacks);
-        } else if (is_replaced_key(bundle->sealed_to)) {
+        } else if (key && key->fingerprint() != bundle->sealed_to) {
             report_.add_finding(
                 id_,
                 "backup_incomplete",
                 "The secrets of " + manifest.id + " need a recovery key that has been replaced."
             );
-        } else if (std::filesystem::space(dump).available < 2 * bytes) {
+        } else if (std::filesystem::space(store.directory()).available < 2 * bytes) {
             report_.add_finding(
                 id_, "backup_space", "The next backup and its encrypted copy may not fit."
+            );
+        } else if (!is_complete) {
+            report_.add(
+                {id_,
+                 Verdict::skip,
+                 manifest.id + " holds no secrets, because there is no recovery key"}
             );
         } else {
             const char* but = bundle->has_passwords ? "" : ", except for the roles' passwords";
@@ -207,6 +224,13 @@ class MachineChecks {
 };
 
 }  // namespace
+
+void check_backup_setup(const Scope& scope, Report& report) {
+    const std::optional<DatabaseFacts> no_facts;
+    MachineChecks checks(scope, no_facts, report);
+    checks.run("recovery_key", &MachineChecks::check_recovery_key);
+    checks.run("backup_files", &MachineChecks::check_newest_bundle);
+}
 
 void check_machine(const Scope& scope, const std::optional<DatabaseFacts>& facts, Report& report) {
     MachineChecks checks(scope, facts, report);

@@ -1,5 +1,7 @@
 #include "central/ops/doctor/report.hpp"
 
+#include <filesystem>
+
 #include "common/one_line.hpp"
 #include "common/strings.hpp"
 
@@ -15,15 +17,41 @@ Verdict verdict_of(ProblemSeverity severity) {
 
 }  // namespace
 
-void Report::add(Check check) {
-    check.measured = printable_message(check.measured, max_check_text_bytes);
-    check.what_to_do = printable_message(check.what_to_do, max_check_text_bytes);
-    if (check.verdict == Verdict::warn && has_item(ignored_, check.code)) {
+void Report::accept(Check& check, const std::string& name) const {
+    if (check.verdict == Verdict::warn && has_item(ignored_, name)) {
         check.verdict = Verdict::skip;
         check.measured += " (in alerts.ignore)";
         check.what_to_do.clear();
     }
+}
+
+void Report::add(Check check) {
+    check.measured = printable_message(check.measured, max_check_text_bytes);
+    check.what_to_do = printable_message(check.what_to_do, max_check_text_bytes);
+    accept(check, check.code);
     checks_.push_back(std::move(check));
+}
+
+void Report::attempt(const std::string& id, const std::function<void()>& check) {
+    const auto fail = [&](bool is_denied, const std::string& why) {
+        if (is_denied) {
+            add(
+                {id,
+                 Verdict::unknown,
+                 why,
+                 "Run the doctor with sudo, and as the database's owner."}
+            );
+        } else {
+            add_finding(id, "check_error", "It could not run: " + why);
+        }
+    };
+    try {
+        check();
+    } catch (const Error& error) {
+        fail(error.code() == "insufficient_privilege", error.what());
+    } catch (const std::filesystem::filesystem_error& error) {
+        fail(error.code() == std::errc::permission_denied, error.what());
+    }
 }
 
 void Report::add_problems(
@@ -37,6 +65,7 @@ void Report::add_problems(
         check.what_to_do = health::remedy_of(problem);
         check.subject = problem.key;
         check.code = health::code_of(problem);
+        accept(check, problem.kind);
         add(std::move(check));
     }
 }

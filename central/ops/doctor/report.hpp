@@ -1,6 +1,7 @@
 // The results of central's doctor. Severities and remedies come from the catalogue of problems.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -18,7 +19,11 @@ class Report {
     /// Warnings with these codes are shown as skipped. A failure is never ignored.
     explicit Report(std::vector<std::string> ignored = {}) : ignored_(std::move(ignored)) {}
 
+    void ignore(const std::vector<std::string>& codes) { ignored_ = codes; }
+
     void add(Check check);
+    /// Runs a check. Its failure is a warning, unless this user or role merely may not look.
+    void attempt(const std::string& id, const std::function<void()>& check);
     /// Adds a line for each problem, or `if_none` as a passed check.
     void add_problems(
         const std::string& id,
@@ -33,6 +38,8 @@ class Report {
     [[nodiscard]] const std::vector<Check>& checks() const noexcept { return checks_; }
 
   private:
+    void accept(Check& check, const std::string& name) const;
+
     std::vector<std::string> ignored_;
     std::vector<Check> checks_;
 };

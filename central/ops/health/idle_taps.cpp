@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "central/db/pg/array.hpp"
+#include "central/ops/health/check_results.hpp"
 #include "central/ops/health/columns.hpp"
 #include "central/ops/health/read_pours.hpp"
 
@@ -143,7 +144,7 @@ std::map<std::string, When> IdleTapFinder::find(pg::Session& session, std::int64
     return idle_since;
 }
 
-void IdleTapFinder::mark(pg::Session& session, When now, std::vector<Device>& devices) {
+void IdleTapFinder::update(pg::Session& session, When now) {
     const bool clock_went_back = now.utc_s < read_until_s_;
     if (pours_read_ < min_cached_pours || clock_went_back) {
         *this = {};
@@ -153,6 +154,50 @@ void IdleTapFinder::mark(pg::Session& session, When now, std::vector<Device>& de
         shared_taps_ = read_shared_taps(session);
         found_at_s_ = now.utc_s;
     }
+}
+
+void IdleTapFinder::store(pg::Session& session, When now) {
+    update(session, now);
+    if (pours_read_ < min_cached_pours) {
+        return;
+    }
+    using checks::Verdict;
+    std::vector<CheckResult> results{{"", {activity_check, Verdict::ok, ""}}};
+    for (const auto& [device, since] : idle_since_) {
+        results.push_back({"", {activity_check, Verdict::warn, "", "", device, "idle"}, since});
+    }
+    for (const auto& [device, other] : shared_taps_) {
+        results.push_back({"", {activity_check, Verdict::warn, other, "", device, "shared_tap"}});
+    }
+    pg::Transaction transaction(session);
+    store_results(session, "", results, 3 * idle_cache_s);
+    transaction.commit();
+}
+
+bool mark_stored_activity(State& state) {
+    bool is_stored = false;
+    for (const CheckResult& result : state.checks.value_or(std::vector<CheckResult>())) {
+        const checks::Check& check = result.check;
+        if (check.id != activity_check || result.expires.utc_s < state.now.utc_s) {
+            continue;
+        }
+        is_stored = true;
+        const auto device =
+            std::ranges::lower_bound(state.devices, check.subject, {}, &Device::name);
+        if (device == state.devices.end() || device->name != check.subject) {
+            continue;
+        }
+        if (check.code == "idle") {
+            device->idle_since = result.first_seen;
+        } else {
+            device->shares_tap_with = check.measured;
+        }
+    }
+    return is_stored;
+}
+
+void IdleTapFinder::mark(pg::Session& session, When now, std::vector<Device>& devices) {
+    update(session, now);
     for (Device& device : devices) {
         if (const auto found = idle_since_.find(device.name); found != idle_since_.end()) {
             device.idle_since = found->second;

@@ -23,12 +23,16 @@ class IdleTapFinder {
     /// Reads the pours that it hasn't seen yet. An early call spares the first mark() that work.
     void read_activity(pg::Session& session, std::int64_t now_s);
 
+    /// Stores the result for all readers, if it is slow to find. It needs t0023_checks.
+    void store(pg::Session& session, When now);
+
   private:
     struct Activity {
         PourHours hours;
         std::int64_t last_pour_s = 0;
     };
 
+    void update(pg::Session& session, When now);
     void add_activity(const pg::Result& rows);
     [[nodiscard]] std::map<std::string, When> find(pg::Session& session, std::int64_t now_s);
 
@@ -39,5 +43,8 @@ class IdleTapFinder {
     std::map<std::string, std::string> shared_taps_;
     std::int64_t found_at_s_ = 0;
 };
+
+/// Does what IdleTapFinder::mark() does. Returns false if no fresh result is stored.
+[[nodiscard]] bool mark_stored_activity(State& state);
 
 }  // namespace tapline::health

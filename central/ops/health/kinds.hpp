@@ -20,14 +20,16 @@ struct Kind {
 /// Returns nullptr for an unknown name.
 [[nodiscard]] const Kind* find_kind(std::string_view name) noexcept;
 
-/// The problems of a device, the gravest first. With the first five, its pours aren't charged.
-inline constexpr std::array<std::string_view, 15> device_kinds{
+/// The problems of a device, the gravest first. With the first six, its pours aren't charged.
+inline constexpr std::array<std::string_view, 17> device_kinds{
     "fork",
     "pending",
     "stuck",
     "silent",
     "unheard",
+    "replaced_card",
     "finding",
+    "report_overdue",
     "idle",
     "shared_tap",
     "shared_identity",
@@ -37,5 +39,18 @@ inline constexpr std::array<std::string_view, 15> device_kinds{
     "old_root",
     "old_issuer",
     "old_address"};
+
+/// At their worst, these keep guests from pouring or pours from being charged.
+inline constexpr std::array<std::string_view, 10> opening_kinds{
+    "no_rules",
+    "database_read_only",
+    "synchronous_standby",
+    "open_transaction",
+    "server_disk",
+    "server_certificate",
+    "ca_certificate",
+    "backend",
+    "finding",
+    "room"};
 
 }  // namespace tapline::health

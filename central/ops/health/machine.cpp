@@ -34,8 +34,8 @@ std::string central_name(const std::string& address, std::uint16_t port) {
     return fmt::format("{}{}:{}", host_name(), is_usual ? "" : "/" + address, port);
 }
 
-bool is_on_this_host(const Central& central) {
-    return central.name.substr(0, central.name.find_first_of("/:")) == host_name();
+bool is_on_this_host(const std::string& central_name) {
+    return central_name.substr(0, central_name.find_first_of("/:")) == host_name();
 }
 
 std::vector<Disk> measure_disks(std::vector<std::string> directories) {

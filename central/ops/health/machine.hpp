@@ -11,7 +11,7 @@ namespace tapline::health {
 
 /// "HOST:PORT". The address is added where two centrals of one host could differ only by it.
 [[nodiscard]] std::string central_name(const std::string& address, std::uint16_t port);
-[[nodiscard]] bool is_on_this_host(const Central& central);
+[[nodiscard]] bool is_on_this_host(const std::string& central_name);
 
 /// Measures each file system once, and also that of Debian's PostgreSQL if it is installed here.
 /// A directory that doesn't exist yet counts for the file system that would hold it.

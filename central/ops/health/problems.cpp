@@ -3,23 +3,26 @@
 #include <algorithm>
 #include <cstdlib>
 #include <iterator>
+#include <map>
 
 #include <fmt/format.h>
 
 #include "central/ingest/hold/owner.hpp"
+#include "central/ops/health/assessment.hpp"
 #include "central/ops/health/kinds.hpp"
 #include "central/ops/health/server_problems.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/one_line.hpp"
 #include "common/strings.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::health {
 
 namespace {
 
-/// A daily backup is a day old, and a little more, just before the next one is verified.
-constexpr std::int64_t backup_grace_s = 2 * hour_s;
+/// A device that has just been admitted may still be waiting for its next attempt or its handover.
+constexpr std::int64_t first_hello_grace_s = hour_s / 2;
 /// The default of backup.copy_timeout_s.
 constexpr std::int64_t copy_grace_s = 4 * hour_s;
 constexpr std::size_t max_problem_text_bytes = 2'000;
@@ -45,23 +48,77 @@ void add_central_problems(const State& state, std::vector<Problem>& problems) {
     }
 }
 
-void add_backup_problems(
-    const State& state, std::int64_t backup_age_h, std::vector<Problem>& problems
-) {
+void add_backup_problems(const State& state, std::vector<Problem>& problems) {
     if (!was_checked(state, "backup")) {
         return;
     }
-    const std::int64_t oldest_s = state.now.utc_s - backup_age_h * hour_s - backup_grace_s;
-    if (state.backup.utc_s < oldest_s) {
+    if (is_backup_overdue(state)) {
         problems.push_back({"backup", "", state.backup});
     }
+    add_backup_faults(state.backups, problems);
     const OffsiteCopy& copy = state.offsite;
     const std::int64_t copied_s = std::max(copy.newest.utc_s, copy.required_since.utc_s);
-    const bool overdue = copy.is_recorded && copied_s < oldest_s - copy_grace_s;
-    if (copy.required_since.known() && (overdue || !copy.error.empty())) {
+    const bool overdue = copy.is_recorded &&
+                         state.now.utc_s - copied_s > state.policy.nightly_limit_s() + copy_grace_s;
+    if (!copy.required_since.known() && !state.policy.has_copy_command) {
+        // Another tool may make the copies, and record them with `mark-verified --copied`.
+        if (overdue || !copy.newest.known()) {
+            problems.push_back({"no_copy_command"});
+        }
+    } else if (overdue || !copy.error.empty()) {
         problems.push_back(
             {"backup_copy", "", copy.newest, copy.error.empty() ? "" : " " + copy.error}
         );
+    }
+}
+
+/// Without its age, a transaction is only suspected once a device's pours have long stopped.
+bool blocks_pours(const OpenTransaction& transaction, const State& state) {
+    return std::ranges::any_of(state.devices, [&](const Device& device) {
+        return device.is_in_service() && device.is_online(state.now) &&
+               (device.stuck_since.known() ||
+                (transaction.began.known() && device.waiting > 0 && device.unsent > 0));
+    });
+}
+
+void add_transaction_problems(const State& state, std::vector<Problem>& problems) {
+    for (const OpenTransaction& transaction : state.open_transactions) {
+        if (!state.hold_since.known() && blocks_pours(transaction, state)) {
+            const std::string pid = std::to_string(transaction.pid);
+            problems.push_back({"open_transaction", pid, transaction.began, pid, transaction.owner}
+            );
+        }
+    }
+}
+
+/// All taps that use one backend make one problem. A device that has gone silent can't take its
+/// finding back, so a later report from its bar does that.
+void add_backend_problems(const State& state, std::vector<Problem>& problems) {
+    std::map<std::string, std::int64_t> last_report_s;
+    for (const Device& device : state.devices) {
+        if (device.is_in_service()) {
+            last_report_s[device.bar] = std::max(last_report_s[device.bar], device.examined.utc_s);
+        }
+    }
+    std::map<std::string, std::pair<Problem, std::vector<std::string>>> by_address;
+    for (const Device& device : state.devices) {
+        const auto finding = std::ranges::find(device.findings, "backend", &DeviceFinding::check);
+        if (!device.is_in_service() || finding == device.findings.end() ||
+            (!device.is_online(state.now) && device.examined.utc_s < last_report_s[device.bar])) {
+            continue;
+        }
+        auto& [problem, names] = by_address[finding->subject];
+        if (names.empty()) {
+            problem = {
+                "backend", finding->subject, finding->since, finding->subject, "", device.bar};
+        }
+        problem.bar = problem.bar == device.bar ? device.bar : "";
+        problem.since = finding->since.utc_s < problem.since.utc_s ? finding->since : problem.since;
+        names.push_back(device.name);
+    }
+    for (auto& [address, found] : by_address) {
+        found.first.detail = first_few(found.second, 5);
+        problems.push_back(found.first);
     }
 }
 
@@ -88,6 +145,40 @@ void add_pour_problems(const State& state, std::vector<Problem>& problems) {
         problems.push_back(
             {"quarantine", kind.code, kind.since, std::to_string(kind.pours), kind.code}
         );
+    }
+}
+
+void describe_replaced_journal(const ReplacedJournal& journal, Problem& problem) {
+    problem.key = journal.id;
+    problem.command = fmt::format(
+        "tapline-central devices retire {} --journal {} --reason 'card lost'",
+        in_shell_quotes(problem.device),
+        journal.id
+    );
+}
+
+/// Only the first reason why its pours don't arrive, since the others follow from it.
+void add_delivery_problem(const Device& device, When now, bool held, const auto& add) {
+    if (device.pending_since.known()) {
+        // Approval is a routine step, unless pours are known to wait for it.
+        add("pending", device.pending_since).severity =
+            device.unsent > 0 ? ProblemSeverity::critical : ProblemSeverity::warning;
+    } else if (!device.fork.empty()) {
+        add("fork", device.fork_since);
+    } else if (!device.heard.known()) {
+        const std::int64_t admitted_s = device.status_changed.utc_s;
+        const bool is_due =
+            now.utc_s - admitted_s > first_hello_grace_s &&
+            !(device.closed_since.known() && admitted_s > device.closed_since.utc_s);
+        if (device.status == "enrolled" && is_due) {
+            add("unheard");
+        }
+    } else if (!device.is_online(now)) {
+        if (!device.is_off_until_opening(now)) {
+            add("silent", device.heard);
+        }
+    } else if (device.stuck_since.known() && !held) {
+        add("stuck", device.stuck_since, std::to_string(device.waiting));
     }
 }
 
@@ -131,22 +222,17 @@ std::vector<Problem> problems_of(const Device& device, When now, bool held) {
         );
         return problems.back();
     };
-    // A device that central turns away looks silent or stuck, too; only the cause is named.
-    if (device.pending_since.known()) {
-        // Approval is a routine step, unless pours are known to wait for it.
-        add("pending", device.pending_since).severity =
-            device.unsent > 0 ? ProblemSeverity::critical : ProblemSeverity::warning;
-    } else if (!device.fork.empty()) {
-        add("fork", device.fork_since);
-    } else if (!device.heard.known() && device.status == "enrolled") {
-        add("unheard");
-    } else if (device.heard.known() && !device.is_online(now)) {
-        add("silent", device.heard);
-    } else if (device.stuck_since.known() && !held) {
-        add("stuck", device.stuck_since, std::to_string(device.waiting));
+    add_delivery_problem(device, now, held, add);
+    for (const ReplacedJournal& journal : device.replaced_journals) {
+        describe_replaced_journal(
+            journal, add("replaced_card", journal.reported, std::to_string(journal.waiting))
+        );
     }
     for (const DeviceFinding& finding : device.findings) {
         describe_finding(finding, add("finding", finding.since));
+    }
+    if (device.findings_overdue) {
+        add("report_overdue", device.examined);
     }
     if (device.idle_since.known()) {
         add("idle", device.idle_since);
@@ -157,10 +243,10 @@ std::vector<Problem> problems_of(const Device& device, When now, bool held) {
     if (device.shares_identity) {
         add("shared_identity");
     }
-    if (const auto level = free_space_level(device.free_bytes);
-        device.free_bytes > 0 && level != "ample") {
-        Problem& room = add("room", {}, std::to_string(device.free_bytes >> 20));
-        room.margin = device.free_bytes;
+    if (const auto level = free_space_level(device.free_bytes.value_or(INT64_MAX));
+        level != "ample") {
+        Problem& room = add("room", {}, std::to_string(*device.free_bytes >> 20));
+        room.margin = *device.free_bytes;
         room.severity = level == "alarm" ? ProblemSeverity::critical : ProblemSeverity::warning;
     }
     if (const When ends = device.certificate_ends; ends.known()) {
@@ -199,15 +285,53 @@ std::optional<Problem> rollout_problem(const std::optional<RolloutStatus>& statu
     return failed;
 }
 
-std::vector<Problem> find_problems(const State& state, std::int64_t backup_age_h) {
+bool is_backup_overdue(const State& state) {
+    return state.now.utc_s - state.backup.utc_s > state.policy.nightly_limit_s();
+}
+
+void add_backup_faults(const std::vector<VerifiedBackup>& backups, std::vector<Problem>& problems) {
+    for (const VerifiedBackup& backup : backups) {
+        // Older backups go missing when they expire.
+        if (backup.fault == damaged_backup ||
+            (backup.fault == missing_backup && backup == backups.front())) {
+            problems.push_back(
+                {"backup_" + backup.fault,
+                 backup.id,
+                 {},
+                 backup.id,
+                 backup.host + ":" + backup.directory}
+            );
+        }
+    }
+}
+
+bool is_settling_blocked(const State& state) {
+    return state.hold_since.known() ||
+           std::ranges::any_of(state.open_transactions, [&state](const OpenTransaction& one) {
+               return blocks_pours(one, state);
+           });
+}
+
+bool stops_opening(const Problem& problem) {
+    return severity_of(problem) == ProblemSeverity::critical &&
+           has_item(opening_kinds, problem.kind) && code_of(problem) != "quarantined";
+}
+
+std::vector<Problem> find_problems(const State& state) {
     std::vector<Problem> problems;
     add_central_problems(state, problems);
-    add_backup_problems(state, backup_age_h, problems);
+    add_backup_problems(state, problems);
     add_server_problems(state, problems);
+    add_stored_problems(state, problems);
+    add_transaction_problems(state, problems);
+    add_backend_problems(state, problems);
+    const bool is_blocked = is_settling_blocked(state);
     for (const Device& device : state.devices) {
-        std::ranges::move(
-            problems_of(device, state.now, state.hold_since.known()), std::back_inserter(problems)
-        );
+        for (Problem& problem : problems_of(device, state.now, is_blocked)) {
+            if (problem.code != "backend") {
+                problems.push_back(std::move(problem));
+            }
+        }
     }
     if (const auto stopped = rollout_problem(state.rollout)) {
         problems.push_back(*stopped);
@@ -240,9 +364,17 @@ std::string summary_of(const Problem& problem) {
     return printable_message(text, max_problem_text_bytes);
 }
 
+std::string command_of(const Problem& problem) {
+    return problem.command.empty() ? problem_command(code_of(problem), problem.key)
+                                   : problem.command;
+}
+
 std::string remedy_of(const Problem& problem) {
-    const std::string text =
-        problem.kind == "finding" ? problem.advice : problem_remedy(code_of(problem), problem.key);
+    std::string text = problem.advice;
+    if (problem.kind != "finding" && problem.kind != "server_check") {
+        text = problem_remedy(code_of(problem), problem.key);
+        text += problem.command.empty() ? "" : " " + problem.command;
+    }
     return printable_message(text, max_problem_text_bytes);
 }
 

@@ -21,18 +21,28 @@ struct Problem {
     /// Orders those of a kind that have no time: the least is the most urgent. For an outage, it is
     /// the length in seconds.
     std::int64_t margin = 0;
-    std::string advice{};        ///< the remedy of a finding, as the device sent it
+    std::string advice{};        ///< the remedy of a finding or a stored check, as it was sent
     bool can_roll_back = false;  ///< `rollout rollback` would undo the failed rollout
 
     // Each of these is set only if it differs from that of the kind.
     std::string code{};
     std::optional<ProblemSeverity> severity{};
+    std::string command{};
 };
 
-/// Returns all of them. backup_age_h is the setting under [change].
-[[nodiscard]] std::vector<Problem> find_problems(const State& state, std::int64_t backup_age_h);
+/// Returns all of them, also those that the owner has accepted (assessment.hpp).
+[[nodiscard]] std::vector<Problem> find_problems(const State& state);
 
-/// The gravest first. held: a hold is open, so pours are meant to wait.
+[[nodiscard]] bool is_backup_overdue(const State& state);
+void add_backup_faults(const std::vector<VerifiedBackup>& backups, std::vector<Problem>& problems);
+
+/// Whether a hold or another program's transaction explains why pours wait on the devices.
+[[nodiscard]] bool is_settling_blocked(const State& state);
+
+/// Whether nobody could pour when the bar opens, so that it can't wait until then.
+[[nodiscard]] bool stops_opening(const Problem& problem);
+
+/// The gravest first. held: as is_settling_blocked().
 [[nodiscard]] std::vector<Problem> problems_of(const Device& device, When now, bool held);
 
 /// Returns the problem of a rollout that a failure has stopped or an operator has paused.
@@ -44,6 +54,9 @@ struct Problem {
 /// The code in the catalogue, which the agent's `status` and `doctor` use for the same problem.
 [[nodiscard]] std::string_view code_of(const Problem& problem);
 [[nodiscard]] ProblemSeverity severity_of(const Problem& problem);
+
+/// The command that ends the remedy, or "".
+[[nodiscard]] std::string command_of(const Problem& problem);
 
 // Both are one line of English, with control characters escaped.
 [[nodiscard]] std::string summary_of(const Problem& problem);

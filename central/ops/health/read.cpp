@@ -7,6 +7,7 @@
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "central/ingest/settle/recovery/gaps.hpp"
+#include "central/ops/health/check_results.hpp"
 #include "central/ops/health/columns.hpp"
 #include "central/ops/health/read_pours.hpp"
 #include "central/ops/health/read_server.hpp"
@@ -35,6 +36,14 @@ SELECT (SELECT updated_at FROM tapline.setting WHERE key = 'backup.copy_required
 
 constexpr std::string_view newest_copy_sql =
     "SELECT max(begun_at) FROM tapline.backup WHERE copied_at IS NOT NULL";
+
+constexpr std::string_view newest_usable_sql =
+    "SELECT max(begun_at) FROM tapline.backup"
+    " WHERE verified_at IS NOT NULL AND (fault IS NULL OR copied_at IS NOT NULL)";
+
+constexpr std::string_view verified_backups_sql =
+    "SELECT backup_id, host, directory, fault FROM tapline.backup WHERE verified_at IS NOT NULL"
+    " ORDER BY begun_at DESC LIMIT 1000";
 
 constexpr std::string_view kinds_sql = R"sql(
 SELECT code, count(*), min(created_at), max(quarantine_id) FROM tapline.quarantine
@@ -91,8 +100,12 @@ void read_safety(pg::Session& session, State& state) {
     );
     OffsiteCopy& copy = state.offsite;
     pg::decode_into(session.run(offsite_sql)[0], copy.required_since, copy.error, copy.is_recorded);
-    if (copy.required_since.known() && copy.is_recorded) {
+    if (copy.is_recorded) {
         pg::decode_into(session.run(newest_copy_sql)[0], copy.newest);
+    }
+    if (level::has(session, level::Feature::stored_checks)) {
+        pg::decode_into(session.run(newest_usable_sql)[0], state.backup);
+        state.backups = read_verified_backups(session);
     }
 }
 
@@ -106,6 +119,10 @@ void read_rules_fit(pg::Session& session, State& state) {
 }
 
 }  // namespace
+
+std::vector<VerifiedBackup> read_verified_backups(pg::Session& session) {
+    return pg::decode_all<VerifiedBackup>(session.run(verified_backups_sql));
+}
 
 When read_now(pg::Session& session) {
     return when_of(session.run("SELECT now()")[0].text(0));
@@ -154,6 +171,10 @@ State read_server_state(pg::Session& session) {
     });
     read_part(session, state, "centrals", [&] { state.centrals = read_centrals(session); });
     read_part(session, state, "alerts", [&] { state.alerts = read_alert_delivery(session); });
+    read_part(session, state, "durability", [&] {
+        state.disabled_settings = read_disabled_settings(session);
+    });
+    read_part(session, state, "checks", [&] { state.checks = read_check_results(session); });
     return state;
 }
 
@@ -163,9 +184,12 @@ State read_state(pg::Session& session, IdleTapFinder& idle_taps) {
         read_part(session, state, name, read);
     };
     part("devices", [&] { state.devices = read_devices(session, std::nullopt); });
+    part("transactions", [&] { state.open_transactions = read_open_transactions(session); });
     part("activity", [&] {
         if (!state.devices.empty() && level::has(session, level::Feature::page)) {
-            idle_taps.mark(session, state.now, state.devices);
+            if (!mark_stored_activity(state)) {
+                idle_taps.mark(session, state.now, state.devices);
+            }
         }
     });
     part("quarantine", [&] { state.quarantine = read_quarantine_kinds(session); });

@@ -37,6 +37,9 @@ void read_part(
 /// The 100 codes that have waited longest.
 [[nodiscard]] std::vector<QuarantineKind> read_quarantine_kinds(pg::Session& session);
 
+/// The newest 1,000. It needs t0023_checks.
+[[nodiscard]] std::vector<VerifiedBackup> read_verified_backups(pg::Session& session);
+
 [[nodiscard]] When read_now(pg::Session& session);
 
 /// A time in any form that PostgreSQL reads, as it prints it in the session's zone. Empty stays

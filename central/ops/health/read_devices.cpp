@@ -1,4 +1,7 @@
 #include <algorithm>
+#include <map>
+#include <tuple>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -18,29 +21,33 @@ namespace tapline::health {
 
 namespace {
 
-// {0} the heartbeat, {1} the bar; $1 a name or NULL, $2 limit, $3 the default heartbeat -> a row
-// per epoch of each journal. The last report of a card that was replaced says nothing about the
-// device.
+// {0} the heartbeat, {1} the bar, {2} the time of its findings, {3} of its return; $1 a name or
+// NULL, $2 limit, $3 the default heartbeat -> a row per epoch of each journal. The last report of a
+// card that was replaced says nothing about the device. Findings come at least hourly, and the
+// first ones after an absence take a while.
 constexpr std::string_view devices_sql = R"sql(
-SELECT c.name, {1}, c.status,
+SELECT c.name, {1}, c.status, CASE WHEN j.reported_at IS NULL THEN c.status_at END,
     CASE WHEN j.reported_at IS NOT NULL THEN greatest(c.last_seen, k.updated_at) END,
     CASE WHEN j.reported_at > c.last_seen - make_interval(secs => 600 + {0}) THEN j.free_bytes END,
-    CASE WHEN {0} > $3 AND j.reported_at > c.last_seen - interval '1 minute' THEN {0} END
+    CASE WHEN {0} > $3 AND j.reported_at > c.last_seen - interval '1 minute' THEN {0} END,
+    CASE WHEN j.reported_at > c.last_seen - make_interval(secs => 600 + {0}) THEN j.journal_id END,
+    {2}, ({2} > c.last_seen - interval '90 minutes') IS TRUE,
+    ({2} < c.last_seen - interval '3 hours' AND {3} < c.last_seen - interval '3 hours') IS TRUE
 FROM tapline.controller c
 LEFT JOIN tapline.journal j ON j.controller = c.name
 LEFT JOIN tapline.cursor k ON k.journal_id = j.journal_id
 WHERE $1::text IS NULL OR c.name = $1 LIMIT $2
 )sql";
 
-// {} is the heartbeat. A depth is what a device says, up to the largest number there is.
+// {0} the heartbeat; $1 a name or NULL, $2 and $3 the limits of silence -> the journals that had
+// pours waiting. A depth is what a device says, up to the largest number there is.
 constexpr std::string_view backlogs_sql = R"sql(
-SELECT j.controller, least(sum(j.depth), 1e15)::bigint,
-    min(k.moved) FILTER (WHERE k.moved < j.reported_at - interval '10 minutes'),
-    least(sum(@waiting(j)), 1e12)::bigint
+SELECT j.controller, j.journal_id, least(@waiting(j), 1e12)::bigint, j.reported_at, least(j.depth, 1e12)::bigint,
+    CASE WHEN k.moved < j.reported_at - interval '10 minutes' THEN k.moved END,
+    (j.reported_at < c.last_seen - make_interval(secs => $2::bigint * {0} + $3::bigint)) IS TRUE
 FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller,
 LATERAL (SELECT coalesce(max(updated_at), j.created_at) AS moved FROM tapline.cursor WHERE journal_id = j.journal_id) k
-WHERE j.depth > 0 AND j.reported_at > c.last_seen - make_interval(secs => 600 + {}) AND ($1::text IS NULL OR c.name = $1)
-GROUP BY j.controller
+WHERE j.depth > 0 AND @in_use(j) AND ($1::text IS NULL OR c.name = $1)
 )sql";
 
 // An agent renews at half of the lifetime, so a certificate in its last quarter wasn't renewed.
@@ -52,13 +59,13 @@ WHERE ($1::text IS NULL OR k.controller = $1) AND (k.state = 'pending'
         WHERE n.controller = k.controller AND n.state = 'valid' AND n.not_after > k.not_after))
 )sql";
 
-// Findings lapse when a device goes on talking but reports none any more. Lists leave out two:
-// central judges room itself, and it corrects the times of a bar that has no time server.
+// Findings last until the next report replaces them. Lists leave out two: central judges room
+// itself, and it corrects the times of a bar that has no time server.
 constexpr std::string_view findings_sql = R"sql(
 SELECT c.name, f ->> 'check', f ->> 'subject', f ->> 'text', f ->> 'advice', f ->> 'severity', (f ->> 'since')::timestamptz
 FROM tapline.controller c, LATERAL (SELECT f FROM jsonb_array_elements(c.findings) f
     WHERE $1::text IS NOT NULL OR f ->> 'check' NOT IN ('disk_space', 'clock_synchronized')) shown
-WHERE c.findings IS NOT NULL AND c.examined_at > c.last_seen - interval '90 minutes' AND ($1::text IS NULL OR c.name = $1)
+WHERE c.findings IS NOT NULL AND ($1::text IS NULL OR c.name = $1)
 )sql";
 
 // $2 the allowed offset. As above, a bar that has no time server isn't asked to do anything.
@@ -78,14 +85,56 @@ AND j.reported_at > (SELECT last_seen FROM tapline.controller WHERE name = j.con
 AND j.controller = ANY ($1::text[])
 )sql";
 
+// -> each closed bar's last closing time, or 1970 if it never opens. Devices that are switched on
+// at opening time need a few minutes. The first query leaves out unknown time zones, on which the
+// second would fail.
+constexpr std::string_view closed_bars_sql = R"sql(
+WITH closed AS MATERIALIZED (
+    SELECT name, time_zone, opening_hours FROM tapline.bar
+    WHERE NOT (tapline.bar_is_open(name, now()) AND tapline.bar_is_open(name, now() - interval '5 minutes')))
+SELECT name, coalesce(max(closes) FILTER (WHERE closes <= now()), to_timestamp(1))
+FROM closed LEFT JOIN unnest(opening_hours) AS minutes ON true, generate_series(0, 2) AS weeks_ago,
+LATERAL (SELECT (date_trunc('week', now() AT TIME ZONE time_zone)
+    + make_interval(weeks => -weeks_ago, mins => upper(minutes))) AT TIME ZONE time_zone AS closes) period
+GROUP BY name
+)sql";
+
 struct DeviceRow {
     std::string_view name;
     std::string_view bar;
     std::string_view status;
+    When status_changed;
     When heard;
     std::optional<std::int64_t> free_bytes;
     std::optional<std::int64_t> heartbeat_s;
+    std::string_view current_journal;
+    When examined;
+    bool has_fresh_findings = false;
+    bool findings_overdue = false;
 };
+
+struct BacklogRow {
+    std::string_view device;
+    ReplacedJournal journal;
+    std::int64_t depth = 0;
+    When stuck_since;
+    bool is_replaced = false;
+};
+
+void add_backlog(const BacklogRow& row, Device& device) {
+    device.unsent += row.journal.waiting;
+    if (row.is_replaced) {
+        if (row.journal.waiting > 0) {
+            device.replaced_journals.push_back(row.journal);
+        }
+        return;
+    }
+    device.waiting += row.depth;
+    if (row.stuck_since.known() &&
+        (!device.stuck_since.known() || row.stuck_since.utc_s < device.stuck_since.utc_s)) {
+        device.stuck_since = row.stuck_since;
+    }
+}
 
 /// Only these devices can have several journals.
 pg::ArrayBuilder repeated_names(const std::vector<DeviceRow>& rows) {
@@ -98,9 +147,23 @@ pg::ArrayBuilder repeated_names(const std::vector<DeviceRow>& rows) {
     return names;
 }
 
-std::vector<Device> devices_of(const std::vector<DeviceRow>& rows) {
+std::map<std::string, When> read_closed_bars(pg::Session& session) {
+    std::map<std::string, When> closed;
+    if (level::has(session, level::Feature::bars)) {
+        for (const pg::Row row : session.run(closed_bars_sql)) {
+            closed.emplace(row.text(0), when_of(row.text(1)));
+        }
+    }
+    return closed;
+}
+
+/// The rows are sorted by name and journal.
+std::vector<Device> devices_of(
+    const std::vector<DeviceRow>& rows, const std::map<std::string, When>& closed_bars
+) {
     std::vector<Device> devices;
     devices.reserve(rows.size());
+    std::string_view last_journal;
     for (const DeviceRow& row : rows) {
         if (devices.empty() || devices.back().name != row.name) {
             devices.emplace_back().name = row.name;
@@ -108,25 +171,43 @@ std::vector<Device> devices_of(const std::vector<DeviceRow>& rows) {
         Device& device = devices.back();
         device.bar = row.bar;
         device.status = row.status;
+        device.status_changed = row.status_changed;
+        device.examined = row.examined;
+        device.has_fresh_findings = row.has_fresh_findings;
+        device.findings_overdue = row.findings_overdue;
         device.heartbeat_s = row.heartbeat_s.value_or(device.heartbeat_s);
+        if (const auto closed = closed_bars.find(device.bar); closed != closed_bars.end()) {
+            device.closed_since = closed->second;
+        }
         if (row.heard.utc_s > device.heard.utc_s) {
             device.heard = row.heard;
         }
-        const std::int64_t free_bytes = row.free_bytes.value_or(0);
-        if (free_bytes > 0 && (device.free_bytes == 0 || free_bytes < device.free_bytes)) {
-            device.free_bytes = free_bytes;
+        if (row.free_bytes) {
+            device.free_bytes = std::min(*row.free_bytes, device.free_bytes.value_or(INT64_MAX));
+        }
+        if (!row.current_journal.empty() &&
+            std::exchange(last_journal, row.current_journal) != row.current_journal) {
+            ++device.journals;
         }
     }
     return devices;
 }
 
-}  // namespace
-
-std::vector<Device> read_devices(pg::Session& session, const std::optional<std::string>& only) {
-    const bool has_page = level::has(session, level::Feature::page);
-    const std::string heartbeat = fleet::heartbeat_sql(session);
-    const std::string sql = fmt::format(devices_sql, heartbeat, has_page ? "c.bar" : "''");
-    const pg::Result rows = session.query(sql, only, max_devices + 1, fleet::default_heartbeat_s);
+pg::Result query_devices(
+    pg::Session& session,
+    const std::optional<std::string>& only,
+    const std::string& heartbeat,
+    bool has_page
+) {
+    const bool has_returns = level::has(session, level::Feature::stored_checks);
+    const std::string sql = fmt::format(
+        devices_sql,
+        heartbeat,
+        has_page ? "c.bar" : "''",
+        has_page ? "c.examined_at" : "NULL::timestamptz",
+        has_returns ? "coalesce(c.returned_at, '-infinity')" : "c.last_seen"
+    );
+    pg::Result rows = session.query(sql, only, max_devices + 1, fleet::default_heartbeat_s);
     if (rows.rows() > max_devices) {
         throw Error(
             ErrorKind::data,
@@ -135,20 +216,33 @@ std::vector<Device> read_devices(pg::Session& session, const std::optional<std::
             "use `tapline-central devices`"
         );
     }
+    return rows;
+}
+
+}  // namespace
+
+std::vector<Device> read_devices(pg::Session& session, const std::optional<std::string>& only) {
+    const bool has_page = level::has(session, level::Feature::page);
+    const std::string heartbeat = fleet::heartbeat_sql(session);
+    const pg::Result rows = query_devices(session, only, heartbeat, has_page);
     auto sorted = pg::decode_all<DeviceRow>(rows);
-    std::ranges::sort(sorted, {}, &DeviceRow::name);
-    std::vector<Device> devices = devices_of(sorted);
+    std::ranges::sort(sorted, {}, [](const DeviceRow& row) {
+        return std::tie(row.name, row.current_journal);
+    });
+    std::vector<Device> devices = devices_of(sorted, read_closed_bars(session));
     Device not_listed;
     const auto named = [&](std::string_view name) -> Device& {
         const auto found = std::ranges::lower_bound(devices, name, {}, &Device::name);
         return found != devices.end() && found->name == name ? *found : not_listed;
     };
-    for (const pg::Row row :
-         session.query(compat::fleet_sql(fmt::format(backlogs_sql, heartbeat)), only)) {
-        Device& device = named(row.text(0));
-        device.waiting = row.integer(1);
-        device.stuck_since = when_of(row.text(2));
-        device.unsent = row.integer(3);
+    const pg::Result backlogs = session.query(
+        compat::fleet_sql(fmt::format(backlogs_sql, heartbeat)),
+        only,
+        compat::missed_hellos,
+        compat::short_grace_s
+    );
+    for (const BacklogRow& row : pg::decode_all<BacklogRow>(backlogs)) {
+        add_backlog(row, named(row.device));
     }
     for (const pg::Row row : session.query(certificates_sql, only)) {
         if (row.boolean(1)) {

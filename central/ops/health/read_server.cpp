@@ -1,6 +1,7 @@
 #include "central/ops/health/read_server.hpp"
 
-#include "central/ingest/fleet/devices/centrals.hpp"
+#include "central/db/level/schema_level.hpp"
+#include "central/db/pg/texts.hpp"
 #include "central/ops/health/columns.hpp"
 
 namespace tapline::health {
@@ -29,11 +30,25 @@ SELECT slot_name, coalesce(pg_current_wal_lsn() - restart_lsn, 0)::bigint FROM p
 WHERE NOT active AND wal_status IS NOT NULL ORDER BY 1
 )sql";
 
+constexpr std::string_view disabled_settings_sql = R"sql(
+SELECT name FROM unnest(ARRAY['fsync', 'full_page_writes', 'autovacuum']) name WHERE NOT current_setting(name)::boolean
+)sql";
+
+// A transaction has an id once it has locked a row. Without pg_read_all_stats, only the number of
+// later transactions tells that it is old.
+constexpr std::string_view open_transactions_sql = R"sql(
+SELECT pid, concat_ws(', ', 'user ' || usename, nullif(application_name, '')), xact_start FROM pg_stat_activity
+WHERE datname = current_database() AND backend_xid IS NOT NULL AND usename IS NOT NULL AND application_name NOT LIKE 'tapline%'
+AND coalesce(state LIKE 'idle in transaction%' AND state_change < now() - interval '1 minute', age(backend_xid) > 10)
+ORDER BY age(backend_xid) DESC LIMIT 3
+)sql";
+
+// The columns of t0023_checks are read through JSON.
 constexpr std::string_view centrals_sql = R"sql(
 SELECT name, first_seen_at, seen_at, version, clock_offset_ms, database_hosts, disk_path, disk_free_bytes,
     root_ids, issuer_id, coalesce(extract(epoch FROM certificate_ends_at), 0)::bigint,
-    coalesce(extract(epoch FROM ca_ends_at), 0)::bigint
-FROM tapline.central
+    coalesce(extract(epoch FROM ca_ends_at), 0)::bigint, coalesce(later.report_s, $1), array_to_string(later.accepted_problems, ',')
+FROM tapline.central c, jsonb_to_record(to_jsonb(c)) AS later (report_s integer, accepted_problems text[])
 WHERE name IN (SELECT name FROM tapline.central WHERE NOT stopped ORDER BY seen_at DESC LIMIT 100) ORDER BY name
 )sql";
 
@@ -63,19 +78,25 @@ Replication read_replication(pg::Session& session) {
     return replication;
 }
 
+std::vector<std::string> read_disabled_settings(pg::Session& session) {
+    return pg::first_column(session.run(disabled_settings_sql));
+}
+
+std::vector<OpenTransaction> read_open_transactions(pg::Session& session) {
+    return pg::decode_all<OpenTransaction>(session.run(open_transactions_sql));
+}
+
 std::optional<std::vector<Central>> read_centrals(pg::Session& session) {
-    if (!fleet::can_read_centrals(session)) {
+    if (!level::has(session, level::Feature::centrals)) {
         return std::nullopt;
     }
-    return pg::decode_all<Central>(session.run(centrals_sql));
+    return pg::decode_all<Central>(session.query(centrals_sql, fleet::central_report_s));
 }
 
 std::optional<AlertDelivery> read_alert_delivery(pg::Session& session) {
-    constexpr std::string_view can_read_sql =
-        "SELECT WHERE has_table_privilege(to_regclass('tapline.alert_outbox'), 'SELECT')";
     constexpr std::string_view is_on_sql =
         "SELECT FROM tapline.alert_check WHERE checked_at > now() - interval '10 minutes'";
-    if (session.run(can_read_sql).empty()) {
+    if (!level::has(session, level::Feature::fleet_upkeep)) {
         return std::nullopt;
     }
     if (session.run(is_on_sql).empty()) {

@@ -8,9 +8,11 @@ namespace tapline::health {
 
 [[nodiscard]] DatabaseServer read_database_server(pg::Session& session);
 [[nodiscard]] Replication read_replication(pg::Session& session);
+[[nodiscard]] std::vector<std::string> read_disabled_settings(pg::Session& session);
+[[nodiscard]] std::vector<OpenTransaction> read_open_transactions(pg::Session& session);
 
 /// Those that haven't shut down in order, the 100 that reported last. Returns nullopt before
-/// t0019_server, or if this role may not read them.
+/// t0019_server.
 [[nodiscard]] std::optional<std::vector<Central>> read_centrals(pg::Session& session);
 [[nodiscard]] std::optional<AlertDelivery> read_alert_delivery(pg::Session& session);
 

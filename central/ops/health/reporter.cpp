@@ -9,6 +9,7 @@
 #include "common/error.hpp"
 #include "common/one_line.hpp"
 #include "common/spdlog.hpp"
+#include "common/strings.hpp"
 #include "common/version.hpp"
 
 namespace tapline::health {
@@ -25,6 +26,13 @@ ON CONFLICT (name) DO UPDATE SET seen_at = now(), stopped = $2, version = $3, cl
     disk_path = $6, disk_free_bytes = $7, root_ids = excluded.root_ids, issuer_id = excluded.issuer_id,
     certificate_ends_at = excluded.certificate_ends_at, ca_ends_at = excluded.ca_ends_at
 )sql";
+
+constexpr std::string_view report_settings_sql =
+    "UPDATE tapline.central SET report_s = $2, accepted_problems = string_to_array($3, ',') WHERE "
+    "name = $1";
+
+/// A killed central is missed after three of these.
+constexpr std::int64_t report_s = 10;
 
 Disk fullest_of(const std::vector<Disk>& disks) {
     return disks.empty() ? Disk() : *std::ranges::min_element(disks, {}, &Disk::free_bytes);
@@ -44,10 +52,16 @@ pg::Session connect_for_checks(
     return session;
 }
 
-Reporter::Reporter(std::string database_url, std::string name, std::vector<std::string> directories)
+Reporter::Reporter(
+    std::string database_url,
+    std::string name,
+    std::vector<std::string> directories,
+    std::vector<std::string> accepted
+)
     : database_url_(std::move(database_url)),
       name_(std::move(name)),
-      directories_(std::move(directories)) {}
+      directories_(std::move(directories)),
+      accepted_(std::move(accepted)) {}
 
 void Reporter::use(const trust::Material& material) {
     const std::lock_guard lock(mutex_);
@@ -62,7 +76,7 @@ void Reporter::report_if_due() {
         if (now < due_at_) {
             return;
         }
-        due_at_ = now + std::chrono::seconds(fleet::central_report_s);
+        due_at_ = now + std::chrono::seconds(report_s);
     }
     stored_ = store(false);
 }
@@ -98,6 +112,9 @@ bool Reporter::store(bool stopped) {
             certificates.ends_s,
             certificates.ca_ends_s
         );
+        if (level::has(session, level::Feature::stored_checks)) {
+            session.query(report_settings_sql, name_, report_s, joined(accepted_, ","));
+        }
         warned_ = false;
         return true;
     } catch (const Error& error) {

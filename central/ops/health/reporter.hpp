@@ -19,8 +19,13 @@ class Reporter {
   public:
     static constexpr std::chrono::seconds period{1};
 
-    /// directories: those whose free space matters.
-    Reporter(std::string database_url, std::string name, std::vector<std::string> directories);
+    /// directories: those whose free space matters. accepted: as Policy::accepted.
+    Reporter(
+        std::string database_url,
+        std::string name,
+        std::vector<std::string> directories,
+        std::vector<std::string> accepted = {}
+    );
     /// Notes an orderly shutdown, so that the other centrals don't report this one as silent.
     ~Reporter();
     Reporter(const Reporter&) = delete;
@@ -38,6 +43,7 @@ class Reporter {
     std::string database_url_;
     std::string name_;
     std::vector<std::string> directories_;
+    std::vector<std::string> accepted_;
     std::mutex mutex_;  ///< guards the next two
     ServerCertificates certificates_;
     std::chrono::steady_clock::time_point due_at_{};

@@ -5,7 +5,6 @@
 #include <cstdlib>
 #include <set>
 
-#include "central/ingest/fleet/devices/centrals.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::health {
@@ -54,7 +53,7 @@ SynchronousSet parse_synchronous_set(const std::string& setting) {
 }
 
 bool is_running(const Central& central, When now) {
-    return now.utc_s - central.seen.utc_s <= fleet::central_silent_after_s;
+    return now.utc_s - central.seen.utc_s <= 3 * central.report_s;
 }
 
 void add_database_problems(const DatabaseServer& server, std::vector<Problem>& problems) {
@@ -198,6 +197,9 @@ void add_expiry_problems(
 void add_server_problems(const State& state, std::vector<Problem>& problems) {
     const std::vector<Central> running = running_centrals(state);
     add_database_problems(state.database, problems);
+    for (const std::string& setting : state.disabled_settings) {
+        problems.push_back({setting + "_off"});
+    }
     add_replication_problems(state.replication, running, problems);
     add_silent_centrals(state, running, problems);
     add_certificate_problems(state, running, problems);

@@ -7,7 +7,9 @@
 #include <string>
 #include <vector>
 
+#include "central/ingest/fleet/devices/centrals.hpp"
 #include "central/ops/health/when.hpp"
+#include "common/check.hpp"
 
 namespace tapline::health {
 
@@ -34,6 +36,36 @@ struct Central {
     std::int64_t database_hosts = 1;   ///< in its DATABASE_URL
     Disk fullest_disk;
     ServerCertificates certificates;
+    std::int64_t report_s = fleet::central_report_s;
+    std::string accepted_problems;  ///< separated by commas
+};
+
+/// One line of a check that `serve` or the nightly job has run.
+struct CheckResult {
+    std::string source;  ///< a central's name; empty if it concerns them all
+    checks::Check check;
+    When first_seen{};
+    When measured{};
+    When expires{};  ///< unknown: never
+};
+
+inline constexpr const char* missing_backup = "missing";
+inline constexpr const char* damaged_backup = "damaged";
+
+struct VerifiedBackup {
+    std::string id;
+    std::string host{};  ///< where its files were last seen; empty for a backup of another tool
+    std::string directory{};
+    std::string fault{};  ///< one of the two above, or empty
+
+    bool operator==(const VerifiedBackup&) const = default;
+};
+
+/// A transaction of another program that has locked rows and now does nothing.
+struct OpenTransaction {
+    std::int64_t pid = 0;
+    std::string owner;
+    When began;  ///< unknown if this role may not see it
 };
 
 struct Standby {

@@ -11,6 +11,7 @@
 #include "central/db/compat/fleet_terms.hpp"
 #include "central/ingest/fleet/silence.hpp"
 #include "central/ingest/rollout/overview.hpp"
+#include "central/ops/health/policy.hpp"
 #include "central/ops/health/server_state.hpp"
 #include "central/ops/health/when.hpp"
 
@@ -26,18 +27,25 @@ struct DeviceFinding {
     When since;
 };
 
+/// A journal that its device no longer reports, although pours waited in it.
+struct ReplacedJournal {
+    std::string id;
+    std::int64_t waiting = 0;
+    When reported;
+};
+
 /// A controller, by its last report.
 struct Device {
     std::string name;
     std::string bar;  ///< empty: nobody has said
     std::string status;
-    When heard;                   ///< by a hello or by pours
-    std::int64_t waiting = 0;     ///< pours on the device
-    std::int64_t free_bytes = 0;  ///< 0: it didn't say
-    When stuck_since;             ///< it reports waiting pours, and none has arrived since then
-    When certificate_ends;        ///< only if it should have been renewed by now
-    When pending_since;           ///< of a certificate that waits for approval
-    std::string fork;             ///< a state of fleet::ListedFork; empty: none
+    When heard;                ///< by a hello or by pours
+    std::int64_t waiting = 0;  ///< pours on the device
+    std::optional<std::int64_t> free_bytes;
+    When stuck_since;       ///< it reports waiting pours, and none has arrived since then
+    When certificate_ends;  ///< only if it should have been renewed by now
+    When pending_since;     ///< of a certificate that waits for approval
+    std::string fork;       ///< a state of fleet::ListedFork; empty: none
     When fork_since;
     std::vector<DeviceFinding> findings;  ///< the gravest first
     /// The device's clock minus central's. It is 0 unless the clock is wrong.
@@ -51,12 +59,24 @@ struct Device {
     bool lacks_root = false;       ///< it doesn't trust the newest CA yet
     bool has_old_issuer = false;   ///< its certificate is from an older CA
     bool lacks_address = false;    ///< it doesn't use the address that central announces
-    std::int64_t unsent = 0;  ///< `waiting`, less the pours that have arrived since that report
+    std::int64_t unsent = 0;       ///< the reported pours of all its journals that haven't arrived
+    std::int64_t journals = 0;     ///< those that it reports
+    std::vector<ReplacedJournal> replaced_journals;
+    When status_changed;
+    When closed_since;  ///< of its bar; unknown once that has been open for a few minutes
+    When examined;      ///< when it last sent its findings
+    bool has_fresh_findings = false;
+    bool findings_overdue = false;  ///< it has been online for hours without sending them
 
     [[nodiscard]] bool is_in_service() const { return compat::is_in_service(status); }
 
     [[nodiscard]] bool is_online(When now) const {
         return heard.known() && now.utc_s - heard.utc_s <= compat::silent_after_s(heartbeat_s);
+    }
+
+    /// It was still online at closing time, and has nothing left to send.
+    [[nodiscard]] bool is_off_until_opening(When now) const {
+        return closed_since.known() && is_online(closed_since) && !is_online(now) && unsent == 0;
     }
 };
 
@@ -106,6 +126,7 @@ struct OffsiteCopy {
 
 struct State {
     When now;
+    Policy policy;  ///< of the caller
     /// The error of each part that couldn't be read. Such a part must not look healthy.
     std::map<std::string, std::string> unread;
     std::string no_rules;         ///< why no settling rules fit
@@ -114,7 +135,8 @@ struct State {
     std::vector<UnseenFlag> flags;
     std::vector<UnseenGap> gaps;
     std::vector<Outage> outages;
-    When backup;  ///< when the newest verified one was begun
+    When backup;  ///< when the newest verified one was begun, of those not known to be lost
+    std::vector<VerifiedBackup> backups;  ///< the newest first; empty before t0023_checks
     OffsiteCopy offsite;
     When hold_since;
     When hold_until;
@@ -123,8 +145,11 @@ struct State {
     When server_certificate_ends;          ///< of the caller, who sets it if it can
     DatabaseServer database;
     Replication replication;
-    std::optional<std::vector<Central>> centrals;  ///< absent before t0019_server
-    std::optional<AlertDelivery> alerts;           ///< absent if this role can't read the outbox
+    std::optional<std::vector<Central>> centrals;    ///< absent before t0019_server
+    std::optional<AlertDelivery> alerts;             ///< absent before t0018_fleet
+    std::optional<std::vector<CheckResult>> checks;  ///< absent before t0023_checks
+    std::vector<std::string> disabled_settings;      ///< of PostgreSQL, that should be on
+    std::vector<OpenTransaction> open_transactions;
 };
 
 }  // namespace tapline::health

@@ -4,14 +4,22 @@
 #include <utility>
 
 #include "common/natural_order.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::page {
 
 namespace {
 
 /// These stop all pours of the chain or of a device.
-constexpr std::array<std::string_view, 6> outage_kinds{
-    "central_silent", "no_rules", "database_read_only", "synchronous_standby", "silent", "stuck"};
+constexpr std::array<std::string_view, 8> outage_kinds{
+    "central_silent",
+    "no_rules",
+    "database_read_only",
+    "synchronous_standby",
+    "open_transaction",
+    "backend",
+    "silent",
+    "stuck"};
 
 /// The least is the gravest.
 std::int64_t severity_rank(const Problem& problem) {
@@ -54,6 +62,7 @@ void keep_gravest(std::vector<Problem> all, std::size_t per_kind, Findings& find
     rank_problems(all);
     for (Problem& alert : all) {
         ++findings.severities[health::severity_of(alert)];
+        ++findings.codes[health::severity_of(alert)][std::string(health::code_of(alert))];
         if (alert.kind == "pending" && findings.counts.contains(alert.kind)) {
             ++findings.further_pending[health::severity_of(alert)];
         }
@@ -65,10 +74,11 @@ void keep_gravest(std::vector<Problem> all, std::size_t per_kind, Findings& find
 
 /// Only the first kegs of a large chain are read, but all are counted.
 void count_unlisted(const std::string& kind, std::int64_t all, Findings& findings) {
-    if (all > 0) {
+    if (all > 0 && !has_item(findings.accepted, kind)) {
         const std::int64_t unlisted = std::max<std::int64_t>(0, all - findings.counts[kind]);
         findings.counts[kind] += unlisted;
         findings.severities[problem_severity(kind)] += unlisted;
+        findings.codes[problem_severity(kind)][kind] += unlisted;
     }
 }
 
@@ -79,6 +89,7 @@ void count_device(const DashboardData& dashboard, const Device& device, BarState
         ++state.online;
     } else if (device.status != "pending") {
         ++state.offline;
+        state.off_until_opening += device.is_off_until_opening(dashboard.now) ? 1 : 0;
     }
     const When& complete = device.stuck_since.known() ? device.stuck_since : device.heard;
     const auto today = dashboard.today.find(device.bar);
@@ -137,7 +148,8 @@ Urgency urgency_of(const Problem& alert) {
         alert.margin};
 }
 
-Findings evaluate(const DashboardData& dashboard, std::int64_t backup_age_h, std::size_t per_kind) {
+Findings evaluate(const DashboardData& dashboard, std::size_t per_kind) {
+    const health::DeviceRules rules(dashboard);
     std::map<std::string, BarState> bars;
     std::vector<std::pair<Urgency, std::size_t>> troubled;
     for (std::size_t i = 0; i < dashboard.devices.size(); ++i) {
@@ -146,8 +158,7 @@ Findings evaluate(const DashboardData& dashboard, std::int64_t backup_age_h, std
             continue;
         }
         count_device(dashboard, device, bars[device.bar]);
-        const auto alerts =
-            health::problems_of(device, dashboard.now, dashboard.hold_since.known());
+        const auto alerts = rules.open_problems_of(device);
         if (!alerts.empty()) {
             troubled.emplace_back(urgency_of(alerts.front()), i);
         }
@@ -164,11 +175,13 @@ Findings evaluate(const DashboardData& dashboard, std::int64_t backup_age_h, std
             bars[keg.bar].empty_kegs.push_back(i);
         }
     }
-    std::vector<Problem> all = health::find_problems(dashboard, backup_age_h);
-    keep_gravest_findings(all);
+    std::vector<Problem> all = health::find_problems(dashboard);
     add_change_problems(dashboard, all);
     add_beer_problems(dashboard, all);
     Findings findings;
+    findings.accepted = health::remove_accepted(health::accepted_names(dashboard), all);
+    findings.unchecked = health::find_unchecked(dashboard);
+    keep_gravest_findings(all);
     keep_gravest(std::move(all), per_kind, findings);
     count_unlisted("keg_empty", dashboard.empty_kegs, findings);
     count_unlisted("keg_low", dashboard.low_kegs, findings);

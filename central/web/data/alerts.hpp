@@ -2,8 +2,8 @@
 // takings and changes. Pure.
 #pragma once
 
+#include "central/ops/health/assessment.hpp"
 #include "central/ops/health/kinds.hpp"
-#include "central/ops/health/problems.hpp"
 #include "central/web/data/facts.hpp"
 
 namespace tapline::page {
@@ -17,9 +17,10 @@ struct BarState {
     std::string name;
     std::int64_t devices = 0;
     std::int64_t online = 0;
-    std::int64_t offline = 0;           ///< without devices that have only been given a token
-    std::int64_t unsent = 0;            ///< pours that wait on its devices
-    std::int64_t behind = 0;            ///< devices that may still have pours of yesterday
+    std::int64_t offline = 0;            ///< without devices that have only been given a token
+    std::int64_t off_until_opening = 0;  ///< of those that are offline
+    std::int64_t unsent = 0;             ///< pours that wait on its devices
+    std::int64_t behind = 0;             ///< devices that may still have pours of yesterday
     std::vector<std::size_t> troubled;  ///< places in DashboardData::devices, the most urgent first
     std::vector<std::size_t> empty_kegs;  ///< places in DashboardData::kegs
 
@@ -33,6 +34,9 @@ struct Findings {
     std::map<ProblemSeverity, std::int64_t, std::greater<>> severities;  ///< counts all, too
     /// The devices that wait for approval, except the first. The page shows them as one problem.
     std::map<ProblemSeverity, std::int64_t> further_pending;
+    std::map<ProblemSeverity, std::map<std::string, std::int64_t>> codes;  ///< counts all, too
+    std::vector<std::string> accepted;   ///< the codes of problems that are left out everywhere
+    std::vector<std::string> unchecked;  ///< as health::find_unchecked()
 };
 
 /// The start page names so many bars.
@@ -53,11 +57,8 @@ void rank_problems(std::vector<Problem>& problems);
     const std::vector<Problem>& ranked, std::size_t count
 );
 
-/// backup_age_h: as the gate of a change has it.
 [[nodiscard]] Findings evaluate(
-    const DashboardData& dashboard,
-    std::int64_t backup_age_h,
-    std::size_t per_kind = max_alerts_per_kind
+    const DashboardData& dashboard, std::size_t per_kind = max_alerts_per_kind
 );
 
 }  // namespace tapline::page

@@ -18,6 +18,19 @@ metrics::Gauge time_gauge(const char* name, const char* help, When when) {
     return {name, help, "", {{"", static_cast<double>(when.utc_s)}}};
 }
 
+/// By code. These are the problems and severities of `status`.
+metrics::Gauge problem_gauge(
+    const char* name, const char* help, const Findings& findings, ProblemSeverity severity
+) {
+    metrics::Gauge gauge{name, help, "code", {}};
+    if (const auto codes = findings.codes.find(severity); codes != findings.codes.end()) {
+        for (const auto& [code, count] : codes->second) {
+            add_value(gauge, code, count);
+        }
+    }
+    return gauge;
+}
+
 }  // namespace
 
 std::string takings_csv(const DashboardData& dashboard) {
@@ -96,7 +109,17 @@ std::vector<metrics::Gauge> gauges_of(const DashboardData& dashboard, const Find
         window,
         time_gauge(
             "tapline_page_read_timestamp_seconds", "When these figures were read.", dashboard.now
-        )};
+        ),
+        problem_gauge(
+            "tapline_critical_problems", "Critical problems.", findings, ProblemSeverity::critical
+        ),
+        problem_gauge(
+            "tapline_warnings", "Problems that are warnings.", findings, ProblemSeverity::warning
+        ),
+        {"tapline_unchecked",
+         "Checks without a fresh result.",
+         "",
+         {{"", static_cast<double>(findings.unchecked.size())}}}};
 }
 
 }  // namespace tapline::page

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "central/ops/health/policy.hpp"
 #include "central/ops/health/when.hpp"
 #include "central/ops/plan/settings.hpp"
 #include "central/web/data/settings.hpp"
@@ -17,6 +18,7 @@ using health::When;
 struct Options {
     Settings settings;  ///< its database_url is set
     change::Settings change;
+    health::Policy policy;
     std::string host;
     std::uint16_t port = 0;
     std::string tls_key;  ///< PEM, as the next two; empty: plain HTTP

@@ -40,8 +40,7 @@ Html troubles_of(const View& view, const DashboardData& dashboard, const BarStat
     const std::size_t shown = std::min(state.troubled.size(), dashboard_devices_per_bar);
     for (std::size_t i = 0; i < shown; ++i) {
         const Device& device = dashboard.devices[state.troubled[i]];
-        const auto alerts =
-            health::problems_of(device, dashboard.now, dashboard.hold_since.known());
+        const auto alerts = health::DeviceRules(dashboard).open_problems_of(device);
         Html line = device_link(device.name) + ": " + troubles_in_short(view, alerts);
         // Beside a certificate's last day alone, the card's time would look like the deadline.
         if (has_item(kinds_with_keep_time, alerts.front().kind) &&

@@ -13,11 +13,16 @@ namespace tapline::page {
 
 namespace {
 
-Html device_state(const View& view, const Device& device, bool held) {
-    auto problems = health::problems_of(device, view.now, held);
+Html device_state(const View& view, const Device& device, const health::DeviceRules& rules) {
+    auto problems = rules.open_problems_of(device);
     if (problems.empty()) {
         const bool online = device.is_in_service() && device.is_online(view.now);
-        return view.translate.term("status.", online ? "online" : device.status);
+        return view.translate.term(
+            "status.",
+            online                                                            ? "online"
+            : device.is_in_service() && device.is_off_until_opening(view.now) ? "off"
+                                                                              : device.status
+        );
     }
     rank_problems(problems);
     return html(
@@ -60,13 +65,13 @@ Html last_report(const View& view, const DeviceDetails& details) {
     const auto& translate = view.translate;
     const Device& device = details.device;
     const Html room =
-        device.free_bytes <= 0
+        !device.free_bytes
             ? translate("time.unknown")
             : translate(
                   "device.free",
-                  {translate.number(device.free_bytes >> 20),
+                  {translate.number(*device.free_bytes >> 20),
                    translate.term(
-                       "room.", std::string(health::free_space_level(device.free_bytes))
+                       "room.", std::string(health::free_space_level(*device.free_bytes))
                    )}
               );
     Html facts = fact(translate("column.heard"), time_ago(view, device.heard));
@@ -167,6 +172,7 @@ std::vector<const Device*> selected_devices(const View& view, const DashboardDat
     const std::string part = fold_case(view.query.trimmed("find"));
     const auto only_bar =
         view.query.has("bar") ? std::optional(view.query.text("bar")) : std::nullopt;
+    const health::DeviceRules rules(dashboard);
     std::vector<std::pair<Urgency, const Device*>> ranked;
     for (const Device& device : dashboard.devices) {
         const bool found = part.empty() || fold_case(device.name).find(part) != std::string::npos ||
@@ -174,8 +180,7 @@ std::vector<const Device*> selected_devices(const View& view, const DashboardDat
         if (!found || (only_bar && device.bar != *only_bar)) {
             continue;
         }
-        const auto alerts =
-            health::problems_of(device, dashboard.now, dashboard.hold_since.known());
+        const auto alerts = rules.open_problems_of(device);
         const auto alert =
             kind.empty() ? alerts.begin() : std::ranges::find(alerts, kind, &Problem::kind);
         if (alert != alerts.end()) {
@@ -222,7 +227,7 @@ Page devices_page(
         table.add(
             {device_link(device.name),
              bar_name(view, device.bar),
-             device_state(view, device, dashboard.hold_since.known()),
+             device_state(view, device, health::DeviceRules(dashboard)),
              versions.agent,
              versions.journal,
              time_ago(view, device.heard),

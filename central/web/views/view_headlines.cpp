@@ -39,6 +39,7 @@ Html fleet_tiles(const View& view, const DashboardData& dashboard, const Finding
     for (const BarState& state : findings.bars) {
         all.online += state.online;
         all.offline += state.offline;
+        all.off_until_opening += state.off_until_opening;
         all.unsent += state.unsent;
     }
     std::int64_t quarantined = 0;
@@ -50,7 +51,7 @@ Html fleet_tiles(const View& view, const DashboardData& dashboard, const Finding
         "/devices",
         online_share(view, all),
         translate("headline.offline", {translate.number(all.offline)}),
-        all.offline > 0};
+        all.offline > all.off_until_opening};
     const Headline waiting{
         "waiting",
         quarantined > 0 ? "/quarantine" : "/devices",
@@ -109,7 +110,7 @@ Html bar_figures(const View& view, const DashboardData& dashboard, const Finding
         const Html online = online_share(view, state);
         table.add(
             {bar_name(view, state.name),
-             state.offline > 0 ? warning(online) : online,
+             state.offline > state.off_until_opening ? warning(online) : online,
              money(today == dashboard.today.end() ? 0 : today->second.cents),
              money(yesterday == dashboard.takings.end() ? 0 : yesterday->second.charged_cents)}
         );

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "central/web/views/views.hpp"
+#include "common/strings.hpp"
 #include "common/system/shell.hpp"
 
 namespace tapline::page {
@@ -50,8 +51,9 @@ std::pair<Html, Html> detail_and_help(const View& view, const Problem& alert) {
             translate.term("advice.", alert.detail) + " " + help};
     }
     // A gap has a button instead, and a device's advice includes its command.
-    const std::string command = problem_command(health::code_of(alert), alert.subject);
-    if (!command.empty() && alert.kind != "gap" && alert.kind != "finding") {
+    const std::string command = health::command_of(alert);
+    if (!command.empty() && alert.kind != "gap" && alert.kind != "finding" &&
+        alert.kind != "server_check") {
         help += html(" <code>{}</code>", {command});
     }
     return {alert.kind == "clock" ? translate.duration(-alert.margin) : Html(alert.detail), help};
@@ -180,8 +182,22 @@ Html problem_summary(const View& view, const Findings& findings) {
         return alert.kind == "pending" && ++pending > 1;
     });
     Html list = alert_list(view, alerts, findings.counts);
+    Html notes;
+    if (!findings.unchecked.empty()) {
+        notes += html(
+            "<p class='note' id='unchecked'>{}</p>",
+            {view.translate("needs.unchecked", {joined(findings.unchecked)})}
+        );
+    }
+    if (!findings.accepted.empty()) {
+        notes += html(
+            "<p class='note' id='accepted'>{}</p>",
+            {view.translate("needs.accepted", {joined(findings.accepted)})}
+        );
+    }
     if (findings.alerts.empty()) {
-        return list;
+        return (findings.unchecked.empty() ? list : paragraph(view.translate("needs.none_found"))) +
+               notes;
     }
     Html badges;
     std::int64_t total = 0;
@@ -198,7 +214,8 @@ Html problem_summary(const View& view, const Findings& findings) {
     // The style sheet shortens the list, so that a printout has all of it.
     return html("<p class='counts'>{}</p>", {badges}) +
            (is_disclosed(view, "needs") ? toggle + list
-                                        : html("<div class='brief'>{}{}</div>", {list, toggle}));
+                                        : html("<div class='brief'>{}{}</div>", {list, toggle})) +
+           notes;
 }
 
 }  // namespace tapline::page

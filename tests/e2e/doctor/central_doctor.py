@@ -25,7 +25,7 @@ from lab.waiting import free_port, freeze, wait_until, work_directory
 SHORT = "central_doctor.test_the_remedies_make_a_new_server_healthy"
 # The test's machine may have no time server.
 UNTIDY = ["clock_synchronized"]
-NEW_SERVER = ["backup", "fsync_off", "no_copy_command", "no_recovery_key"]
+NEW_SERVER = ["backup", "no_copy_command", "no_recovery_key"]
 
 
 class CentralDoctor(unittest.TestCase):
@@ -78,18 +78,18 @@ class CentralDoctor(unittest.TestCase):
         self.configure(ignore=[])
         self.expect(1, *NEW_SERVER)
         self.assertFalse(os.path.exists(stage.path("backups")))
-        self.assertEqual([one["kind"] for one in stage.verb("fleet")["problems"]], ["backup"])
+        self.assertEqual([one["kind"] for one in stage.verb("fleet")["problems"]][:2], ["backup", "no_copy_command"])
 
         self.assertEqual(self.backup("key", stage.path("recovery.key")), 0)
         self.configure(f'backup.copy_command = "cp {{file}} {stage.path("offsite")}/"', ignore=[])
         self.backup("take")
+        self.set_postgres("fsync", "off")
         self.expect(1, "backup_copy", "fsync_off")
-        self.expect_in_fleet("backup_copy")
+        self.expect_in_fleet("backup_copy", "fsync_off")
         os.mkdir(stage.path("offsite"))
         self.assertEqual(self.backup("copy"), 0)
         self.set_postgres("fsync", "on")
         self.expect(0)
-        self.set_postgres("fsync", "off")
         manual = Path(ROOT, "docs/reference/central-doctor.md").read_text(encoding="utf-8")
         ids = re.findall(r"^\| `(\w+)` \|", manual, re.M)
         self.assertEqual([one["id"] for one in self.checks], ids)
@@ -137,7 +137,7 @@ class CentralDoctor(unittest.TestCase):
 
         stage.verb("downgrade", "t0018_fleet")
         self.expect(0)
-        self.assertEqual([one["id"] for one in self.checks if one["verdict"] == "unknown"], ["centrals"])
+        self.assertEqual([one["id"] for one in self.checks if one["verdict"] == "unknown"], ["centrals", "drift", "balances"])
         self.url = stage.cluster.create_database("empty")
         self.assertIn("behind_head", self.examine())
 
@@ -209,8 +209,8 @@ class CentralDoctor(unittest.TestCase):
             self.skipTest("needs the right to mount")
         self.addCleanup(disk.remove)
         self.assertEqual(self.backup("take"), 0)
-        self.expect(1, "server_disk", "backup_incomplete")
         self.backup("key", self.stage.path("recovery.key"))
+        self.expect(1, "server_disk", "backup_incomplete")
         self.assertEqual(self.backup("take"), 0)
         disk.fill()
         self.restart_central()

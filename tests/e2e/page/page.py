@@ -28,7 +28,7 @@ class Overview(PageCase):
         furnish(self.stage.cluster, 60, 3000)
         self.good("backup", "mark-verified", self.good("backup", "begin")["backup"])
         site = self.serve()
-        self.assertTrue(site.get("/").text("needs").endswith("Nothing."), site.get("/").text("needs"))
+        self.assertRegex(site.get("/").text("needs"), "No problem was found.*Not checked: .*device_reports.*Accepted: ")
         self.sql("DELETE FROM tapline.backup")
         plant_seven_problems(self.stage)
         needs = site.get("/").needs()

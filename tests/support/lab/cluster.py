@@ -23,8 +23,6 @@ listen_addresses = ''
 unix_socket_directories = '{directory}'
 port = {port}
 max_connections = 80
-fsync = off
-full_page_writes = off
 # A server whose default is off, and whose WAL writer is lazy, loses every commit that was acked
 # without SET LOCAL synchronous_commit = on when the postmaster is killed.
 synchronous_commit = off

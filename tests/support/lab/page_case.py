@@ -126,7 +126,9 @@ class Visitor:
 
 
 class PageCase(ChangeCase):
-    STAGE = {"taps": 0, "guests": 0}
+    # Every reader takes these from the stage's central. The made-up receipts of chain.furnish() don't add up.
+    ACCEPTED = 'alerts.ignore = ["no_copy_command", "no_recovery_key", "unbalanced"]\n'
+    STAGE = {"taps": 0, "guests": 0, "central_toml": ACCEPTED + "[fleet]\nheartbeat_s = 5\n"}
 
     def setUp(self):
         super().setUp()

@@ -17,12 +17,8 @@ WHERE NOT stopped AND seen_at >= now() - make_interval(secs => $1::bigint)
 
 }  // namespace
 
-bool can_read_centrals(pg::Session& session) {
-    return session.run(can_read_centrals_sql)[0].boolean(0);
-}
-
 bool centrals_differ_in_trust(pg::Session& session) {
-    return can_read_centrals(session) &&
+    return session.run(can_read_centrals_sql)[0].boolean(0) &&
            session.query(trust_differs_sql, central_silent_after_s)[0].boolean(0);
 }
 

@@ -8,11 +8,9 @@
 
 namespace tapline::fleet {
 
+/// The longest pause between two reports. A central that reports more often says so in its row.
 inline constexpr std::int64_t central_report_s = 30;
 inline constexpr std::int64_t central_silent_after_s = 3 * central_report_s;
-
-/// False before t0019_server, and for a role without the grant.
-[[nodiscard]] bool can_read_centrals(pg::Session& session);
 
 /// Whether the running centrals have different roots, or sign with different CAs.
 [[nodiscard]] bool centrals_differ_in_trust(pg::Session& session);

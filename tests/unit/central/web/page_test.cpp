@@ -105,13 +105,13 @@ TEST_CASE("Needs.HaveTextsForEveryKindInEveryLanguage") {
 
 TEST_CASE("Needs.WarnBeforeAKegOrACertificateEnds") {
     DashboardData dashboard;
-    dashboard.now = dashboard.backup = noon;
+    dashboard.now = dashboard.backup = dashboard.offsite.newest = noon;
     dashboard.kegs = {{"1", "", "", 1'000, 4'000, {}}, {"2", "", "", 999, 4'000, {}}};
     dashboard.kegs[1].is_low = true;
     dashboard.server_certificate_ends = {noon.utc_s + 29 * day_s};
     dashboard.changes = {{"c0002", "", "failed", "", "", ""}, {"c0001", "", "closed", "", "", ""}};
     dashboard.devices.emplace_back().pending_since = noon;
-    const Findings found = evaluate(dashboard, 24);
+    const Findings found = evaluate(dashboard);
     CHECK(
         found.counts ==
         decltype(found.counts){

@@ -13,6 +13,7 @@ namespace {
 struct AlertedChain {
     explicit AlertedChain(std::size_t bars = 2) {
         state.now.utc_s = 1'800'000'000;
+        state.offsite.newest = state.now;
         for (std::size_t i = 0; i < 3 * bars; ++i) {
             health::Device device;
             device.name = "tap" + std::to_string(i);
@@ -43,9 +44,16 @@ struct AlertedChain {
     }
 
     void check() {
-        situation.problems = health::find_problems(state, 24);
+        situation.problems = health::find_problems(state);
         for (const auto& message : compose(advance(alerts, situation, settings), state)) {
             sent.push_back(message);
+        }
+    }
+
+    /// An empty name opens every bar.
+    void close(const std::string& bar) {
+        for (health::Device& device : state.devices) {
+            device.closed_since = device.bar == bar ? state.now : health::When();
         }
     }
 
@@ -106,15 +114,74 @@ TEST_CASE("Alerts: a device that comes and goes doesn't keep sending") {
 
 TEST_CASE("Alerts: a closed bar is quiet, and only what lasts is sent when it opens") {
     AlertedChain chain;
-    chain.situation.closed_bars = {"bar0"};
+    chain.close("bar0");
     chain.off = {"bar0", "tap4"};
     REQUIRE(chain.run(3'600) == 1);
     CHECK_THAT(chain.sent[0].text, !Catch::Contains("bar0"));
     chain.off = {"tap1", "tap4"};
     CHECK(chain.run(300) == 0);
-    chain.situation.closed_bars = {};
+    chain.close("");
     REQUIRE(chain.run(600) == 1);
     CHECK_THAT(chain.sent[0].text, Catch::Contains("tap1") && !Catch::Contains("tap0"));
+}
+
+TEST_CASE("Alerts: what would stop the bar from opening is sent while it is closed") {
+    AlertedChain chain(1);
+    chain.close("bar0");
+    chain.state.quarantine = {{"unknown_card", 1, chain.state.now}};
+    chain.state.no_rules = "a column is missing";
+    REQUIRE(chain.run(300) == 1);
+    CHECK_THAT(chain.sent[0].text, Catch::Contains("a column") && !Catch::Contains("quarantine"));
+    chain.state.no_rules.clear();
+    REQUIRE(chain.run(300) == 1);
+    CHECK_THAT(chain.sent[0].text, Catch::StartsWith("Resolved"));
+}
+
+TEST_CASE("Alerts: a problem is announced again when it gets worse, but only once") {
+    AlertedChain chain;
+    auto& free_bytes = chain.state.devices[0].free_bytes;
+    free_bytes = 199 << 20;
+    REQUIRE(chain.run(300) == 1);
+    CHECK_FALSE(chain.sent[0].urgent);
+    free_bytes = 2 << 20;
+    REQUIRE(chain.run(20) == 1);
+    CHECK(chain.sent[0].urgent);
+    for (const std::int64_t mib : {0, 199, 2}) {
+        free_bytes = mib << 20;
+        CHECK(chain.run(600) == 0);
+    }
+}
+
+TEST_CASE("Alerts: a healthy week with closing hours and reboots has no problem and no message") {
+    using health::hour_s;
+    AlertedChain chain(1);
+    health::State& state = chain.state;
+    const auto stays_quiet = [&](std::int64_t seconds) {
+        for (; seconds > 0; seconds -= 60) {
+            REQUIRE(chain.run(60) == 0);
+            REQUIRE(chain.situation.problems.empty());
+        }
+    };
+    state.backup = state.now;
+    for (int day = 0; day < 7; ++day) {
+        stays_quiet(4 * hour_s);
+        // A reboot takes a minute, and the agent reports as soon as it has started.
+        chain.off = {"tap" + std::to_string(day % 3)};
+        stays_quiet(60);
+        chain.off = {};
+        stays_quiet(4 * hour_s - 60);
+        chain.close("bar0");
+        stays_quiet(600 * day);
+        chain.off = {"bar0"};
+        stays_quiet(3 * hour_s - 600 * day);
+        state.backup = state.offsite.newest = state.now;
+        stays_quiet(13 * hour_s - 300);
+        // The devices are switched on at opening time, and the bar counts as open five minutes
+        // later.
+        chain.off = {};
+        stays_quiet(300);
+        chain.close("");
+    }
 }
 
 TEST_CASE("Alerts: after central's downtime only the device that stays away is announced") {

@@ -10,7 +10,7 @@ namespace {
 
 State two_healthy_centrals() {
     State state;
-    state.now = state.backup = {1'795'176'000};
+    state.now = state.backup = state.offsite.newest = {1'795'176'000};
     Central central;
     central.first_seen = {state.now.utc_s - day_s};
     central.seen = state.now;
@@ -23,7 +23,7 @@ State two_healthy_centrals() {
 
 std::string kinds_found(const State& state) {
     std::vector<std::string> kinds;
-    for (const Problem& problem : find_problems(state, 24)) {
+    for (const Problem& problem : find_problems(state)) {
         kinds.push_back(problem.kind);
     }
     return joined(kinds, " ");

@@ -1,0 +1,41 @@
+// The results that `serve` and the nightly job store for every other reader. Blocking.
+#pragma once
+
+#include <array>
+#include <span>
+
+#include "central/db/pg/session.hpp"
+#include "central/ops/health/server_state.hpp"
+
+namespace tapline::health {
+
+/// The outcome of the last `backup take`.
+inline constexpr const char* backup_job_check = "backup_job";
+/// What IdleTapFinder has found in a large fleet.
+inline constexpr const char* activity_check = "activity";
+/// These run after each backup.
+inline constexpr std::array<std::string_view, 2> nightly_checks{"drift", "balances"};
+
+inline constexpr std::int64_t max_check_results = 20'000;
+
+/// Replaces the source's results of these checks. A check that couldn't run leaves its earlier
+/// problems in place. Needs t0023_checks, and an open transaction.
+void store_results(
+    pg::Session& session,
+    const std::string& source,
+    std::span<const CheckResult> results,
+    std::optional<std::int64_t> lifetime_s
+);
+
+/// The same for what a doctor's checks return, in a transaction of its own.
+void store_checks(
+    pg::Session& session,
+    const std::string& source,
+    std::span<const checks::Check> checks,
+    std::optional<std::int64_t> lifetime_s
+);
+
+/// Returns nullopt before t0023_checks. Throws Error{data, "too_many_rows"}.
+[[nodiscard]] std::optional<std::vector<CheckResult>> read_check_results(pg::Session& session);
+
+}  // namespace tapline::health
