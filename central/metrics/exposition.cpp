@@ -149,11 +149,9 @@ void write_fleet(Writer& to, const FleetView& fleet) {
         return;
     }
     to.gauge("tapline_journals", "Journals that central knows.", fleet.journals);
-    to.gauge(
-        "tapline_journals_silent",
-        "Journals in service without a hello for ten minutes.",
-        fleet.silent_journals
-    );
+    if (fleet.silent_journals) {
+        to.gauge("tapline_journals_silent", "Journals of silent devices.", *fleet.silent_journals);
+    }
     to.gauge(
         "tapline_fleet_depth_pours", "Pours waiting in the journals in service.", fleet.depth_pours
     );

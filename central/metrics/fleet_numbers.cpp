@@ -1,10 +1,14 @@
 #include "central/metrics/fleet_numbers.hpp"
 
+#include <algorithm>
+
 #include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/rollout/overview.hpp"
 #include "central/ingest/settle/recovery/gaps.hpp"
+#include "central/ops/health/problems.hpp"
+#include "central/ops/health/read.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/net/run_on.hpp"
@@ -22,9 +26,9 @@ constexpr const char* limits_sql =
     "'2s'";
 // Each depth is what a device says, up to the largest number there is.
 constexpr const char* journals_sql = R"sql(
-SELECT (SELECT count(*) FROM tapline.journal), count(*) FILTER (WHERE silent),
+SELECT (SELECT count(*) FROM tapline.journal),
     least(coalesce(sum(waiting), 0), 9223372036854775807)::bigint, coalesce(max(waiting), 0), tapline.hold_reason() IS NOT NULL
-FROM (SELECT @silent(j) AS silent, @waiting(j) AS waiting FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
+FROM (SELECT @waiting(j) AS waiting FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
     WHERE @in_service(c) AND @in_use(j) OFFSET 0) counted
 )sql";
 constexpr const char* controllers_sql =
@@ -56,6 +60,17 @@ std::optional<ChargeWarnings> read_charge_warnings(pg::Session& session) {
     warnings.unseen_gaps = std::ssize(settle::list_gaps(session, settle::GapFilter::unseen));
     warnings.max_clock_offset_s = session.run(compat::fleet_sql(clock_offset_sql))[0].integer(0);
     return warnings;
+}
+
+std::optional<std::int64_t> count_silent_journals(pg::Session& session) {
+    const health::When now = health::read_now(session);
+    std::int64_t journals = 0;
+    for (const health::Device& device : health::read_devices(session, std::nullopt)) {
+        const auto problems = health::problems_of(device, now, false);
+        journals +=
+            std::ranges::count(problems, "silent", &health::Problem::kind) * device.journals;
+    }
+    return journals;
 }
 
 std::optional<RolloutNumbers> read_rollout_numbers(pg::Session& session) {
@@ -100,13 +115,13 @@ FleetView fleet_of(pg::Session& session) {
     pg::decode_into(
         session.run(compat::fleet_sql(journals_sql))[0],
         view.journals,
-        view.silent_journals,
         view.depth_pours,
         view.max_depth_pours,
         view.hold_open
     );
     view.controllers = counts(session.run(controllers_sql));
     view.quarantine = counts(session.run(quarantine_sql));
+    view.silent_journals = read_or_omit(session, "devices", count_silent_journals);
     view.warnings = read_or_omit(session, "flags and gaps", read_charge_warnings);
     view.rollout = read_or_omit(session, "rollouts", read_rollout_numbers);
     transaction.rollback();

@@ -37,9 +37,9 @@ struct FleetView {
     bool reached = false;  ///< else the rest is empty
     MonoTime at;
     std::int64_t journals = 0;
-    std::int64_t silent_journals = 0;  ///< no hello for ten minutes
-    std::int64_t depth_pours = 0;      ///< not acked yet, by the last hellos
-    std::int64_t max_depth_pours = 0;  ///< of one journal
+    std::optional<std::int64_t> silent_journals;  ///< of the devices that `status` calls silent
+    std::int64_t depth_pours = 0;                 ///< not acked yet, by the last hellos
+    std::int64_t max_depth_pours = 0;             ///< of one journal
     bool hold_open = false;
     std::map<std::string, std::int64_t> controllers;  ///< by status
     std::map<std::string, std::int64_t> quarantine;   ///< waiting, by code

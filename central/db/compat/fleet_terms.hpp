@@ -12,7 +12,7 @@ namespace tapline::compat {
 }
 
 /// A device is silent once it has missed two hellos and this time has passed too. People see it
-/// soon; the metrics and a rollback allow for a short outage.
+/// soon; a rollback allows for a short outage.
 inline constexpr std::int64_t missed_hellos = 2;
 inline constexpr std::int64_t short_grace_s = 60;
 inline constexpr std::int64_t long_grace_s = 600;
