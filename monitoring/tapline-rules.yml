@@ -10,13 +10,21 @@ groups:
         annotations:
           summary: No central reports current figures, so the other alerts are blind.
           description: Check tapline-central and PostgreSQL. The taps keep their pours.
+      # These two have the problems and severities of `tapline-central status`. The codes that they leave out have
+      # alerts of their own below.
+      - alert: TaplineCriticalProblem
+        expr: max by (code) (tapline_critical_problems{code!="gap"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Guests can't pour, or pours aren't charged: {{ $labels.code }}."
+          description: The start page says what to do.
       - alert: TaplineNeedsSomebody
-        # The kinds that are left out have alerts of their own below. An outage is over when it is listed.
-        expr: max by (kind) (tapline_needs{kind!~"silent|unheard|stuck|finding|idle|shared_.*|outage|old_.*|room|certificate|pending|fork|keg_.*|backup|clock|flagged|gap|rollout_failed"}) > 0
+        expr: max by (code) (tapline_warnings{code!~"backup|clock_offset|rollout_failed"}) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "Something needs somebody: {{ $labels.kind }}."
+          summary: "Something needs somebody: {{ $labels.code }}."
           description: The start page says what to do.
       - alert: TaplineDevicesNeedSomebody
         expr: max by (bar) (tapline_bar_troubled_devices) > 0
@@ -47,16 +55,16 @@ groups:
           summary: Over a tenth of the pours of the last 24 hours arrived more than an hour late.
           description: They are charged. Check the bars' networks.
       - alert: TaplineBackupIsOld
-        expr: max(tapline_needs{kind="backup"}) > 0
+        expr: max(tapline_warnings{code="backup"}) > 0
         for: 30m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: There is no recent verified backup.
           description: Check tapline-backup.timer, and run tapline-central backup take.
       - alert: TaplinePoursAreFlagged
         expr: max by (flag) (tapline_flagged_pours_unseen) > 0
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: info}
         annotations:
           summary: "Charged pours with the flag {{ $labels.flag }}: {{ $value }}."
           description: Check them on the page or with tapline-central pours list --unseen, then mark them as seen.
@@ -67,9 +75,9 @@ groups:
           summary: A restore or failover has lost a period. Its top-ups, card handovers and corrections may be missing.
           description: The start page names the period. Enter what is missing, then mark the gap as seen.
       - alert: TaplineClockIsWrong
-        expr: max(tapline_needs{kind="clock"}) > 0
+        expr: max(tapline_warnings{code="clock_offset"}) > 0
         for: 30m
-        labels: {severity: info}
+        labels: {severity: warning}
         annotations:
           summary: "Devices whose clock is wrong by more than a minute: {{ $value }}."
           description: Check their time server, or mark the clock as seen on the device's page.
