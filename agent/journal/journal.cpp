@@ -332,7 +332,9 @@ Counts SqliteJournal::counts() {
     counts.file_bytes = database_.integer(sql_page_count) * page_bytes;
     counts.reusable_bytes = database_.integer(sql_free_pages) * page_bytes;
     counts.rows_kept = counts.max_seq - identity.pruned_through;
-    counts.free_bytes = free_bytes_beside(database_.file()).value_or(counts.free_bytes);
+    const auto free_bytes = free_bytes_beside(database_.file());
+    counts.free_bytes = free_bytes.value_or(0);
+    counts.free_bytes_known = free_bytes.has_value();
     return counts;
 }
 

@@ -17,7 +17,10 @@ wire::Hello hello_of(journal::JournalReader& journal, Seq acked, const RowHash& 
     hello.acked_hash = hash;
     hello.max_seq = counts.max_seq;
     hello.depth = counts.depth;
-    hello.free_bytes = counts.free_bytes;
+    // Central takes 0 for a full card.
+    if (counts.free_bytes_known) {
+        hello.free_bytes = counts.free_bytes;
+    }
     journal::BatchLimits one;
     one.rows = 1;
     const auto oldest = journal.next_batch(acked, hash, one);

@@ -57,7 +57,7 @@ asio::awaitable<void> Syncer::greet() {
     wire::Hello hello = co_await compose_hello();
     status_.max_seq = hello.max_seq;
     status_.depth = hello.depth;
-    status_.free_bytes = hello.free_bytes;
+    status_.free_bytes = hello.free_bytes.value_or(0);
     status_.asked_at = clock_.now_utc();
     on_change_();
     const MonoTime sent_at = clock_.now_mono();

@@ -138,8 +138,8 @@ struct Hello {
     Seq acked_through = 0;
     RowHash acked_hash{};  ///< the agent's chain at acked_through
     Seq max_seq = 0;
-    std::int64_t depth = 0;  ///< pours not acked
-    std::int64_t free_bytes = 0;
+    std::int64_t depth = 0;                    ///< pours not acked
+    std::optional<std::int64_t> free_bytes{};  ///< nullopt if it couldn't be measured
     std::int64_t released_through = 0;  ///< id of the last release the agent has written down
     ClockSample clock;
     std::vector<std::string> capabilities;

@@ -75,10 +75,12 @@ std::string encode(const Hello& hello) {
           {"released_through", hello.released_through}}},
         {"fingerprint", hello.fingerprint},
         {"depth", hello.depth},
-        {"free_bytes", hello.free_bytes},
         {"clock", write(hello.clock)},
         {"capabilities", hello.capabilities},
     };
+    if (hello.free_bytes) {
+        json["free_bytes"] = *hello.free_bytes;
+    }
     if (hello.user_revisions) {
         json["user_revisions"] = write(*hello.user_revisions);
     }
@@ -117,7 +119,9 @@ Hello decode_hello(std::string_view text) {
     hello.controller = reader.text_or("controller");
     hello.fingerprint = reader.text_or("fingerprint");
     hello.depth = reader.number_or("depth", 0);
-    hello.free_bytes = reader.number_or("free_bytes", 0);
+    if (json.contains("free_bytes")) {
+        hello.free_bytes = reader.number("free_bytes", 0);
+    }
     hello.clock = read_clock(reader.child("clock"));
     hello.capabilities = reader.list<std::string>("capabilities", 64, read_word);
     hello.user_revisions = read_revision_report(reader.child("user_revisions"));

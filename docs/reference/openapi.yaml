@@ -653,7 +653,7 @@ components:
             released_through: {type: integer, minimum: 0}
         fingerprint: {type: string}
         depth: {type: integer, minimum: 0}
-        free_bytes: {type: integer, minimum: 0}
+        free_bytes: {type: integer, minimum: 0, description: left out if it couldn't be measured}
         clock: {$ref: '#/components/schemas/Clock'}
         capabilities:
           type: array

@@ -50,6 +50,15 @@ AckRecord ack_of(const wire::Batch& batch) {
 
 }  // namespace
 
+TEST_CASE("The free space is unknown after the journal's directory was moved") {
+    const TempDir dir;
+    fs::create_directory(dir / "tap");
+    const auto opened = make(dir / "tap" / "local_journal.db", 1, 2);
+    CHECK(opened->counts().free_bytes_known);
+    fs::rename(dir / "tap", dir / "moved");
+    CHECK_FALSE(opened->counts().free_bytes_known);
+}
+
 TEST_CASE("batches carry every pour once, in order, with one chain of hashes") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";

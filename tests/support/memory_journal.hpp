@@ -33,6 +33,7 @@ struct MemoryFile {
     std::int64_t heal_calls = 0;
     std::int64_t heals_needed = 1;
     std::int64_t free_bytes = std::int64_t{8} << 30U;
+    bool free_bytes_known = true;
     std::vector<journal::PruneOrder> prunes;
     std::int64_t prunable_rows = 0;
     int clock_notes = 0;
@@ -90,6 +91,7 @@ class MemoryJournal final : public journal::Journal {
         }
         counts.wal_pages = file_.wal_pages;
         counts.free_bytes = file_.free_bytes;
+        counts.free_bytes_known = file_.free_bytes_known;
         return counts;
     }
 

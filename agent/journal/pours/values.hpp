@@ -37,6 +37,7 @@ struct Counts {
     std::int64_t file_bytes = 0;      ///< of the journal without its -wal
     std::int64_t reusable_bytes = 0;  ///< of these, what pruned pours left for later ones
     std::int64_t rows_kept = 0;       ///< about: from the first that may be there to the last
+    bool free_bytes_known = true;     ///< if false, free_bytes is 0
 };
 
 struct BatchLimits {

@@ -188,6 +188,13 @@ TEST_CASE("Unknown members are ignored and hello survives the trip") {
     CHECK(read.clock == hello.clock);
 }
 
+TEST_CASE("A hello tells a full card from one that wasn't measured") {
+    wire::Hello hello;
+    CHECK_FALSE(wire::decode_hello(wire::encode(hello)).free_bytes.has_value());
+    hello.free_bytes = 0;
+    CHECK(wire::decode_hello(wire::encode(hello)).free_bytes == 0);
+}
+
 TEST_CASE("What asks for an epoch and what grants one survive the trip, within limits") {
     wire::EpochRequest request;
     request.epoch = 3;

@@ -2,6 +2,9 @@
 
 #include <catch2/catch.hpp>
 
+#include "agent/sync/hello_of.hpp"
+#include "tests/support/memory_journal.hpp"
+
 using namespace tapline;
 using sync::Room;
 
@@ -16,6 +19,15 @@ journal::Counts counts(std::int64_t free_bytes) {
 }
 
 }  // namespace
+
+TEST_CASE("A hello reports no free space only for a card that is full") {
+    test::MemoryFile file;
+    file.free_bytes = 0;
+    test::MemoryJournal journal(file);
+    CHECK(sync::hello_of(journal, 0, {}).free_bytes == 0);
+    file.free_bytes_known = false;
+    CHECK_FALSE(sync::hello_of(journal, 0, {}).free_bytes.has_value());
+}
 
 TEST_CASE("Room: each rung begins at its limit and ends a quarter above it") {
     CHECK(sync::room_of(256 * mib, std::nullopt, Room::ample) == Room::ample);
