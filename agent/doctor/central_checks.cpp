@@ -175,7 +175,7 @@ void ask_ready(const service::Settings& settings, const Tell& tell) {
 struct Shown {
     std::string name;  ///< empty: nobody served it
     std::string boot = boot_id();
-    /// Central stores what each hello reports, so ours must agree with the agent's.
+    /// An older central stores what each hello reports, so ours must agree with the agent's.
     bool remote_revisions = true;
     std::optional<wire::AttemptOutcome> outcome{};
 };
@@ -352,6 +352,9 @@ void ask_versions(
     for (int i = 0; i < max_hellos; ++i) {
         auto question = compose(journal, shown);
         question.hello.heartbeat_s = settings.idle_heartbeat.count();
+        if (unknown == NewJournal::not_asked) {
+            question.hello.capabilities.emplace_back(wire::dry_run_capability);
+        }
         const MonoTime sent_at = system_clock().now_mono();
         const auto answer = way.hello(question.hello);
         if (const auto* reply = std::get_if<wire::HelloReply>(&answer)) {

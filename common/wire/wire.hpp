@@ -33,6 +33,8 @@ inline constexpr std::int64_t max_heartbeat_s = 3'600;
 
 /// In Hello::capabilities: the sender acts on Problem::new_journal.
 inline constexpr std::string_view new_journal_capability = "new_journal";
+/// In Hello::capabilities: central answers, but stores nothing. An older one ignores this.
+inline constexpr std::string_view dry_run_capability = "dry_run";
 
 /// How fast a device's clock is assumed to drift from central's at most: 0.36 s in an hour.
 inline constexpr std::int64_t max_clock_drift_ppm = 100;

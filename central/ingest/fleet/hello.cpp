@@ -12,6 +12,7 @@
 #include "central/ingest/fleet/copies.hpp"
 #include "central/ingest/fleet/cursor_reply.hpp"
 #include "central/ingest/fleet/devices/controller_rows.hpp"
+#include "central/ingest/fleet/hello_request.hpp"
 #include "central/ingest/fleet/registry.hpp"
 #include "central/ingest/fleet/showing.hpp"
 #include "central/ingest/fleet/silence.hpp"
@@ -207,6 +208,14 @@ HelloOutcome compose_reply(
     return outcome;
 }
 
+void finish_hello(pg::Transaction& transaction, const wire::Hello& hello) {
+    if (is_dry_run(hello)) {
+        transaction.rollback();
+    } else {
+        transaction.commit();
+    }
+}
+
 struct HelloAnswer {
     HelloOutcome outcome;
     std::optional<HelloState> idle_state{};
@@ -231,7 +240,7 @@ std::optional<HelloAnswer> answer_hello(
     const HelloJournal journal = lock_hello_journal(session, controller, hello);
     if (journal.controller != controller) {
         wire::Problem problem = refuse_foreign(session, controller, hello, journal);
-        transaction.commit();
+        finish_hello(transaction, hello);
         return HelloAnswer{problem};
     }
     if (journal.has_fleet_columns) {
@@ -274,7 +283,7 @@ std::optional<HelloAnswer> answer_hello(
             answer.idle_state = std::move(state);
         }
     }
-    transaction.commit();
+    finish_hello(transaction, hello);
     return answer;
 }
 

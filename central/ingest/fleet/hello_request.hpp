@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "central/ingest/fleet/devices/caller.hpp"
+#include "common/strings.hpp"
 #include "common/wire/wire.hpp"
 
 namespace tapline::fleet {
@@ -21,6 +22,11 @@ struct HelloRequest {
 
 /// An entry for each request of a group. It is empty if that request needs the full hello.
 using HeartbeatReplies = std::vector<std::optional<wire::HelloReply>>;
+
+/// The device's doctor asks, so this hello doesn't show that an agent runs there.
+[[nodiscard]] inline bool is_dry_run(const wire::Hello& hello) {
+    return has_item(hello.capabilities, wire::dry_run_capability);
+}
 
 [[nodiscard]] inline bool has_usable_clock(const wire::Hello& hello) {
     return hello.clock.utc_ms > 0 && hello.clock.utc_ms <= wire::max_clock_ms;

@@ -113,6 +113,9 @@ HelloOutcome HelloResponder::answer(
     const wire::Hello& said = request.hello;
     std::optional<HelloState> state;
     HelloOutcome outcome = hello(session, said.controller, said, request.journals_per_s, &state);
+    if (is_dry_run(said)) {
+        return outcome;
+    }
     auto* reply = std::get_if<wire::HelloReply>(&outcome);
     if (reply != nullptr && request.caller) {
         auto exchange = exchange_trust(session, served, *request.caller, said.trust, request.host);

@@ -33,7 +33,8 @@ class DoctorAndCentral(unittest.TestCase):
         done = run_command(
             "tapline-agent",
             ["doctor", "--json", "--root", self.root, "--journal", journal or self.journal,
-             "--central", central or self.stage.central.url, "--state-dir", state or self.state, *options])
+             "--central", central or self.stage.central.url, "--state-dir", state or self.state, *options],
+            env={"TAPLINE_STATUS_FILE": self.agent.status_file})
         return {check["id"]: check for check in json.loads(done.stdout)["checks"]}
 
     def named(self, checks):
@@ -57,6 +58,18 @@ class DoctorAndCentral(unittest.TestCase):
         self.doctor()
         self.assertEqual(self.stage.cluster.one(query), before)
         self.assertEqual(self.stage.cluster.one("SELECT count(*) FROM tapline.journal"), 1)
+
+    def test_a_doctor_beside_a_stopped_agent_does_not_show_the_device_as_online(self):
+        heard = ("SELECT c.last_seen, j.reported_at FROM tapline.controller c"
+                 " JOIN tapline.journal j ON j.controller = c.name")
+        self.agent.stop()
+        self.addCleanup(wait_until, lambda: self.doctor()["agent_state"]["measured"] == "idle", 60, "the agent is back")
+        self.addCleanup(self.agent.start)
+        before = self.stage.cluster.rows(heard)
+        # Central answers a repeated hello in another way.
+        for _ in range(3):
+            self.assertEqual(self.doctor()["central_accepts"]["verdict"], "ok")
+        self.assertEqual(self.stage.cluster.rows(heard), before)
 
     def test_a_hold_is_told_and_is_no_fault(self):
         self.stage.verb("hold", "open", "--reason", "stocktaking")
