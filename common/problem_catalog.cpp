@@ -18,6 +18,10 @@ constexpr auto critical = ProblemSeverity::critical;
 constexpr auto rows = std::to_array<ProblemType>({
     // The device's hardware and system. These codes are also the ids of the doctor's checks.
     {"settings", critical},
+    {"check_failed",
+     warning,
+     "A fault would be missed there. If this repeats, look for an overloaded device (top) or a "
+     "failing SD card (dmesg)."},
     {"memory_available",
      warning,
      "Find what uses the memory (top -o %MEM) and restart that service."},
@@ -95,6 +99,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      "Once the certificate has expired, pours wait on the device until it is renewed. To find the "
      "cause, run on the device:",
      "tapline-agent doctor"},
+    {"renewal_refused", critical},
     {"authority_dates", critical},
     {"pending",
      critical,

@@ -5,8 +5,33 @@
 #include "agent/doctor/looks.hpp"
 #include "common/counted.hpp"
 #include "common/salvage_note.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::doctor {
+
+Check check_settings(
+    const std::vector<Error>& troubles, const std::vector<service::AgentStatus>& agents
+) {
+    if (!troubles.empty()) {
+        std::vector<std::string> texts;
+        texts.reserve(troubles.size());
+        for (const auto& trouble : troubles) {
+            texts.emplace_back(trouble.what());
+        }
+        return fail_if(true, "settings", joined(texts, "; "), troubles.front().hint());
+    }
+    for (const auto& agent : agents) {
+        if (!agent.refused_settings.empty()) {
+            return fail_if(
+                true,
+                "settings",
+                "the new settings were refused: " + agent.refused_settings,
+                refused_settings_advice
+            );
+        }
+    }
+    return fail_if(false, "settings", "readable");
+}
 
 std::optional<Check> check_sync_state(const sync::SyncStatus& status) {
     if (sync::exit_code_of(status.state) == 0) {

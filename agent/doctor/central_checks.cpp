@@ -149,7 +149,7 @@ void ask_ready(const service::Settings& settings, const Tell& tell) {
     try {
         const auto answer = way.ready();
         const bool ready = answer.status == 200;
-        check.verdict = ready ? Verdict::ok : Verdict::warn;
+        check.verdict = ready ? Verdict::ok : Verdict::fail;
         check.measured = fmt::format(
             "{} answers {}{}",
             settings.central,
@@ -162,7 +162,7 @@ void ask_ready(const service::Settings& settings, const Tell& tell) {
             check.what_to_do = problem_remedy(foreign ? "not_tapline" : "central_not_ready");
         }
     } catch (const Error& failure) {
-        check.verdict = Verdict::warn;
+        check.verdict = Verdict::fail;
         check.measured = failure.what();
         check.what_to_do = failure.hint();
     }
@@ -395,7 +395,7 @@ Group central_group(const service::Settings& settings) {
     Group group;
     group.ids = {"central_reachable"};
     group.limit = group_limit;
-    group.late = Verdict::warn;
+    group.late = Verdict::fail;
     group.late_advice = problem_remedy("central_reachable");
     group.look = [settings](const Tell& tell) { ask_ready(settings, tell); };
     return group;

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <array>
-#include <tuple>
+#include <iterator>
 
 #include "agent/doctor/looks.hpp"
 #include "agent/service/living.hpp"
@@ -15,24 +15,11 @@ namespace {
 /// This suffices for a small journal. The agent and `doctor` check a large one.
 constexpr std::chrono::milliseconds status_integrity_limit{250};
 
-/// These come last and in this order, because another problem usually causes them or matters more.
-constexpr std::array<std::string_view, 5> symptom_codes{
-    "agent_state", "central_reachable", "pending", "status", "quarantined"};
 /// The journal's state already expresses these.
 constexpr std::array<std::string_view, 3> state_codes{"agent_state", "central_reachable", "status"};
-/// These concern charging, so they are urgent even as warnings.
+/// These concern charging, so they are shown first even as warnings.
 constexpr std::array<std::string_view, 5> charging_codes{
     "quarantined", "second_sender", "clock_offset", "certificate_renewal", "certificate_dates"};
-
-std::tuple<bool, int, std::ptrdiff_t> problem_rank(const Check& problem) {
-    // A container loses its pours when it is restarted, so they are saved before any other repair.
-    const bool can_wait = problem.id != "journal_mounted_alone";
-    const auto* symptom = std::ranges::find(symptom_codes, problem.id);
-    return {
-        can_wait,
-        -static_cast<int>(severity_of(problem)),
-        symptom == symptom_codes.end() ? -1 : symptom - symptom_codes.begin()};
-}
 
 /// The agent may have been started with other flags than this command.
 void use_agent_settings(service::Settings& settings, const Environment& environment) {
@@ -57,7 +44,7 @@ std::vector<Group> quick_groups(const Scope& scope, const service::Settings& set
         if (!service::served_by(agents, file)) {
             groups.push_back(lock_group(scope.look, file));
         }
-        groups.push_back(journal_group(file, status_integrity_limit, settings.status_file));
+        groups.push_back(journal_group(file, status_integrity_limit));
         groups.push_back(sender_group(scope.look, settings, file));
     }
     groups.push_back(identity_group(settings));
@@ -71,42 +58,17 @@ std::vector<Group> quick_groups(const Scope& scope, const service::Settings& set
     return groups;
 }
 
-bool is_listed(const Report& problems, const Check& check) {
-    return std::ranges::any_of(problems, [&](const Check& listed) {
-        return listed.what_to_do == check.what_to_do &&
-               (check.subject.empty() || listed.subject == check.subject);
-    });
-}
-
-int status_exit_code(const Check& problem) {
-    constexpr int exit_unreachable = 4;
-    if (problem.id == "central_reachable") {
-        return exit_unreachable;
-    }
-    const bool renewal_refused =
-        problem.id == "certificate_renewal" && problem.verdict == Verdict::fail;
-    const bool critical = severity_of(problem) == ProblemSeverity::critical;
-    return critical || renewal_refused ? exit_needs_attention : 0;
-}
-
 }  // namespace
 
-Report list_problems(const Scope& scope, service::Settings settings, Report problems) {
-    const auto is_fine = [](const Check& check) { return check.verdict < Verdict::warn; };
-    std::erase_if(problems, is_fine);
+Report add_quick_checks(const Scope& scope, service::Settings settings, Report checks) {
     use_agent_settings(settings, scope.environment);
-    const bool away = std::ranges::any_of(problems, [](const Check& problem) {
-        return problem.id == "central_reachable";
+    const bool away = std::ranges::any_of(checks, [](const Check& check) {
+        return check.id == "central_reachable";
     });
-    Report checks;
-    look_at_all(scope, quick_groups(scope, settings, away), checks);
-    for (auto& check : checks) {
-        if (!is_fine(check) && !is_listed(problems, check)) {
-            problems.push_back(std::move(check));
-        }
-    }
-    std::ranges::stable_sort(problems, {}, problem_rank);
-    return problems;
+    Report quick;
+    look_at_all(scope, quick_groups(scope, settings, away), quick);
+    std::ranges::move(quick, std::back_inserter(checks));
+    return checks;
 }
 
 JournalSummary summarize(const JournalStatus& status, const Report& problems) {
@@ -115,7 +77,8 @@ JournalSummary summarize(const JournalStatus& status, const Report& problems) {
     for (const auto& problem : problems) {
         const auto severity = severity_of(problem);
         const bool concerned = problem.subject.empty() || problem.subject == status.file;
-        if (!concerned || severity == ProblemSeverity::notice) {
+        // The settings are shown apart from the journals.
+        if (!concerned || severity == ProblemSeverity::notice || problem.id == "settings") {
             continue;
         }
         if (severity != ProblemSeverity::critical && !has_item(charging_codes, problem.id)) {
@@ -123,7 +86,6 @@ JournalSummary summarize(const JournalStatus& status, const Report& problems) {
             continue;
         }
         summary.urgent.push_back(problem);
-        summary.exit_code = std::max(summary.exit_code, status_exit_code(problem));
         if (!has_item(state_codes, problem.id)) {
             troubles.push_back(problem.measured);
         }

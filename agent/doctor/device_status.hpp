@@ -10,12 +10,13 @@
 
 namespace tapline::doctor {
 
-/// Adds the doctor's quick checks to the `problems` that inspect_journal() has found. Returns the
-/// warnings and failures, the most urgent first. It doesn't contact central.
-[[nodiscard]] Report list_problems(const Scope& scope, service::Settings settings, Report problems);
+/// Appends the doctor's quick checks to the `checks` of inspect_journal(). It doesn't contact
+/// central.
+[[nodiscard]] Report add_quick_checks(
+    const Scope& scope, service::Settings settings, Report checks
+);
 
 struct JournalSummary {
-    int exit_code = 0;
     std::string trouble;     ///< what is wrong beyond the journal's state
     std::string what_to_do;  ///< the first step; empty if nothing is urgent
     Report urgent;

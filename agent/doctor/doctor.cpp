@@ -4,9 +4,11 @@
 #include <array>
 #include <iterator>
 
+#include "agent/doctor/agent_problems.hpp"
 #include "agent/doctor/device_status.hpp"
 #include "agent/doctor/looks.hpp"
-#include "common/error.hpp"
+#include "agent/doctor/problems.hpp"
+#include "agent/service/living.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::doctor {
@@ -14,19 +16,10 @@ namespace tapline::doctor {
 namespace {
 
 service::Settings settings_of(const Scope& scope, Report& report) {
-    const auto [settings, troubles] = service::readable_settings(scope.flags, scope.environment);
-    if (troubles.empty()) {
-        report.push_back({"settings", Verdict::ok, "readable", "", ""});
-        return settings;
-    }
-    std::vector<std::string> problems;
-    for (const auto& trouble : troubles) {
-        problems.emplace_back(trouble.what());
-    }
-    report.push_back(
-        {"settings", Verdict::fail, joined(problems, "; "), troubles.front().hint(), ""}
-    );
-    return settings;
+    const auto readable = service::readable_settings(scope.flags, scope.environment);
+    const auto agents = service::living_agents(readable.settings.status_file, scope.environment);
+    report.push_back(check_settings(readable.troubles, agents));
+    return readable.settings;
 }
 
 std::vector<Group> groups_of(const Scope& scope, const service::Settings& settings) {
@@ -42,13 +35,13 @@ std::vector<Group> groups_of(const Scope& scope, const service::Settings& settin
     for (const auto& journal : settings.journals) {
         groups.push_back(storage_group(journal));
         groups.push_back(wal_group(scope.look, journal));
-        groups.push_back(pouring_group(scope.look, settings, journal));
-        groups.push_back(journal_group(journal, scope.quick_check, settings.status_file));
+        groups.push_back(lock_group(scope.look, journal));
+        groups.push_back(journal_group(journal, scope.quick_check));
         groups.push_back(writer_group(scope.look, journal));
         groups.push_back(old_loop_group(scope.look, settings, journal));
         groups.push_back(sender_group(scope.look, settings, journal));
         groups.push_back(versions_group(settings, journal, NewJournal::not_asked));
-        groups.push_back(sending_group(scope.look, settings, journal));
+        groups.push_back(status_group(scope.look, settings, journal));
     }
     return groups;
 }
@@ -67,15 +60,27 @@ std::vector<Group> machine_groups(const Look& look) {
 void look_at_all(const Scope& scope, const std::vector<Group>& groups, Report& report) {
     const auto end = std::chrono::steady_clock::now() + scope.time_limit;
     for (const auto& group : groups) {
-        std::ranges::move(look_at(group, report, end), std::back_inserter(report));
+        for (auto& check : look_at(group, report, end)) {
+            if (check.code == check_failed_code) {
+                check.verdict = Verdict::warn;
+                check.measured.insert(0, "the check couldn't run: ");
+                check.what_to_do = problem_remedy(check_failed_code);
+            }
+            report.push_back(std::move(check));
+        }
     }
 }
 
 Report examine(const Scope& scope) {
     Report report;
     const auto settings = settings_of(scope, report);
-    look_at_all(scope, groups_of(scope, settings), report);
-    return report;
+    const auto groups = groups_of(scope, settings);
+    look_at_all(scope, groups, report);
+    std::vector<std::string_view> ids{"settings"};
+    for (const auto& group : groups) {
+        std::ranges::copy(group.ids, std::back_inserter(ids));
+    }
+    return doctor_rows(report, ids);
 }
 
 Report find_troubles(const Scope& scope) {
@@ -86,7 +91,7 @@ Report find_troubles(const Scope& scope) {
     for (const auto& journal : settings.journals) {
         look_at_all(scope, {status_group(scope.look, settings, journal)}, report);
     }
-    report = list_problems(scope, settings, std::move(report));
+    report = problems_of(add_quick_checks(scope, settings, std::move(report)));
     std::erase_if(report, [&](const Check& check) { return has_item(known_to_central, check.id); });
     return report;
 }

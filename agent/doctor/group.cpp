@@ -38,7 +38,8 @@ constexpr unsigned spare_s = 2;
 /// How a group ended, besides what it told.
 struct End {
     bool late = false;
-    std::string died;  ///< by what; empty: it didn't
+    bool cut_short = false;  ///< it had less than its own time limit
+    std::string died;        ///< by what; empty: it didn't
     std::optional<Check> error;
 };
 
@@ -147,6 +148,7 @@ Report read_words(const std::string& text, End& end) {
 }
 
 Check first_untold(const Group& group, const End& end, const std::string& limit) {
+    const char* code = end.cut_short ? "" : check_failed_code;
     if (end.late) {
         const bool finding = group.late > Verdict::unknown;
         return {
@@ -154,13 +156,14 @@ Check first_untold(const Group& group, const End& end, const std::string& limit)
             group.late,
             fmt::format("no answer within {}", limit),
             finding ? group.late_advice : "",
-            ""};
+            "",
+            finding ? "" : code};
     }
     if (end.error) {
         return *end.error;
     }
     if (!end.died.empty()) {
-        return {"", Verdict::unknown, "the check was stopped by " + end.died, "", ""};
+        return {"", Verdict::unknown, "the check was stopped by " + end.died, "", "", code};
     }
     return {"", Verdict::skip, "not looked at", "", ""};
 }
@@ -236,7 +239,7 @@ std::string seconds_text(std::chrono::milliseconds time) {
 }  // namespace
 
 ProblemSeverity severity_of(const Check& check) noexcept {
-    const auto worst = problem_severity(check.id);
+    const auto worst = problem_severity(find_problem_type(check.code) ? check.code : check.id);
     const bool acute = check.verdict == Verdict::fail || check.code == uncharged_pours_code;
     return acute ? worst : std::min(worst, ProblemSeverity::warning);
 }
@@ -247,6 +250,7 @@ Report look_at(const Group& group, const Report& before, Moment end) {
     }
     End how;
     const auto limit = std::min(group.limit, until(end));
+    how.cut_short = limit < group.limit;
     if (limit <= 0ms) {
         // The time was spent elsewhere, which says nothing about this.
         how.died = "the time limit of all checks";

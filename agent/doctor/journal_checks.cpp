@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "agent/doctor/agent_problems.hpp"
 #include "agent/doctor/looks.hpp"
 #include "agent/doctor/writer_sqlite.hpp"
 #include "agent/journal/file/database.hpp"
@@ -16,8 +15,8 @@
 #include "agent/journal/schema/repair/damage_check.hpp"
 #include "agent/journal/schema/repair/own_objects.hpp"
 #include "agent/journal/schema/step_tables.hpp"
-#include "agent/service/living.hpp"
 #include "agent/service/offline.hpp"
+#include "agent/sync/attempt_record.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/pour.hpp"
@@ -202,15 +201,8 @@ void check_backlog(const service::JournalFacts& facts, const Tell& tell) {
 }
 
 void look_at_journal(
-    const std::string& journal,
-    std::chrono::milliseconds quick_check,
-    const std::string& status_file,
-    const Tell& tell
+    const std::string& journal, std::chrono::milliseconds quick_check, const Tell& tell
 ) {
-    // Reading the journal switches to its owner, who may not see the agent's status.
-    const auto served =
-        service::served_by(service::living_agents(status_file, process_environment()), journal);
-    const auto running = served ? std::optional(served->journal) : std::nullopt;
     const auto facts = service::read_facts(journal);
     tell({"journal_adopted", Verdict::ok, facts.identity.revision, "", ""});
     check_backlog(facts, tell);
@@ -219,7 +211,6 @@ void look_at_journal(
     check_version(database.text(sql_version), tell);
     const bool sound = check_integrity(database, journal, quick_check, tell);
     database.set_deadline(std::chrono::steady_clock::now() + rest_limit);
-    tell(check_quarantine(running, facts.quarantine_marks));
     check_rows(database, journal, tell);
     check_drift(database, journal, sound, tell);
     check_readable(database, sound, tell);
@@ -230,17 +221,12 @@ void look_at_journal(
 
 }  // namespace
 
-Group journal_group(
-    const std::string& journal,
-    std::chrono::milliseconds quick_check,
-    const std::string& status_file
-) {
+Group journal_group(const std::string& journal, std::chrono::milliseconds quick_check) {
     Group group;
     group.ids = {
         "journal_adopted",
         "backlog",
         "journal_integrity",
-        "quarantined",
         "foreign_status",
         "schema_drift",
         "unreadable_schema",
@@ -251,8 +237,8 @@ Group journal_group(
     group.subject = journal;
     group.limit = quick_check + 2 * rest_limit;
     group.needs = {"journal_file"};
-    group.look = [journal, quick_check, status_file](const Tell& tell) {
-        look_at_journal(journal, quick_check, status_file, tell);
+    group.look = [journal, quick_check](const Tell& tell) {
+        look_at_journal(journal, quick_check, tell);
     };
     return group;
 }

@@ -10,6 +10,7 @@
 #include "agent/doctor/agent_problems.hpp"
 #include "agent/doctor/journal_mode.hpp"
 #include "agent/doctor/looks.hpp"
+#include "agent/doctor/problems.hpp"
 #include "agent/doctor/removed.hpp"
 #include "agent/journal/file/backup.hpp"
 #include "agent/journal/file/lock_holder.hpp"
@@ -39,10 +40,10 @@ std::string start_advice(const std::string& journal) {
                      in_shell_quotes(journal);
 }
 
-void add_problem(JournalStatus& status, std::optional<Check> check) {
-    if (check && check->verdict >= Verdict::warn) {
+void add_check(JournalStatus& status, std::optional<Check> check) {
+    if (check) {
         check->subject = status.file;
-        status.problems.push_back(std::move(*check));
+        status.checks.push_back(std::move(*check));
     }
 }
 
@@ -51,14 +52,14 @@ void add_failure(
     JournalStatus& status, const char* code, std::string text, std::string_view remedy = {}
 ) {
     const auto advice = remedy.empty() ? problem_remedy(code) : std::string(remedy);
-    add_problem(status, fail_if(true, code, std::move(text), advice));
+    add_check(status, fail_if(true, code, std::move(text), advice));
 }
 
 void check_running_agent(JournalStatus& status, const service::ServedBy& agent) {
     const auto& journal = agent.journal;
     if (journal.state == sync::SyncState::held &&
         (journal.pending_approval || journal.error_code == "pending")) {
-        add_problem(status, pending_approval(agent.name));
+        add_check(status, pending_approval(agent.name));
     }
     if (!agent.renewal_error.empty()) {
         auto check = fail_if(
@@ -67,10 +68,13 @@ void check_running_agent(JournalStatus& status, const service::ServedBy& agent) 
             "the certificate can't be renewed: " + agent.renewal_error,
             agent.renewal_hint.empty() ? problem_remedy("certificate_renewal") : agent.renewal_hint
         );
-        check.verdict = journal.state == sync::SyncState::away ? Verdict::warn : Verdict::fail;
-        add_problem(status, check);
+        if (journal.state != sync::SyncState::away) {
+            check.code = "renewal_refused";
+        }
+        add_check(status, check);
     }
-    add_problem(status, check_clock_offset(journal.clock_ahead_ms));
+    add_check(status, check_clock_offset(journal.clock_ahead_ms));
+    add_check(status, check_sync_state(journal));
 }
 
 /// Shorter delays are normal on a busy evening.
@@ -119,21 +123,22 @@ void check_stopped_agent(const Look& look, JournalStatus& status) {
     struct stat lock_file {};
 
     const auto pid = Look().number(lock);
-    auto advice = start_advice(status.file);
-    if (pid && ::stat(lock.c_str(), &lock_file) == 0 && look.has_open(*pid, lock_file)) {
-        status.state = "in_use";
-        advice = fmt::format(
-            "process {} has the journal, but its status wasn't found: give the same --status-file "
-            "as for `run`",
-            *pid
-        );
+    if (!pid || ::stat(lock.c_str(), &lock_file) != 0 || !look.has_open(*pid, lock_file)) {
+        add_failure(status, "status", "the agent isn't running", start_advice(status.file));
+        return;
     }
-    add_failure(
+    status.state = "in_use";
+    status.note = fmt::format(
+        "process {} has the journal, but its status wasn't found: give the same --status-file "
+        "as for `run`",
+        *pid
+    );
+    add_check(
         status,
-        "status",
-        status.state == "in_use" ? "an agent has this journal, but its status can't be read"
-                                 : "the agent isn't running",
-        advice
+        Check{
+            "agent_state",
+            Verdict::unknown,
+            "an agent has this journal, but its status can't be read"}
     );
 }
 
@@ -252,20 +257,18 @@ void check_journal_file(const Look& look, JournalStatus& status) {
     {
         const journal::AsOwner as_owner(journal::real_journal_path(status.file));
         status.facts = service::read_facts(status.file);
-        add_problem(status, check_unsent_copy(status.file));
+        add_check(status, check_unsent_copy(status.file));
     }
     const auto days = status.running ? status.running->days_left : std::nullopt;
     status.room = sync::room_of(status.facts->free_bytes, days, sync::Room::ample);
     check_pending_request(status);
     check_blocked_tap(status);
-    add_problem(status, check_journal_mode(look, status));
+    add_check(status, check_journal_mode(look, status));
     check_agent_progress(status);
     check_failed_probation(status);
     check_oversized_rows(status);
-    add_problem(status, check_quarantine(status.running, status.facts->quarantine_marks));
-    if (status.running) {
-        add_problem(status, check_sync_state(*status.running));
-    } else {
+    add_check(status, check_quarantine(status.running, status.facts->quarantine_marks));
+    if (!status.running) {
         check_stopped_agent(look, status);
     }
 }
@@ -305,17 +308,18 @@ JournalStatus inspect_journal(
 
 Group status_group(const Look& look, const service::Settings& settings, const std::string& file) {
     Group group;
-    group.ids = {"status"};
+    group.ids = {"agent_state", "quarantined"};
     group.keeps_other_ids = true;
     group.subject = file;
     group.limit = std::chrono::seconds(15);
-    group.late = Verdict::warn;
-    group.late_advice = "Run `tapline-agent doctor`; the SD card may be failing.";
     group.look = [look, settings, file](const Tell& tell) {
         const auto agents = service::living_agents(settings.status_file, process_environment());
-        for (const auto& problem : inspect_journal(look, file, settings, agents).problems) {
-            tell(problem);
+        const auto status = inspect_journal(look, file, settings, agents);
+        for (const auto& check : status.checks) {
+            tell(check);
         }
+        // Of two checks with one id, the first counts.
+        tell({"agent_state", status.running ? Verdict::ok : Verdict::skip, status.state});
     };
     return group;
 }

@@ -13,8 +13,6 @@
 
 namespace tapline::doctor {
 
-inline constexpr int exit_needs_attention = 5;
-
 struct JournalStatus {
     std::string file;
     std::string state = "stopped";
@@ -22,7 +20,7 @@ struct JournalStatus {
     std::optional<service::JournalFacts> facts;
     std::string reported_at;  ///< UTC: when the agent last wrote its status
     sync::Room room = sync::Room::ample;
-    Report problems;
+    Report checks;
     std::string note;  ///< why pours wait although nobody has to act
 
     /// A running agent knows the outcome even if it couldn't store it.
@@ -41,7 +39,7 @@ struct JournalStatus {
     const std::vector<service::AgentStatus>& agents
 );
 
-/// Runs inspect_journal() with a time limit, and gives its problems.
+/// Runs inspect_journal() with a time limit, and gives its checks.
 [[nodiscard]] Group status_group(
     const Look& look, const service::Settings& settings, const std::string& file
 );

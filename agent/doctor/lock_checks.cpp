@@ -1,4 +1,4 @@
-// Whether the tap's program can write its pours, as far as locks and the agent tell.
+// Whether the tap's program can write its pours, as far as locks tell.
 #include <chrono>
 #include <thread>
 
@@ -6,11 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "agent/doctor/journal_status.hpp"
 #include "agent/doctor/looks.hpp"
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/owner.hpp"
-#include "agent/service/living.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::doctor {
@@ -94,21 +92,6 @@ Check evaluate_locks(const Look& look, const std::string& journal) {
         ""};
 }
 
-void check_tap_locks(
-    const Look& look, const service::Settings& settings, const std::string& named, const Tell& tell
-) {
-    auto check = evaluate_locks(look, journal::real_journal_path(named).string());
-    const auto agents = service::living_agents(settings.status_file, process_environment());
-    if (check.verdict != Verdict::fail && service::served_by(agents, named)) {
-        for (const auto& problem : inspect_journal(look, named, settings, agents).problems) {
-            if (problem.id == "journal_mode" || problem.id == "pour_trigger") {
-                check = fail_if(true, "tap_can_pour", problem.measured, problem.what_to_do);
-            }
-        }
-    }
-    tell(check);
-}
-
 }  // namespace
 
 Group lock_group(const Look& look, const std::string& journal) {
@@ -119,17 +102,6 @@ Group lock_group(const Look& look, const std::string& journal) {
     group.needs = {"journal_file"};
     group.look = [look, journal](const Tell& tell) {
         tell(evaluate_locks(look, journal::real_journal_path(journal).string()));
-    };
-    return group;
-}
-
-Group pouring_group(
-    const Look& look, const service::Settings& settings, const std::string& journal
-) {
-    Group group = lock_group(look, journal);
-    group.limit = std::chrono::seconds(6);
-    group.look = [look, settings, journal](const Tell& tell) {
-        check_tap_locks(look, settings, journal, tell);
     };
     return group;
 }

@@ -34,7 +34,8 @@ namespace tapline::doctor {
     return fail_if(bad, id, std::move(measured), problem_remedy(id));
 }
 
-/// Appends the checks of each group to `report`, within the scope's time limit.
+/// Appends the checks of each group to `report`, within the scope's time limit. A check that hung
+/// or crashed becomes a warning.
 void look_at_all(const Scope& scope, const std::vector<Group>& groups, Report& report);
 
 /// describe() of each, with semicolons between them.
@@ -69,20 +70,10 @@ void look_at_all(const Scope& scope, const std::vector<Group>& groups, Report& r
 [[nodiscard]] Group storage_group(const std::string& journal);
 [[nodiscard]] Group wal_group(const Look& look, const std::string& journal);
 [[nodiscard]] Group journal_group(
-    const std::string& journal,
-    std::chrono::milliseconds quick_check,
-    const std::string& status_file = ""
-);
-/// What the running agent says of this journal.
-[[nodiscard]] Group sending_group(
-    const Look& look, const service::Settings& settings, const std::string& journal
+    const std::string& journal, std::chrono::milliseconds quick_check
 );
 /// Who keeps the tap's program from writing by a lock.
 [[nodiscard]] Group lock_group(const Look& look, const std::string& journal);
-/// Like lock_group(), but also fails if the tap sets a journal mode.
-[[nodiscard]] Group pouring_group(
-    const Look& look, const service::Settings& settings, const std::string& journal
-);
 /// The SQLite of the tap's program, and who else has the journal open.
 [[nodiscard]] Group writer_group(const Look& look, const std::string& journal);
 /// The tap's program and what its old sync loop is set to.

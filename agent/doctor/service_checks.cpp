@@ -1,17 +1,12 @@
-#include <array>
 #include <map>
 #include <sstream>
 
 #include <fmt/format.h>
 
-#include "agent/doctor/agent_problems.hpp"
-#include "agent/doctor/journal_status.hpp"
 #include "agent/doctor/looks.hpp"
-#include "agent/service/living.hpp"
 #include "agent/service/systemd_unit.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
-#include "common/strings.hpp"
 #include "common/system/child.hpp"
 
 namespace tapline::doctor {
@@ -26,9 +21,6 @@ using service::unit;
 constexpr std::chrono::milliseconds systemd_answer_limit = 3s;
 constexpr std::size_t max_answer_bytes = 16 * 1024;
 constexpr std::int64_t many_restarts = 5;
-/// The problems of `status` that have no check of their own.
-constexpr std::array<std::string_view, 5> agent_state_codes{
-    "pending", "agent_stalled", "revision_not_reverted", "oversized_pours", "certificate_renewal"};
 
 using Properties = std::map<std::string, std::string>;
 
@@ -88,7 +80,14 @@ void look_at_service(const Look& look, const Tell& tell) {
     );
     if (ran.late || ran.exit_code != 0) {
         const auto why = ran.late ? "doesn't answer" : printable(ran.err, 200);
-        tell({"service_state", Verdict::unknown, fmt::format("systemctl: {}", why), "", ""});
+        tell(
+            {"service_state",
+             Verdict::unknown,
+             "systemctl: " + why,
+             "",
+             "",
+             ran.late ? check_failed_code : ""}
+        );
         return;
     }
     auto properties = properties_of(ran.out);
@@ -104,39 +103,7 @@ void look_at_service(const Look& look, const Tell& tell) {
     ));
 }
 
-/// The agent may be stuck in its sandbox or with an old key, while all works for the doctor.
-Check sending_of(const Look& look, const service::Settings& settings, const std::string& journal) {
-    const auto agents = service::living_agents(settings.status_file, process_environment());
-    const auto served = service::served_by(agents, journal);
-    if (!served) {
-        return {"agent_state", Verdict::skip, "no status of a running agent was found", "", ""};
-    }
-    const auto& status = served->journal;
-    if (const auto state = check_sync_state(status); state && state->id == "agent_state") {
-        return *state;
-    }
-    for (const auto& problem : inspect_journal(look, journal, settings, agents).problems) {
-        if (has_item(agent_state_codes, problem.id)) {
-            return {"agent_state", problem.verdict, problem.measured, problem.what_to_do, ""};
-        }
-    }
-    return {"agent_state", Verdict::ok, std::string(sync::name_of(status.state)), "", ""};
-}
-
 }  // namespace
-
-Group sending_group(
-    const Look& look, const service::Settings& settings, const std::string& journal
-) {
-    Group group;
-    group.ids = {"agent_state"};
-    group.subject = journal;
-    group.limit = systemd_answer_limit;
-    group.look = [look, settings, journal](const Tell& tell) {
-        tell(sending_of(look, settings, journal));
-    };
-    return group;
-}
 
 Group service_group(const Look& look) {
     Group group;

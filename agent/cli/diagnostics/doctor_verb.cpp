@@ -142,8 +142,7 @@ void add_doctor_verb(Command& app, int& exit_code) {
     verb->footer(
         "Works without the agent and without a network; changes nothing. Run it as root for full "
         "results.\n"
-        "A check that times out reports `unknown`.\nIf being that slow is itself a fault, the "
-        "check reports `warn` or `fail`.\n"
+        "A check that hangs is a problem. One that --time-limit cuts off reports `unknown`.\n"
         "Example:\n"
         "  sudo tapline-agent doctor --journal /var/lib/tap/journal.db\n"
         "Exit codes: 0 healthy, 1 a warning, 2 usage, 5 something has failed."

@@ -11,7 +11,9 @@
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
+#include "agent/doctor/agent_problems.hpp"
 #include "agent/doctor/device_status.hpp"
+#include "agent/doctor/problems.hpp"
 #include "agent/journal/schema/drift_log.hpp"
 #include "agent/service/living.hpp"
 #include "agent/service/settings.hpp"
@@ -20,6 +22,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/json_mapping.hpp"
+#include "common/strings.hpp"
 #include "common/system/clock.hpp"
 #include "common/system/terminal.hpp"
 #include "common/text_table.hpp"
@@ -201,7 +204,7 @@ json tell_refused(const std::vector<service::AgentStatus>& agents, bool as_json)
         if (!as_json) {
             print_safely("{}\n", agent.name);
             print_field("settings", "the new settings were refused: " + agent.refused_settings);
-            print_field("what to do", "fix agent.toml, then run systemctl reload tapline-agent");
+            print_field("what to do", doctor::refused_settings_advice);
         }
     }
     return refused;
@@ -299,20 +302,32 @@ json report_certificates(const std::vector<service::AgentStatus>& agents, bool a
     return certificates;
 }
 
-void print_verdict(
-    const std::vector<JournalStatus>& journals,
-    const doctor::Report& problems,
-    bool has_bad_settings
-) {
-    std::int64_t critical = has_bad_settings ? 1 : 0;
-    std::int64_t warnings = 0;
-    for (const auto& line : journals) {
-        const auto summary = doctor::summarize(line, problems);
-        critical +=
-            std::max<std::int64_t>(std::ssize(summary.urgent), summary.exit_code != 0 ? 1 : 0);
-        warnings += std::ssize(summary.warnings);
+void print_verdict(const doctor::Report& problems, const doctor::Report& unchecked) {
+    const auto critical =
+        std::ranges::count(problems, ProblemSeverity::critical, doctor::severity_of);
+    const auto warnings =
+        std::ranges::count(problems, ProblemSeverity::warning, doctor::severity_of);
+    std::string line = verdict_line(critical, warnings);
+    if (!unchecked.empty()) {
+        line = fmt::format(
+            "{} {} couldn't be made.\n",
+            critical + warnings > 0 ? trimmed(line, "\n") : "No problem was found.",
+            counted(std::ssize(unchecked), "check")
+        );
     }
-    fmt::print("{}", verdict_line(critical, warnings));
+    fmt::print("{}", line);
+}
+
+/// Lists the checks that have no result, with the reason.
+json report_unchecked(const doctor::Report& unchecked, bool as_json) {
+    json list = json::array();
+    for (const auto& check : unchecked) {
+        list.push_back({{"code", check.id}, {"subject", check.subject}, {"text", check.measured}});
+        if (!as_json) {
+            print_field("not checked", fmt::format("{} [{}]", check.measured, check.id));
+        }
+    }
+    return list;
 }
 
 int status(const StatusArguments& arguments) {
@@ -322,20 +337,19 @@ int status(const StatusArguments& arguments) {
     const auto agents = service::living_agents(settings.status_file, scope.environment);
     settings.journals = journals_to_show(readable, agents);
     std::vector<JournalStatus> journals;
-    doctor::Report problems;
+    doctor::Report checks{doctor::check_settings(troubles, agents)};
+    const bool bad_settings = checks.front().verdict == doctor::Verdict::fail;
     for (const auto& file : settings.journals) {
         journals.push_back(doctor::inspect_journal(scope.look, file, settings, agents));
-        std::ranges::copy(journals.back().problems, std::back_inserter(problems));
+        std::ranges::copy(journals.back().checks, std::back_inserter(checks));
     }
-    problems = doctor::list_problems(scope, settings, std::move(problems));
-    const bool bad_settings =
-        !troubles.empty() || std::ranges::any_of(agents, [](const auto& agent) {
-            return !agent.refused_settings.empty();
-        });
+    checks = doctor::add_quick_checks(scope, settings, std::move(checks));
+    const auto problems = doctor::problems_of(checks);
+    const auto unchecked = doctor::unchecked_of(checks);
     if (!arguments.json) {
-        print_verdict(journals, problems, bad_settings);
+        print_verdict(problems, unchecked);
     }
-    int worst = bad_settings ? doctor::exit_needs_attention : 0;
+    const int worst = doctor::status_exit_code(problems);
     json lines = json::array();
     for (const auto& line : journals) {
         auto summary = doctor::summarize(line, problems);
@@ -344,7 +358,6 @@ int status(const StatusArguments& arguments) {
         } else if (bad_settings && summary.what_to_do.empty()) {
             summary.what_to_do = "fix the settings, as described below";
         }
-        worst = std::max(worst, summary.exit_code);
         if (arguments.json) {
             lines.push_back(line_json(line, summary));
         } else {
@@ -352,6 +365,7 @@ int status(const StatusArguments& arguments) {
             print_summary(summary);
         }
     }
+    const json not_checked = report_unchecked(unchecked, arguments.json);
     const json refused = tell_refused(agents, arguments.json);
     const json unreadable = tell_troubles(troubles, arguments.json);
     const json wear = tell_wear(agents, arguments.json);
@@ -360,6 +374,7 @@ int status(const StatusArguments& arguments) {
         print_json(
             {{"journals", lines},
              {"problems", problems_json(problems)},
+             {"not_checked", not_checked},
              {"certificates", certificates},
              {"refused_settings", refused},
              {"settings_troubles", unreadable},

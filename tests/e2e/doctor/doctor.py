@@ -14,7 +14,7 @@ import time
 import unittest
 
 from lab import adopt, run_command, sql
-from lab.doctor_case import IS_ROOT, DoctorCase
+from lab.doctor_case import IS_ROOT, DoctorCase, faults
 from lab.programs import ROOT, TapSim, clean_environment, program
 
 WITHOUT_HOOKS = "TAPLINE_WITHOUT_HOOKS" in os.environ  # set by tests/packages/foreign_tree
@@ -34,7 +34,7 @@ class Doctor(DoctorCase):
             with self.subTest(kind):
                 self.tree(kind)
                 checks = self.doctor()
-                self.assertEqual([c for c in checks.values() if c["verdict"] in ("warn", "fail")], [])
+                self.assertEqual(faults(checks.values()), {})
                 ids.append(list(checks))
         self.assertEqual(ids[0], ids[1])
         self.assertEqual(ids[0], ids[2])
@@ -54,7 +54,7 @@ class Doctor(DoctorCase):
                 self.fresh()
                 self.plant(fault)
                 checks = self.doctor()
-                self.assertEqual(checks[late]["verdict"], "unknown", checks[late])
+                self.assertEqual((checks[late]["verdict"], checks[late]["code"]), ("warn", "check_failed"), checks[late])
                 self.assertIn("answer", checks[late]["measured"])
                 if skipped:
                     self.assertEqual(checks[skipped]["verdict"], "skip", checks[skipped])
@@ -85,7 +85,7 @@ class Doctor(DoctorCase):
         done = run_command("tapline-agent", ["journal", "downgrade", self.journal, "gen8"])
         self.assertEqual(done.returncode, 0, done.stderr)
         checks = self.doctor()
-        named = {i for i, c in checks.items() if c["verdict"] in ("warn", "fail")}
+        named = set(faults(checks.values()))
         self.assertEqual(named, {"journal_adopted"})
         self.assertIn("journal adopt", checks["journal_adopted"]["what_to_do"])
         self.assertEqual(list(checks), whole)
@@ -157,7 +157,7 @@ class Doctor(DoctorCase):
         for journal in (self.journal, other):
             told = {c["id"]: c for c in checks if c["subject"] == journal}
             self.assertEqual(told["journal_integrity"]["verdict"], "ok", told)
-        self.assertEqual({c["id"] for c in checks if c["verdict"] in ("warn", "fail")}, set())
+        self.assertEqual(faults(checks), {})
         self.assertEqual(len([c for c in checks if c["id"] == "filesystem_errors"]), 1)
         with self.subTest("status, too"):
             done = run_command("tapline-agent", ["status", "--json", "--root", self.root,

@@ -8,7 +8,7 @@ import sys
 import unittest
 
 from lab import run_command, sql
-from lab.doctor_case import PLANTER, DoctorCase
+from lab.doctor_case import PLANTER, DoctorCase, faults
 from planting.expected import HANGS, NAMED, ROOTS_BUSINESS
 
 
@@ -18,7 +18,7 @@ class PlantedFaults(DoctorCase):
         said = self.plant(name)
         options = ["--central", said["central"]] if "central" in said else []
         checks = self.doctor(*options, journal=said.get("journal"))
-        found = {i: c for i, c in checks.items() if c["verdict"] in ("warn", "fail")}
+        found = faults(checks.values())
         self.assertEqual(set(found), NAMED[name], json.dumps(found, indent=1))
         for check in found.values():
             self.assertNotEqual(check["what_to_do"], "", check)

@@ -15,6 +15,7 @@ from lab.long_run import LONG, only_long
 from lab.programs import Agent, adopt, must, run_command
 from lab.waiting import freeze, wait_until
 from planting.expected import NAMED, ROOTS_BUSINESS
+from planting.trees import write
 
 INSERT = ("INSERT INTO pours (client_tx_id, short_id, card_uid, tap_id, duration_ms, volume_ml)"
           " VALUES (?, ?, ?, 1, 6000, 400)")
@@ -85,6 +86,10 @@ class StatusProblems(DoctorCase):
     def record(self):
         must("tapline-agent", ["record", "--journal", self.journal, "--wait", "30"])
 
+    def dismiss_all(self):
+        for row, in self.stage.cluster.rows("SELECT quarantine_id FROM tapline.quarantine WHERE state = 'waiting'"):
+            self.stage.verb("quarantine", "dismiss", str(row), "--reason", "line cleaning")
+
     def plant_beside_agent(self, fault):
         """Returns the doctor's options. A frozen agent can neither notice the fault nor repair it."""
         if fault in BEFORE_START:
@@ -119,9 +124,46 @@ class StatusProblems(DoctorCase):
                 # One remedy quotes the current time.
                 wanted = {check["what_to_do"].split("Z. ")[-1] for check in checks if check["id"] in NAMED[fault]}
                 given = {one["what_to_do"].split("Z. ")[-1] for one in status["problems"] + status["settings_troubles"]}
+                self.assertIn("fail", [check["verdict"] for check in checks])
                 self.assertTrue(wanted - {""})
                 self.assertLessEqual(wanted - {""}, given)
             self.doCleanups()
+
+    def verdicts(self, code, doctor_id=None):
+        """Returns the headline and exit code of status, the doctor's verdict and exit code, and central's severity."""
+        where = ["--journal", self.journal, "--config", self.config, "--root", self.root]
+        environment = {"TAPLINE_STATUS_FILE": self.agent.status_file}
+        status = run_command("tapline-agent", ["status", *where], env=environment)
+        doctor = self.ask("doctor")
+        must("tapline-agent", ["report", *where, "--central", self.stage.central.url, "--name", "pi"], env=environment)
+        stored = self.stage.cluster.one("SELECT findings FROM tapline.controller WHERE name = 'pi'") or []
+        return (status.stdout.splitlines()[0], status.returncode,
+                {check["id"]: check["verdict"] for check in doctor["checks"]}[doctor_id or code], doctor["exit_code"],
+                {finding["check"]: finding["severity"] for finding in stored}.get(code))
+
+    def test_status_doctor_and_report_give_a_problem_one_severity(self):
+        self.start()
+        self.assertEqual(self.verdicts("agent_state"), ("All is well.", 0, "ok", 0, None))
+        for fault, code in (("file_system_errors", "filesystem_errors"), ("sensor_that_hangs", "temperature")):
+            self.plant(fault)
+            self.assertEqual(self.verdicts(code), ("1 warning, nothing critical.", 0, "warn", 1, "warning"))
+            self.tree("bare")
+        self.pour("ffff0001")
+        self.record()
+        self.restart()
+        # Central counts its quarantine itself.
+        self.assertEqual(self.verdicts("quarantined"), ("1 critical problem.", 5, "fail", 5, None))
+        self.dismiss_all()
+        self.agent.stop()
+        self.assertEqual(self.verdicts("status", "agent_state"),
+                         ("1 critical problem and 1 warning.", 5, "fail", 5, "critical"))
+
+    def test_what_a_host_cannot_tell_is_counted_and_raises_no_alarm(self):
+        self.start()
+        write(self.root, "usr/bin/systemctl", "#!/bin/sh\necho 'Failed to connect to bus' >&2\nexit 1\n", 0o755)
+        self.assertEqual(self.verdicts("service_state"),
+                         ("No problem was found. 1 check couldn't be made.", 0, "unknown", 0, None))
+        self.assertEqual([check["code"] for check in self.ask("status")["not_checked"]], ["service_state"])
 
     def test_quarantine_is_shown_across_restarts_and_test_pours_until_it_is_empty(self):
         self.start()
@@ -132,8 +174,7 @@ class StatusProblems(DoctorCase):
         self.restart()
         self.assertEqual(self.problems(), (5, ["quarantined"]))
         self.assertEqual(self.ask("status")["journals"][0]["quarantined_pours"], 2)
-        for row, in self.stage.cluster.rows("SELECT quarantine_id FROM tapline.quarantine WHERE state = 'waiting'"):
-            self.stage.verb("quarantine", "dismiss", str(row), "--reason", "line cleaning")
+        self.dismiss_all()
         self.restart()
         self.plant("hot")
         self.assertEqual(self.problems(), (0, ["temperature"]))

@@ -267,7 +267,7 @@ class BlockedTap(unittest.TestCase):
         agent.stop()
         open(self.journal, "x").close()
         wal_bytes = os.path.getsize(self.journal + "-wal")
-        self.assertEqual(self.check("unsent_copy")["verdict"], "warn")
+        self.assertEqual(self.check("unsent_copy")["verdict"], "fail")
         self.assertEqual(os.path.getsize(self.journal + "-wal"), wal_bytes)
 
     def test_who_still_pours_into_a_removed_journal_is_named_with_the_way_to_save_it(self):

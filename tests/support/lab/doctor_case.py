@@ -31,6 +31,11 @@ def may_mount(directory):
     return done.returncode == 0
 
 
+def faults(checks):
+    """The warnings and failures by id. No agent runs on a planted machine, so that one is left out."""
+    return {check["id"]: check for check in checks if check["verdict"] in ("warn", "fail") and check["code"] != "status"}
+
+
 class DoctorCase(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -106,4 +111,4 @@ class DoctorCase(unittest.TestCase):
         return {check["id"]: check for check in report["checks"]}
 
     def named(self, *options, journal=None):
-        return {i: c for i, c in self.doctor(*options, journal=journal).items() if c["verdict"] in ("warn", "fail")}
+        return faults(self.doctor(*options, journal=journal).values())

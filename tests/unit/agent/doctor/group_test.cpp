@@ -101,6 +101,7 @@ TEST_CASE("A group that dies or floods is told as such") {
     const auto dead = seen(two([](const doctor::Tell&) { ::raise(SIGKILL); }));
     CHECK(dead[0].verdict == Verdict::unknown);
     CHECK(dead[0].measured == "the check was stopped by signal 9");
+    CHECK(dead[0].code == doctor::check_failed_code);
     const auto flood = seen(two([](const doctor::Tell& tell) {
         while (true) {
             tell({"other", Verdict::ok, std::string(1'000, 'x'), "", ""});
@@ -118,6 +119,7 @@ TEST_CASE("A group isn't begun when the time is over or what it needs isn't well
     });
     const auto over = doctor::look_at(group, {}, std::chrono::steady_clock::now());
     CHECK(over[0].verdict == Verdict::unknown);
+    CHECK(over[0].code.empty());
     group.needs = {"needed"};
     const auto skipped = seen(group, {{"needed", Verdict::warn, "", "", ""}});
     CHECK(skipped[0].verdict == Verdict::skip);

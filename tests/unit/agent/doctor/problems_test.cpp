@@ -1,3 +1,5 @@
+#include "agent/doctor/problems.hpp"
+
 #include <catch2/catch.hpp>
 
 #include "agent/doctor/agent_problems.hpp"
@@ -41,6 +43,38 @@ TEST_CASE("Quarantine is critical only on central's current word") {
     CHECK(severity() == ProblemSeverity::warning);
     status.quarantine_waiting = 0;
     CHECK(doctor::check_quarantine(status, 3).verdict == doctor::Verdict::ok);
+}
+
+TEST_CASE("The doctor fails a problem exactly if status finds it critical") {
+    using doctor::Verdict;
+    for (const auto& type : problem_types()) {
+        for (const auto verdict : {Verdict::warn, Verdict::fail}) {
+            INFO(std::string(type.code));
+            const doctor::Report checks{
+                {"tap_can_pour", Verdict::ok, "", "", "a.db"},
+                {"agent_state", Verdict::ok, "", "", "a.db"},
+                {std::string(type.code), verdict, "text", "remedy", "a.db"}};
+            const auto rows = doctor::doctor_rows(checks, {"tap_can_pour", "agent_state"});
+            const bool critical = doctor::status_exit_code(doctor::problems_of(checks)) != 0;
+            CHECK(rows.size() == 2);
+            CHECK(checks::exit_code_of(rows) == (critical ? 5 : 1));
+        }
+    }
+}
+
+TEST_CASE("A warning with the same remedy doesn't hide a critical problem") {
+    const doctor::Check warning{"endpoint", doctor::Verdict::warn, "", "hand it over", "a.db"};
+    const doctor::Check critical{
+        "second_sender", doctor::Verdict::fail, "", "hand it over", "a.db"};
+    CHECK(doctor::status_exit_code(doctor::problems_of({warning, critical})) == 5);
+    CHECK(doctor::problems_of({critical, warning}).size() == 1);
+}
+
+TEST_CASE("Settings that the running agent refused fail their check") {
+    service::AgentStatus agent;
+    CHECK(doctor::check_settings({}, {agent}).verdict == doctor::Verdict::ok);
+    agent.refused_settings = "the journal belongs to another user";
+    CHECK(doctor::check_settings({}, {agent}).verdict == doctor::Verdict::fail);
 }
 
 TEST_CASE("A journal mode other than WAL is found in a source that inserts pours") {
