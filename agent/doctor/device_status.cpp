@@ -76,7 +76,8 @@ JournalSummary summarize(const JournalStatus& status, const Report& problems) {
     std::vector<std::string> troubles;
     for (const auto& problem : problems) {
         const auto severity = severity_of(problem);
-        const bool concerned = problem.subject.empty() || problem.subject == status.file;
+        const bool concerned =
+            problem.subject.empty() || problem.subject == status.file || problem.id == "backend";
         // The settings are shown apart from the journals.
         if (!concerned || severity == ProblemSeverity::notice || problem.id == "settings") {
             continue;

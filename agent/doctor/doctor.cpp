@@ -32,6 +32,7 @@ std::vector<Group> groups_of(const Scope& scope, const service::Settings& settin
          central_group(settings),
          stray_group(scope.look, settings.journals, sent_journals(scope.flags, scope.environment))}
     );
+    std::ranges::move(serving_groups(scope, settings.journals), std::back_inserter(groups));
     for (const auto& journal : settings.journals) {
         groups.push_back(storage_group(journal));
         groups.push_back(wal_group(scope.look, journal));
@@ -83,10 +84,16 @@ Report examine(const Scope& scope) {
     return doctor_rows(report, ids);
 }
 
-Report find_troubles(const Scope& scope) {
+Report check_serving(const Scope& scope, const std::vector<std::string>& journals) {
+    Report report;
+    look_at_all(scope, serving_groups(scope, journals), report);
+    return report;
+}
+
+Report find_troubles(const Scope& scope, const Report& serving) {
     constexpr std::array<std::string_view, 4> known_to_central{
         "pending", "quarantined", "clock_offset", "central_reachable"};
-    Report report;
+    Report report = serving;
     const auto settings = settings_of(scope, report);
     for (const auto& journal : settings.journals) {
         look_at_all(scope, {status_group(scope.look, settings, journal)}, report);

@@ -20,6 +20,8 @@ struct Scope {
     Environment environment;
     std::chrono::seconds time_limit = usual_time_limit;    ///< of all checks together
     std::chrono::seconds quick_check = usual_quick_check;  ///< of one journal's integrity
+    /// A good answer of the backend that is younger than this saves a probe.
+    std::chrono::seconds backend_age{0};
 };
 
 /// Always the same checks in the same order, those of a journal once for each; what can't be looked
@@ -28,8 +30,12 @@ struct Scope {
 /// users, and a card that doesn't answer holds up nothing but the checks of it.
 [[nodiscard]] Report examine(const Scope& scope);
 
-/// Returns the problems that `status` lists, without those that central sees by itself.
-[[nodiscard]] Report find_troubles(const Scope& scope);
+/// Makes the cheap checks `backend` and `tap_program`, which say whether a guest can be served.
+[[nodiscard]] Report check_serving(const Scope& scope, const std::vector<std::string>& journals);
+
+/// Returns the problems that `status` lists, without those that central sees by itself. `serving`
+/// comes from check_serving().
+[[nodiscard]] Report find_troubles(const Scope& scope, const Report& serving);
 
 /// Error{usage, "not_enrolled"}; Error{unreachable} unless central has stored them.
 void send_findings(const service::Settings& settings, const Report& troubles);

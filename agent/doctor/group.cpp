@@ -49,6 +49,7 @@ void send_check(int descriptor, const char* kind, const Check& check) {
         {"id", check.id},
         {"verdict", static_cast<int>(check.verdict)},
         {"code", check.code},
+        {"subject", check.subject},
         {"measured", check.measured.substr(0, max_text_bytes)},
         {"what_to_do", check.what_to_do.substr(0, max_text_bytes)}};
     // It fails only if the parent has stopped listening.
@@ -136,6 +137,7 @@ Report read_words(const std::string& text, End& end) {
         check.id = line.at("id");
         check.verdict = static_cast<Verdict>(line.at("verdict").get<int>());
         check.code = line.at("code").get<std::string>();
+        check.subject = line.at("subject");
         check.measured = line.at("measured");
         check.what_to_do = line.at("what_to_do");
         if (line.at("kind") == "error") {
@@ -221,7 +223,9 @@ Report complete(const Group& group, const Report& told, const End& end, const st
             const auto why = fmt::format("not looked at: see {}", cause);
             report.push_back({std::string(id), Verdict::skip, why, "", ""});
         }
-        report.back().subject = group.subject;
+        if (!group.subject.empty()) {
+            report.back().subject = group.subject;
+        }
     }
     for (const auto& check : told) {
         if (group.keeps_other_ids && !has_item(group.ids, check.id)) {

@@ -14,7 +14,7 @@ namespace tapline::doctor {
 
 struct Group {
     std::vector<std::string_view> ids;  ///< all that it tells, in the order of the report
-    std::string subject;                ///< the journal; empty: the machine
+    std::string subject;                ///< the journal; empty: the machine, or what a check names
     std::chrono::milliseconds limit{4'000};
     /// Runs in a child process, so it may become another user. An Error that it throws is the
     /// verdict `fail` of the first id that it hasn't told, with the error's hint.

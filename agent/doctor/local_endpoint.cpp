@@ -1,5 +1,7 @@
 #include "agent/doctor/local_endpoint.hpp"
 
+#include <algorithm>
+
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>
 #include <nlohmann/json.hpp>
@@ -13,10 +15,8 @@ namespace tapline::doctor {
 
 namespace {
 
-constexpr std::chrono::seconds backend_probe_timeout{5};
-
 std::optional<http::Response> get_from_loopback(
-    const std::string& url, const char* target, std::chrono::milliseconds timeout
+    const std::string& url, const std::string& target, std::chrono::milliseconds timeout
 ) {
     const auto address = server_address(url);
     if (!address || !url.starts_with("http://") || !sync::is_loopback(address->host)) {
@@ -36,6 +36,26 @@ std::optional<http::Response> get_from_loopback(
     );
     io.run();
     return result;
+}
+
+std::optional<EndpointState> parse_endpoint_state(const std::optional<http::Response>& response) {
+    if (!response || response->status != 200) {
+        return std::nullopt;
+    }
+    try {
+        const auto body = parse_json(response->body);
+        EndpointState state;
+        body.at("backend").get_to(state.backend);
+        body.at("journals").get_to(state.journals);
+        body.at("intercepted_ids").get_to(state.intercepted_ids);
+        state.booked_by_backend = body.value("booked_by_backend", std::int64_t{0});
+        if (body.contains("backend_error")) {
+            state.backend_error = body.at("backend_error").get<std::string>();
+        }
+        return state;
+    } catch (const nlohmann::json::exception&) {
+        return std::nullopt;  // Some other server listens there.
+    }
 }
 
 }  // namespace
@@ -58,26 +78,26 @@ std::optional<EndpointConfig> read_endpoint_config(const Look& look) {
 std::optional<EndpointState> query_endpoint(
     const std::string& url, std::chrono::milliseconds timeout
 ) {
-    const auto response = get_from_loopback(url, "/tapline/endpoint", timeout);
-    if (!response || response->status != 200) {
-        return std::nullopt;
-    }
-    try {
-        const auto body = parse_json(response->body);
-        EndpointState state;
-        body.at("backend").get_to(state.backend);
-        body.at("journals").get_to(state.journals);
-        body.at("intercepted_ids").get_to(state.intercepted_ids);
-        state.booked_by_backend = body.value("booked_by_backend", std::int64_t{0});
-        return state;
-    } catch (const nlohmann::json::exception&) {
-        return std::nullopt;  // Some other server listens there.
-    }
+    return parse_endpoint_state(get_from_loopback(url, "/tapline/endpoint", timeout));
 }
 
-bool endpoint_reaches_backend(const std::string& url) {
-    const auto response = get_from_loopback(url, "/api/system/status", backend_probe_timeout);
-    return response && response->status < 500;
+std::optional<EndpointState> query_backend(const std::string& url, std::chrono::seconds max_age) {
+    const auto target = "/tapline/endpoint?backend_age_s=" + std::to_string(max_age.count());
+    return parse_endpoint_state(get_from_loopback(url, target, query_backend_timeout));
+}
+
+bool configures_journal(
+    const std::optional<EndpointConfig>& config, const std::filesystem::path& journal
+) {
+    return config && std::ranges::any_of(config->journals, [&](const auto& path) {
+               std::error_code missing;
+               return std::filesystem::equivalent(path, journal, missing);
+           });
+}
+
+bool has_endpoint(const Look& look, const std::filesystem::path& journal) {
+    return configures_journal(read_endpoint_config(look), journal) ||
+           runs_endpoint_for(look, journal);
 }
 
 }  // namespace tapline::doctor

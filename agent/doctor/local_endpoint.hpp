@@ -34,6 +34,8 @@ struct EndpointState {
     std::vector<std::string> journals;
     std::vector<std::string> intercepted_ids;  ///< the last pours that the tap's sender posted
     std::int64_t booked_by_backend = 0;        ///< since the endpoint started
+    /// Empty if the backend works; nullopt from an older endpoint.
+    std::optional<std::string> backend_error;
 };
 
 /// Returns nullopt unless tapline's endpoint answers at `url`. Only loopback addresses are asked.
@@ -41,8 +43,19 @@ struct EndpointState {
     const std::string& url, std::chrono::milliseconds timeout
 );
 
-/// Sends the emergency-stop poll through the endpoint. It carries no token, so a refusal by the
-/// backend counts as an answer.
-[[nodiscard]] bool endpoint_reaches_backend(const std::string& url);
+/// A little longer than the endpoint's probe of the backend.
+inline constexpr std::chrono::seconds query_backend_timeout{7};
+
+/// The same, but the endpoint first probes the backend, unless that answered well within `max_age`.
+[[nodiscard]] std::optional<EndpointState> query_backend(
+    const std::string& url, std::chrono::seconds max_age
+);
+
+[[nodiscard]] bool configures_journal(
+    const std::optional<EndpointConfig>& config, const std::filesystem::path& journal
+);
+
+/// True if endpoint.toml names the journal, or the command line of a running endpoint does.
+[[nodiscard]] bool has_endpoint(const Look& look, const std::filesystem::path& journal);
 
 }  // namespace tapline::doctor

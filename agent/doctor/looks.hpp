@@ -65,6 +65,11 @@ void look_at_all(const Scope& scope, const std::vector<Group>& groups, Report& r
     service::Flags flags, const Environment& environment
 );
 
+/// Whether a guest can be served: the backend, and the tap's program of each journal.
+[[nodiscard]] std::vector<Group> serving_groups(
+    const Scope& scope, const std::vector<std::string>& journals
+);
+
 // One journal.
 [[nodiscard]] std::optional<Check> check_unsent_copy(const std::string& journal);
 [[nodiscard]] Group storage_group(const std::string& journal);
@@ -76,7 +81,9 @@ void look_at_all(const Scope& scope, const std::vector<Group>& groups, Report& r
 [[nodiscard]] Group lock_group(const Look& look, const std::string& journal);
 /// The SQLite of the tap's program, and who else has the journal open.
 [[nodiscard]] Group writer_group(const Look& look, const std::string& journal);
-/// The tap's program and what its old sync loop is set to.
+/// Whether the tap's program runs.
+[[nodiscard]] Group tap_group(const Look& look, const std::string& journal);
+/// What the old sync loop of the tap's program is set to.
 [[nodiscard]] Group old_loop_group(
     const Look& look, const service::Settings& settings, const std::string& journal
 );

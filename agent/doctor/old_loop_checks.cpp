@@ -54,10 +54,9 @@ void look_at_loop(
     auto programs = find_tap_programs(look, journal::real_journal_path(journal));
     std::erase_if(programs, [](const TapProgram& program) { return program.shell; });
     if (programs.empty()) {
-        tell({"tap_program", Verdict::skip, "no tap program was found", "", ""});
+        tell({"old_loop_settings", Verdict::skip, "no tap program was found", "", ""});
         return;
     }
-    tell({"tap_program", Verdict::ok, describe_all(programs), "", ""});
     const auto agents = service::living_agents(settings.status_file, process_environment());
     tell(settings_check(programs, service::served_by(agents, journal).has_value(), journal));
 }
@@ -76,7 +75,7 @@ Group old_loop_group(
     const Look& look, const service::Settings& settings, const std::string& journal
 ) {
     Group group;
-    group.ids = {"tap_program", "old_loop_settings"};
+    group.ids = {"old_loop_settings"};
     group.subject = journal;
     group.limit = old_loop_limit;
     group.needs = {"journal_file"};

@@ -1,43 +1,24 @@
-#include <map>
-#include <sstream>
+#include <cstdlib>
 
 #include <fmt/format.h>
 
 #include "agent/doctor/looks.hpp"
+#include "agent/doctor/unit_state.hpp"
 #include "agent/service/systemd_unit.hpp"
 #include "common/counted.hpp"
-#include "common/log.hpp"
-#include "common/system/child.hpp"
 
 namespace tapline::doctor {
 
 namespace {
 
 using namespace std::chrono_literals;
-using service::systemctl;
 using service::systemd_runs;
 using service::unit;
 
-constexpr std::chrono::milliseconds systemd_answer_limit = 3s;
-constexpr std::size_t max_answer_bytes = 16 * 1024;
 constexpr std::int64_t many_restarts = 5;
 
-using Properties = std::map<std::string, std::string>;
-
-Properties properties_of(const std::string& text) {
-    Properties found;
-    std::istringstream lines(text);
-    for (std::string line; std::getline(lines, line);) {
-        const auto equals = line.find('=');
-        if (equals != std::string::npos) {
-            found[line.substr(0, equals)] = printable(line.substr(equals + 1), 100);
-        }
-    }
-    return found;
-}
-
-Check state_of(Properties unit_is, bool handed_over) {
-    const auto& active = unit_is["ActiveState"];
+Check state_of(const UnitState& unit_is, bool handed_over) {
+    const auto active = unit_is["ActiveState"];
     Check check{"service_state", Verdict::ok, "", "", ""};
     check.measured =
         fmt::format("{} ({}), {} at boot", active, unit_is["SubState"], unit_is["UnitFileState"]);
@@ -70,27 +51,12 @@ void look_at_service(const Look& look, const Tell& tell) {
         tell({"service_state", Verdict::skip, "this machine doesn't run systemd", "", ""});
         return;
     }
-    const auto ran = run_tool(
-        {look.at(systemctl).string(),
-         "show",
-         "--property=LoadState,ActiveState,SubState,UnitFileState,Result,ExecMainStatus,NRestarts",
-         unit},
-        systemd_answer_limit,
-        max_answer_bytes
-    );
-    if (ran.late || ran.exit_code != 0) {
-        const auto why = ran.late ? "doesn't answer" : printable(ran.err, 200);
-        tell(
-            {"service_state",
-             Verdict::unknown,
-             "systemctl: " + why,
-             "",
-             "",
-             ran.late ? check_failed_code : ""}
-        );
+    const auto properties = read_unit(look, unit);
+    if (!properties.error.empty()) {
+        const char* code = properties.late ? check_failed_code : "";
+        tell({"service_state", Verdict::unknown, properties.error, "", "", code});
         return;
     }
-    auto properties = properties_of(ran.out);
     const auto state = state_of(properties, look.exists(service::drop_in_file));
     tell(state);
     if (state.verdict == Verdict::skip) {

@@ -1,5 +1,6 @@
 #include "agent/doctor/tap_program.hpp"
 
+#include <algorithm>
 #include <array>
 #include <sstream>
 #include <string_view>
@@ -269,6 +270,16 @@ std::vector<TapProgram> find_tap_programs(const Look& look, const fs::path& jour
         }
     }
     return found;
+}
+
+bool runs_endpoint_for(const Look& look, const fs::path& journal) {
+    return std::ranges::any_of(look.processes(), [&](std::int64_t pid) {
+        const auto words =
+            split_at(look.text(fmt::format("/proc/{}/cmdline", pid)).value_or(""), '\0');
+        return words.size() > 1 && fs::path(words[0]).filename() == "tapline-agent" &&
+               words[1] == "endpoint" &&
+               has_argument(look, pid, look.at(fmt::format("/proc/{}/cwd", pid)), journal);
+    });
 }
 
 std::vector<std::string> find_tap_journals(const Look& look) {

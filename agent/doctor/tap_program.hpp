@@ -76,6 +76,9 @@ struct ServerAddress {
     const Look& look, const std::filesystem::path& journal
 );
 
+/// True if a running `tapline-agent endpoint` has this journal on its command line.
+[[nodiscard]] bool runs_endpoint_for(const Look& look, const std::filesystem::path& journal);
+
 /// Returns each local_journal.db in the working directory of a running Python program or of the
 /// tap's unit.
 [[nodiscard]] std::vector<std::string> find_tap_journals(const Look& look);

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/json_text.hpp"
+#include "common/parse_integer.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::endpoint {
@@ -46,6 +47,13 @@ Call classify(const http::Request& request) {
         return Call::endpoint_status;
     }
     return Call::other;
+}
+
+std::optional<std::chrono::seconds> parse_backend_age(std::string_view target) {
+    auto query = target.substr(target.find('?') + 1);
+    const auto age_s =
+        take_prefix(query, "backend_age_s=") ? parse_integer<std::uint32_t>(query) : std::nullopt;
+    return age_s ? std::optional(std::chrono::seconds(*age_s)) : std::nullopt;
 }
 
 std::optional<AuthorisationRequest> parse_authorisation(std::string_view body) {

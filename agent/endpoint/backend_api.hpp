@@ -1,6 +1,7 @@
 // The paths and JSON bodies of the bar's backend, as far as the endpoint needs them. No I/O.
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,6 +17,9 @@ enum class Call { sync_pours, authorise, endpoint_status, other };
 
 /// Ignores the query, and repeated or trailing slashes.
 [[nodiscard]] Call classify(const http::Request& request);
+
+/// Reads `?backend_age_s=N` of a call for the endpoint's state; nullopt if there is no such query.
+[[nodiscard]] std::optional<std::chrono::seconds> parse_backend_age(std::string_view target);
 
 /// Returns nullopt unless the body names a card and a tap.
 [[nodiscard]] std::optional<AuthorisationRequest> parse_authorisation(std::string_view body);
@@ -41,6 +45,8 @@ enum class Call { sync_pours, authorise, endpoint_status, other };
 [[nodiscard]] std::optional<std::vector<std::string>> parse_sync_ids(std::string_view body);
 
 inline constexpr std::string_view sync_path = "/api/sync/pours";
+/// The tap polls this for the emergency stop. It reads the database, and needs no token.
+inline constexpr std::string_view probe_path = "/api/system/status";
 
 /// The body of a sync request for one pour, as the tap's own loop would send it.
 [[nodiscard]] std::string sync_batch(const journal::RecentPour& pour);

@@ -11,8 +11,6 @@ namespace tapline::endpoint {
 
 namespace {
 
-/// Longer than any timeout of the tap, so that the tap decides when to give up.
-constexpr std::chrono::seconds backend_deadline{12};
 constexpr std::chrono::seconds backend_connect_timeout{5};
 /// The backend closes a connection after 5 idle seconds, and a request must not race with that.
 constexpr std::chrono::seconds max_idle{4};
@@ -69,14 +67,16 @@ std::unique_ptr<sync::HttpsTransport> BackendClient::acquire() {
     return std::make_unique<sync::HttpsTransport>(address, limits, trust);
 }
 
-asio::awaitable<http::Response> BackendClient::forward(http::Request request) {
+asio::awaitable<http::Response> BackendClient::forward(
+    http::Request request, std::chrono::seconds deadline
+) {
     remove_connection_headers(request.headers);
     remove_header(request.headers, "Expect");  // The body has already arrived.
     remove_header(request.headers, "Host");
     request.headers.insert(request.headers.begin(), {"Host", url_.authority});
     request.target = url_.path_prefix + request.target;
     auto transport = acquire();
-    http::Response response = co_await transport->send(std::move(request), backend_deadline);
+    http::Response response = co_await transport->send(std::move(request), deadline);
     idle_.push_back({std::move(transport), clock_.now_mono()});
     remove_connection_headers(response.headers);
     co_return response;

@@ -2,6 +2,7 @@
 // emergency-stop poll never queues behind another call.
 #pragma once
 
+#include <chrono>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -12,6 +13,11 @@
 
 namespace tapline::endpoint {
 
+/// Longer than any timeout of the tap, so that the tap decides when to give up.
+inline constexpr std::chrono::seconds backend_deadline{12};
+/// The tap waits no longer than this for an authorisation.
+inline constexpr std::chrono::seconds probe_deadline{5};
+
 void remove_header(http::Headers& headers, std::string_view name);
 
 class BackendClient {
@@ -20,7 +26,9 @@ class BackendClient {
     BackendClient(BackendUrl url, const Clock& clock);
 
     /// Changes only Host and the headers that describe one connection. Throws Error{unreachable}.
-    [[nodiscard]] boost::asio::awaitable<http::Response> forward(http::Request request);
+    [[nodiscard]] boost::asio::awaitable<http::Response> forward(
+        http::Request request, std::chrono::seconds deadline = backend_deadline
+    );
 
   private:
     struct IdleConnection {

@@ -48,21 +48,24 @@ asio::awaitable<Reply> Routes::handle(http::Request request) {
         case Call::authorise:
             return authorise(std::move(request));
         case Call::endpoint_status:
-            return status();
+            return status(std::move(request));
         case Call::other:
             break;
     }
     return forward(std::move(request));
 }
 
-asio::awaitable<Reply> Routes::forward(http::Request request) {
+asio::awaitable<Reply> Routes::forward(http::Request request, std::chrono::seconds deadline) {
+    const Call call = classify(request);
     try {
-        http::Response response = co_await backend_.forward(std::move(request));
+        http::Response response = co_await backend_.forward(std::move(request), deadline);
+        health_.record_answer(call, response.status, clock_.now_mono());
         if (!std::exchange(backend_reachable_, true)) {
             disk_.warn("the backend answers again");
         }
         co_return response;
     } catch (const Error& error) {
+        health_.record_failure(error.what());
         if (std::exchange(backend_reachable_, false)) {
             disk_.warn(fmt::format("the backend at {}", error.what()));
         }
@@ -187,9 +190,15 @@ asio::awaitable<void> Routes::refresh_screens(http::Request sync_request) {
     refresh_pending_ = false;
 }
 
-asio::awaitable<Reply> Routes::status() const {
+asio::awaitable<Reply> Routes::status(http::Request request) {
+    const auto max_age = parse_backend_age(request.target);
+    if (max_age && health_.needs_probe(clock_.now_mono(), *max_age)) {
+        http::Request probe("GET", std::string(probe_path));
+        co_await forward(std::move(probe), probe_deadline);
+    }
     nlohmann::json body;
     body["backend"] = settings_.backend.text;
+    body["backend_error"] = health_.error();
     for (const auto& path : settings_.journals) {
         body["journals"].push_back(path.string());
     }

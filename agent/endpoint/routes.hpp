@@ -9,6 +9,7 @@
 
 #include "agent/endpoint/backend_client.hpp"
 #include "agent/endpoint/backend_fallback.hpp"
+#include "agent/endpoint/backend_health.hpp"
 #include "agent/endpoint/credit.hpp"
 #include "agent/endpoint/disk_worker.hpp"
 #include "agent/endpoint/settings.hpp"
@@ -39,11 +40,13 @@ class Routes {
     [[nodiscard]] bool idle() const { return fallback_.idle(); }
 
   private:
-    [[nodiscard]] boost::asio::awaitable<Reply> forward(http::Request request);
+    [[nodiscard]] boost::asio::awaitable<Reply> forward(
+        http::Request request, std::chrono::seconds deadline = backend_deadline
+    );
     [[nodiscard]] boost::asio::awaitable<Reply> authorise(http::Request request);
     [[nodiscard]] boost::asio::awaitable<Reply> intercept_sync(http::Request request);
     [[nodiscard]] boost::asio::awaitable<void> refresh_screens(http::Request sync_request);
-    [[nodiscard]] boost::asio::awaitable<Reply> status() const;
+    [[nodiscard]] boost::asio::awaitable<Reply> status(http::Request request);
 
     void watch_pour(
         const JournalPours& pours,
@@ -60,6 +63,7 @@ class Routes {
     BackendClient backend_;
     BackendFallback fallback_;
     DebtTracker debts_;
+    BackendHealth health_;
     bool backend_reachable_ = true;
     bool refresh_pending_ = false;
     std::int64_t sync_calls_ = 0;

@@ -4,20 +4,20 @@
 #include <string>
 
 #include "agent/doctor/local_endpoint.hpp"
+#include "agent/service/systemd_unit.hpp"
 
 namespace tapline::handover {
 
 // The package's prerm and postrm name these too.
 inline constexpr const char* endpoint_socket = "tapline-endpoint.socket";
 inline constexpr const char* endpoint_service = "tapline-endpoint.service";
-inline constexpr const char* unit_directory = "/etc/systemd/system";
 inline constexpr const char* endpoint_socket_drop_in =
     "/etc/systemd/system/tapline-endpoint.socket.d/listen.conf";
 inline constexpr const char* endpoint_service_drop_in =
     "/etc/systemd/system/tapline-endpoint.service.d/journal.conf";
 inline constexpr const char* tap_environment_file = "/etc/tapline/tap.env";
-/// Drop-ins apply in the order of their names, and this one must follow override.conf.
-inline constexpr const char* tap_drop_in_name = "zz-tapline.conf";
+using service::tap_drop_in_name;
+using service::unit_directory;
 
 [[nodiscard]] std::string tap_drop_in_path(const std::string& unit);
 

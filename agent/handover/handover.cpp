@@ -249,6 +249,7 @@ class Handover {
               doctor::stray_group(
                   order_.look, {journal}, doctor::sent_journals(order_.flags, environment_)
               ),
+              doctor::tap_group(order_.look, journal),
               doctor::old_loop_group(order_.look, settings_, journal)}) {
             take(group, looks_limit);
         }

@@ -111,7 +111,8 @@ std::string start_endpoint(const RedirectPlan& plan) {
 }
 
 std::string probe_backend(const EndpointConfig& config) {
-    if (!doctor::endpoint_reaches_backend(config.url())) {
+    const auto state = doctor::query_backend(config.url(), std::chrono::seconds(0));
+    if (!state || !state->backend_error || !state->backend_error->empty()) {
         throw Error(
             ErrorKind::unreachable,
             "backend_unreachable",

@@ -78,9 +78,9 @@ int report_to_central(const DoctorArguments& arguments) {
     // A mistake in the settings is a finding, and doesn't stop the report.
     const auto [settings, mistakes] =
         service::readable_settings(arguments.flags, process_environment());
+    const doctor::Scope scope{doctor::Look(arguments.root), arguments.flags, process_environment()};
     const auto troubles =
-        doctor::find_troubles({doctor::Look(arguments.root), arguments.flags, process_environment()}
-        );
+        doctor::find_troubles(scope, doctor::check_serving(scope, settings.journals));
     const bool sent = send_report(settings, troubles, arguments.if_due);
     if (arguments.json) {
         print_json({{"checks", to_json(troubles)}, {"sent", sent}});

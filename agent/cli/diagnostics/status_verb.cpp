@@ -343,6 +343,7 @@ int status(const StatusArguments& arguments) {
         journals.push_back(doctor::inspect_journal(scope.look, file, settings, agents));
         std::ranges::copy(journals.back().checks, std::back_inserter(checks));
     }
+    std::ranges::move(doctor::check_serving(scope, settings.journals), std::back_inserter(checks));
     checks = doctor::add_quick_checks(scope, settings, std::move(checks));
     const auto problems = doctor::problems_of(checks);
     const auto unchecked = doctor::unchecked_of(checks);

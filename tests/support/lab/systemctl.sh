@@ -51,6 +51,13 @@ restart*) stop && start ;;
 is-active*) alive ;;
 is-enabled*) [ -e "$unit.enabled" ] ;;
 "show --value") [ ! -e "$unit.$4" ] || cat "$unit.$4" ;;
-show*) printf '%s\n' LoadState=loaded ActiveState=active SubState=running UnitFileState=enabled ;;
+show*)
+    state=(ActiveState=active SubState=running)
+    if [ -e "$unit.WorkingDirectory" ]; then
+        alive || state=(ActiveState=inactive SubState=dead)
+        state+=("WorkingDirectory=$(<"$unit.WorkingDirectory")")
+    fi
+    printf '%s\n' LoadState=loaded UnitFileState=enabled "${state[@]}"
+    ;;
 *) exit 64 ;;
 esac

@@ -1,2 +1,3 @@
 tapline_tests(endpoint_tests unit SANITIZED
-    SOURCES backend_fallback_test.cpp credit_test.cpp pour_watch_test.cpp server_test.cpp LINK tapline_endpoint)
+    SOURCES backend_fallback_test.cpp backend_health_test.cpp credit_test.cpp pour_watch_test.cpp server_test.cpp
+    LINK tapline_endpoint)

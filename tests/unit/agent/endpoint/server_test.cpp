@@ -75,21 +75,29 @@ TEST_CASE("The server forwards, reduces, refuses and rejects over real sockets",
             REQUIRE(io.run_one_for(patience) == 1);
         }
     };
-    const auto post = [&](const std::string& path, const std::string& body) {
-        http::Request request("POST", path);
-        request.body = body;
-        std::optional<http::Response> response;
-        const auto store = [&](const std::exception_ptr& failure, http::Response received) {
-            endpoint::rethrow_failure(failure);
-            response = std::move(received);
+    const auto post =
+        [&](const std::string& path, const std::string& body, const char* method = "POST") {
+            http::Request request(method, path);
+            request.body = body;
+            std::optional<http::Response> response;
+            const auto store = [&](const std::exception_ptr& failure, http::Response received) {
+                endpoint::rethrow_failure(failure);
+                response = std::move(received);
+            };
+            asio::co_spawn(io, client.send(request, patience), store);
+            run_until([&] { return response && server.idle(); });
+            return *response;
         };
-        asio::co_spawn(io, client.send(request, patience), store);
-        run_until([&] { return response && server.idle(); });
-        return *response;
-    };
 
     CHECK(post("/api/sync/pours", R"({"pours":[]})").body == endpoint::empty_sync_results);
     run_until([&] { return calls == 1; });
+    CHECK_THAT(
+        post("/tapline/endpoint?backend_age_s=0", "", "GET").body,
+        Catch::Contains(R"("backend_error":"")")
+    );
+    CHECK(calls == 2);
+    post("/tapline/endpoint?backend_age_s=3600", "", "GET");
+    CHECK(calls == 2);
     const std::string path = "/api/visits/authorize-pour";
     const std::string body = R"({"card_uid":"a card number that needs the heap","tap_id":1})";
     CHECK(post(path, body).body == granted_250);
