@@ -69,6 +69,7 @@ SenderFacts inspect_sender(const Look& look, const std::string& journal) {
             facts.direct.push_back(program);
         }
     }
+    facts.has_endpoint = has_endpoint(look, file);
     const auto since = handover_time(look);
     const journal::AsOwner as_owner(file);
     auto reading = journal::open_for_reading(file);
@@ -185,7 +186,8 @@ Check evaluate_second_sender(const SenderFacts& facts) {
         );
         check.what_to_do = remedy;
     } else if (!facts.direct.empty()) {
-        check.verdict = Verdict::warn;
+        // A handover without the endpoint suits an older release, whose loop can be switched off.
+        check.verdict = facts.has_endpoint ? Verdict::fail : Verdict::warn;
         check.measured = fmt::format(
             "process {} calls the backend directly and is probably a second sender: releases since "
             "2026-03-17 post pours whatever SYNC_INTERVAL_SECONDS says",

@@ -15,6 +15,7 @@ struct SenderFacts {
     std::string journal;
     std::vector<TapProgram> direct;  ///< programs that call the backend without the endpoint
     std::string endpoint_url;        ///< empty if no program calls the endpoint
+    bool has_endpoint = false;       ///< one is set up for this journal
     bool endpoint_answers = false;
     bool endpoint_reads_journal = false;
     std::string backend;                          ///< where the endpoint forwards to

@@ -59,6 +59,11 @@ class Serving(HandoverCase):
         self.pi.systemctl("stop", ENDPOINT_UNIT)
         self.assert_critical(endpoint=self.journal)
 
+    def test_a_program_that_bypasses_the_endpoint_is_critical(self) -> None:
+        self.hand_over()
+        self.tap_program(SERVER_URL=self.backend.url)
+        self.assert_critical(second_sender=self.journal)
+
     def test_a_stopped_program_counts_only_once_an_endpoint_waits_for_it(self) -> None:
         def verdict() -> str:
             return next(one["verdict"] for one in self.ask("doctor")["checks"] if one["id"] == "tap_program")

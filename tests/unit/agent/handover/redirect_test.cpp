@@ -69,6 +69,8 @@ TEST_CASE("An intercepted pour doesn't hide another program that calls the backe
     CHECK(evaluate_second_sender(facts).verdict == doctor::Verdict::ok);
     facts.direct.emplace_back();
     CHECK(evaluate_second_sender(facts).verdict == doctor::Verdict::warn);
+    facts.has_endpoint = true;
+    CHECK(evaluate_second_sender(facts).verdict == doctor::Verdict::fail);
 }
 
 TEST_CASE("An endpoint that doesn't read the journal fails its check", "[handover]") {
