@@ -3,7 +3,7 @@ tapline_library(tapline_agent_cli SMALL
     SOURCES endpoint_command.cpp enroll_verb.cpp run_verb.cpp setup_command.cpp
         diagnostics/bundle_parts.cpp diagnostics/bundle_verb.cpp diagnostics/doctor_bench.cpp
         diagnostics/doctor_verb.cpp diagnostics/history_verb.cpp diagnostics/record_verb.cpp diagnostics/redact.cpp
-        diagnostics/report_schedule.cpp
+        diagnostics/report_schedule.cpp diagnostics/report_trigger.cpp
         diagnostics/status_verb.cpp diagnostics/tar_writer.cpp support/check_output.cpp support/pour_json.cpp
         support/settings_flags.cpp support/whole_file.cpp support/writer_sql.cpp
         support/journal_output.cpp ${journal_verbs}

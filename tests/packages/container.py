@@ -39,6 +39,8 @@ AGENT, CENTRAL = "tapline-agent.service", "tapline-central.service"
 BACKUP, BACKUPS = "tapline-backup.service", "tapline-backup.timer"
 ENDPOINT, SOCKET = "tapline-endpoint.service", "tapline-endpoint.socket"
 REPORT = "tapline-report.service"
+# The unit reports at the latest in its second run after a boot, which the removal imitates.
+WHOLE_REPORT = ("sh", "-c", f"rm -f /run/tapline-report/last-check && systemctl start {REPORT} && systemctl start {REPORT}")
 ENDPOINT_URL = "http://127.0.0.1:8471"
 SETTINGS = """# by hand
 first_retry_spread_s = 0
@@ -378,7 +380,7 @@ class Served(ServedCase):
 
     def test_the_timer_reports_a_stopped_agent_and_then_that_all_is_well(self):
         def reported():
-            self.machine.run("systemctl", "start", "tapline-report.service")
+            self.machine.run(*WHOLE_REPORT)
             found = self.one("SELECT findings FROM tapline.controller WHERE name = 'bar-1'") or []
             return {one["check"]: one["text"] for one in found if one["check"] != "clock_synchronized"}
 
@@ -401,7 +403,7 @@ class Served(ServedCase):
             return sorted((one["check"], one["advice"], re.findall(r"process \d+", one["text"])) for one in found)
 
         def confined():
-            found = reported("systemctl", "start", REPORT)
+            found = reported(*WHOLE_REPORT)
             self.assertEqual(found, reported("tapline-agent", "report"))
             return str(found)
 

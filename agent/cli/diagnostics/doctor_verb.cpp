@@ -1,5 +1,6 @@
 #include "agent/cli/diagnostics/doctor_verb.hpp"
 
+#include <algorithm>
 #include <memory>
 
 #include <unistd.h>
@@ -9,11 +10,13 @@
 
 #include "agent/cli/diagnostics/doctor_bench.hpp"
 #include "agent/cli/diagnostics/report_schedule.hpp"
+#include "agent/cli/diagnostics/report_trigger.hpp"
 #include "agent/cli/support/check_output.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/doctor/doctor.hpp"
+#include "agent/doctor/problems.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {
@@ -28,6 +31,7 @@ struct DoctorArguments {
     std::int64_t time_limit_s = doctor::usual_time_limit.count();
     std::int64_t quick_check_s = doctor::usual_quick_check.count();
     bool if_due = false;
+    bool scheduled = false;
     bool verbose = false;
     bool json = false;
 };
@@ -60,12 +64,12 @@ int examine(const DoctorArguments& arguments) {
 
 /// Returns false if the report was skipped to spare a metered link.
 bool send_report(const service::Settings& settings, const doctor::Report& troubles, bool if_due) {
-    if (!if_due || settings.idle_heartbeat.count() == 0) {
+    if (settings.idle_heartbeat.count() == 0) {
         doctor::send_findings(settings, troubles);
         return true;
     }
     const ReportSchedule schedule(troubles, process_environment());
-    if (!schedule.is_due()) {
+    if (if_due && !schedule.is_due()) {
         return false;
     }
     schedule.note_attempt();
@@ -74,14 +78,46 @@ bool send_report(const service::Settings& settings, const doctor::Report& troubl
     return true;
 }
 
+struct ReportOutcome {
+    doctor::Report troubles;
+    bool sent = false;
+};
+
+ReportOutcome report_now(
+    const doctor::Scope& scope, const service::Settings& settings, bool if_due
+) {
+    auto troubles = doctor::find_troubles(scope, doctor::check_serving(scope, settings.journals));
+    const bool sent = send_report(settings, troubles, if_due);
+    return {std::move(troubles), sent};
+}
+
+ReportOutcome report_on_schedule(doctor::Scope scope, const service::Settings& settings) {
+    // This is less than the timer's period, so that an idle tap's backend is probed at each run.
+    constexpr std::chrono::seconds usual_backend_age{30};
+    scope.backend_age = std::max(usual_backend_age, settings.idle_heartbeat);
+    const auto serving = doctor::check_serving(scope, settings.journals);
+    const RuntimeFile file("last-check", scope.environment);
+    ReportTrigger trigger(file.read());
+    const auto decision = trigger.decide(serving, std::chrono::seconds(report_uptime_s()));
+    // Without a memory, no later run could confirm a fault.
+    if (file.write(trigger.save()) && decision == ReportTrigger::Decision::skip) {
+        return {doctor::problems_of(serving), false};
+    }
+    auto troubles = doctor::find_troubles(scope, serving);
+    const bool sent = send_report(settings, troubles, decision != ReportTrigger::Decision::news);
+    trigger.note_stored();
+    file.write(trigger.save());
+    return {std::move(troubles), sent};
+}
+
 int report_to_central(const DoctorArguments& arguments) {
     // A mistake in the settings is a finding, and doesn't stop the report.
-    const auto [settings, mistakes] =
-        service::readable_settings(arguments.flags, process_environment());
+    const auto settings =
+        service::readable_settings(arguments.flags, process_environment()).settings;
     const doctor::Scope scope{doctor::Look(arguments.root), arguments.flags, process_environment()};
-    const auto troubles =
-        doctor::find_troubles(scope, doctor::check_serving(scope, settings.journals));
-    const bool sent = send_report(settings, troubles, arguments.if_due);
+    const auto [troubles, sent] = arguments.scheduled
+                                      ? report_on_schedule(scope, settings)
+                                      : report_now(scope, settings, arguments.if_due);
     if (arguments.json) {
         print_json({{"checks", to_json(troubles)}, {"sent", sent}});
     } else {
@@ -111,10 +147,15 @@ void add_report_verb(Command& app, int& exit_code) {
         arguments->if_due,
         "If heartbeat_s is set, skip a report that repeats a recent one"
     );
+    verb->add_flag(
+        "--scheduled",
+        arguments->scheduled,
+        "Check the backend and the tap's program; report if that changed or a report is due"
+    );
     verb->add_flag("--json", arguments->json, "Print one line of JSON");
     verb->footer(
         "Sends the findings of `status` and of the quick checks of `doctor`.\n"
-        "A timer runs it four times an hour or more.\n"
+        "A timer runs it every minute with --scheduled.\n"
         "Example:\n"
         "  sudo tapline-agent report\n"
         "Exit codes: 0 sent, 2 usage, 4 central can't be reached or didn't store it."

@@ -13,24 +13,45 @@ namespace tapline::cli {
 
 namespace {
 
-/// Central hides findings after an hour, and the timer's runs are up to 15 minutes apart.
+/// Central hides findings after an hour, and routine reports are up to 12 minutes apart.
 constexpr std::chrono::minutes repeat_findings_after{45};
 constexpr std::chrono::hours repeat_empty_report_after{6};
+
+}  // namespace
 
 std::int64_t report_uptime_s() {
     const auto uptime = std::chrono::steady_clock::now().time_since_epoch();
     return std::chrono::duration_cast<std::chrono::seconds>(uptime).count();
 }
 
-}  // namespace
-
-ReportSchedule::ReportSchedule(const doctor::Report& troubles, const Environment& environment) {
+RuntimeFile::RuntimeFile(const char* name, const Environment& environment) {
     for (const auto& directory : service::runtime_directories(environment)) {
         if (service::usable_runtime_directory(directory)) {
-            file_ = directory / "last-report";
+            path_ = directory / name;
             break;
         }
     }
+}
+
+std::string RuntimeFile::read() const {
+    return try_read_file(path_).value_or("");
+}
+
+bool RuntimeFile::write(const std::string& text) const {
+    try {
+        if (!path_.empty()) {
+            write_secret_file(path_, text);
+            return true;
+        }
+    } catch (const Error& failure) {
+        // The report matters more than the bytes that it costs.
+        fmt::print(stderr, "{}", render_error("tapline-agent", failure));
+    }
+    return false;
+}
+
+ReportSchedule::ReportSchedule(const doctor::Report& troubles, const Environment& environment)
+    : file_("last-report", environment) {
     // The measured values are left out, because they differ at every run.
     for (const auto& check : troubles) {
         failing_checks_ +=
@@ -39,7 +60,7 @@ ReportSchedule::ReportSchedule(const doctor::Report& troubles, const Environment
 }
 
 bool ReportSchedule::is_due() const {
-    const std::string last = try_read_file(file_).value_or("");
+    const std::string last = file_.read();
     const auto line_end = last.find('\n');
     if (line_end == std::string::npos || last.substr(line_end + 1) != failing_checks_) {
         return true;
@@ -61,17 +82,7 @@ void ReportSchedule::note_stored() const {
 }
 
 void ReportSchedule::repeat_after(std::chrono::seconds pause) const {
-    if (file_.empty()) {
-        return;
-    }
-    try {
-        write_secret_file(
-            file_, fmt::format("{}\n{}", report_uptime_s() + pause.count(), failing_checks_)
-        );
-    } catch (const Error& failure) {
-        // The report matters more than the bytes that it costs.
-        fmt::print(stderr, "{}", render_error("tapline-agent", failure));
-    }
+    file_.write(fmt::format("{}\n{}", report_uptime_s() + pause.count(), failing_checks_));
 }
 
 }  // namespace tapline::cli

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <filesystem>
 #include <string>
 
@@ -9,6 +10,22 @@
 #include "common/config.hpp"
 
 namespace tapline::cli {
+
+[[nodiscard]] std::int64_t report_uptime_s();
+
+/// A small file in the runtime directory. It reads as empty if there is no such directory.
+class RuntimeFile {
+  public:
+    RuntimeFile(const char* name, const Environment& environment);
+
+    [[nodiscard]] std::string read() const;
+    /// Returns false if the text couldn't be stored.
+    bool write(const std::string& text
+    ) const;  // NOLINT(modernize-use-nodiscard): it may be ignored
+
+  private:
+    std::filesystem::path path_;
+};
 
 /// Remembers the last report in the runtime directory, which is in memory. If there is none, every
 /// report is due.
@@ -26,7 +43,7 @@ class ReportSchedule {
   private:
     void repeat_after(std::chrono::seconds pause) const;
 
-    std::filesystem::path file_;
+    RuntimeFile file_;
     std::string failing_checks_;
 };
 

@@ -59,6 +59,23 @@ class Serving(HandoverCase):
         self.pi.systemctl("stop", ENDPOINT_UNIT)
         self.assert_critical(endpoint=self.journal)
 
+    def test_the_timer_reports_a_lasting_fault_but_no_restart_and_spares_a_metered_link(self) -> None:
+        def run() -> bool:
+            return self.ask("report", "--scheduled", TAPLINE_HEARTBEAT_S="1800")["sent"]
+
+        self.hand_over()
+        self.assertTrue(run())
+        probes = len(self.backend.received(STATUS))
+        self.pi.systemctl("stop", TAP_UNIT)
+        self.assertEqual((run(), len(self.backend.received(STATUS))), (False, probes))
+        self.pi.restart_tap()
+        self.assertFalse(run())
+        self.pi.systemctl("stop", TAP_UNIT)
+        self.assertEqual((run(), run(), run()), (False, True, False))
+        self.assertEqual(self.at_central(), {"tap_program": ("critical", self.journal)})
+        self.pi.restart_tap()
+        self.assertEqual((run(), self.at_central()), (True, {}))
+
     def test_a_program_that_bypasses_the_endpoint_is_critical(self) -> None:
         self.hand_over()
         self.tap_program(SERVER_URL=self.backend.url)
