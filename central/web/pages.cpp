@@ -110,6 +110,9 @@ const Snapshot& Pages::snapshot(pg::Session& session) {
     DashboardData& dashboard = snapshot_.dashboard;
     pg::Session* second = dashboard.devices.size() >= large_fleet ? second_() : nullptr;
     dashboard = read_dashboard(session, second, options_.change.directory, idle_taps_);
+    health::read_part(session, dashboard, "yesterday", [&] {
+        read_devices_behind(session, dashboard);
+    });
     dashboard.server_certificate_ends = options_.fleet_certificate_ends;
     dashboard.policy = options_.policy;
     snapshot_.findings = evaluate(dashboard);

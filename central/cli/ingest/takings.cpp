@@ -34,6 +34,17 @@ nlohmann::ordered_json takings_json(const pours::TakingsReport& report, const st
     auto rows = nlohmann::ordered_json::array();
     for (const pours::TakingsRow& row : report.rows) {
         rows.push_back(with_takings({{"day", row.day}, {"bar", row.bar}}, row.sum));
+        rows.back()["complete"] = row.is_complete;
+    }
+    auto unsent = nlohmann::ordered_json::array();
+    for (const auto& [device, bar, first_day, last_day, waiting_pours] : report.unsent) {
+        unsent.push_back(
+            {{"device", device},
+             {"bar", bar},
+             {"from", first_day},
+             {"to", last_day},
+             {"waiting_pours", waiting_pours}}
+        );
     }
     auto bars = nlohmann::ordered_json::array();
     for (const pours::TakingsRow& row : report.bar_totals) {
@@ -47,7 +58,9 @@ nlohmann::ordered_json takings_json(const pours::TakingsReport& report, const st
         {"bars", bars},
         {"total", with_takings({}, report.total)},
         {"quarantined_pours", report.quarantined_pours},
-        {"incomplete_through", report.incomplete_through}};
+        {"incomplete_through", report.incomplete_through},
+        {"complete", report.is_complete()},
+        {"unsent", unsent}};
 }
 
 std::string takings_text(const pours::TakingsReport& report, const std::string& by) {
@@ -68,7 +81,8 @@ std::string takings_text(const pours::TakingsReport& report, const std::string& 
             row.sum.pours,
             fmt::format("{:.3f}", static_cast<double>(row.sum.charged_ml) / 1'000),
             settle::money_text(row.sum.charged_cents),
-            row.bar.empty() ? "(no bar)" : printable(row.bar)
+            (row.bar.empty() ? "(no bar)" : printable(row.bar)) +
+                (row.is_complete ? "" : "  (incomplete)")
         );
     };
     text += table.header();
@@ -81,9 +95,21 @@ std::string takings_text(const pours::TakingsReport& report, const std::string& 
         }
     }
     if (report.bar_totals.size() > 1) {
-        text += line("total", {"", "(all bars)", report.total});
+        text += line("total", {"", "(all bars)", report.total, report.is_complete()});
     }
     return text;
+}
+
+std::string unsent_pours_text(const pours::UnsentPours& unsent) {
+    const std::string days =
+        unsent.first_day + (unsent.last_day == unsent.first_day ? "" : " to " + unsent.last_day);
+    const std::string why =
+        unsent.waiting_pours > 0
+            ? "it last reported " + counted(unsent.waiting_pours, "waiting pour")
+            : "it is silent";
+    return fmt::format(
+        "Incomplete: {} may still hold pours of {}; {}.\n", printable(unsent.device), days, why
+    );
 }
 
 void run_takings(Context& context, const TakingsOptions& options) {
@@ -100,6 +126,10 @@ void run_takings(Context& context, const TakingsOptions& options) {
             "Not counted: {} in quarantine (`tapline-central quarantine list`).\n",
             counted(report.quarantined_pours, "pour")
         );
+    }
+    for (const pours::UnsentPours& unsent : report.unsent) {
+        std::cerr << unsent_pours_text(unsent);
+        context.exit_code = 1;
     }
     if (report.incomplete_through) {
         std::cerr << fmt::format(

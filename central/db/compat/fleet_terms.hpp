@@ -11,6 +11,9 @@ namespace tapline::compat {
     return status != "revoked" && status != "retired";
 }
 
+/// The longest time between two hellos, unless a device says that it is slower.
+inline constexpr std::int64_t default_heartbeat_s = 60;
+
 /// A device is silent once it has missed two hellos and this time has passed too. People see it
 /// soon; a rollback allows for a short outage.
 inline constexpr std::int64_t missed_hellos = 2;

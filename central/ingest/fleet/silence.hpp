@@ -10,12 +10,12 @@
 #include <string_view>
 #include <vector>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/session.hpp"
 
 namespace tapline::fleet {
 
-/// The longest time between two hellos, unless a device says that it is slower.
-inline constexpr std::int64_t default_heartbeat_s = 60;
+using compat::default_heartbeat_s;
 
 /// Returns an SQL expression for the heartbeat of the journal `j`, in seconds.
 [[nodiscard]] std::string heartbeat_sql(pg::Session& session);

@@ -58,6 +58,9 @@ class BarDays {
     /// Whether any bar has a time zone, or a day that doesn't start at midnight.
     [[nodiscard]] bool has_own_days() const;
 
+    /// Whether tapline.bar, which has the opening hours, exists and is readable.
+    [[nodiscard]] bool has_hours() const noexcept { return reads_bars_.value_or(false); }
+
     /// Whether the tables of t0021_bar_days exist and are readable.
     [[nodiscard]] bool has_history() const noexcept { return reads_history_.value_or(false); }
 

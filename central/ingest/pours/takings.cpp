@@ -48,7 +48,7 @@ constexpr std::string_view archived_totals_sql =
 // One statement reads receipts and archived totals, so an archive run can't change the sum.
 constexpr std::string_view period_totals_sql = R"sql(
 SELECT to_char(greatest(date_trunc($6::text, t.day::timestamp), $7::date), 'YYYY-MM-DD'), t.bar,
-    sum(t.pours)::bigint, sum(t.ml)::bigint, (sum(t.amount) * 100)::bigint
+    sum(t.pours)::bigint, sum(t.ml)::bigint, (sum(t.amount) * 100)::bigint, true
 FROM ({0}) t JOIN unnest($3::text[], $4::date[], $5::date[]) AS w (bar, first_day, last_day)
     ON w.bar = t.bar AND t.day BETWEEN w.first_day AND w.last_day
 GROUP BY 1, 2
@@ -108,6 +108,8 @@ class TakingsReader {
         check_archives();
         read_rows();
         count_quarantined();
+        list_unsent();
+        mark_incomplete_rows();
         add_totals();
         return std::move(report_);
     }
@@ -218,6 +220,25 @@ class TakingsReader {
         report_.quarantined_pours = session_.query(sql, days_parameter(spans_))[0].integer(0);
     }
 
+    void list_unsent() {
+        report_.unsent = find_unsent_pours(session_, days_);
+        std::erase_if(report_.unsent, [this](const UnsentPours& unsent) {
+            const auto span = std::ranges::find(spans_, unsent.bar, &BarDay::bar);
+            return span == spans_.end() || !unsent.overlaps(span->date, last_days_[span->bar].date);
+        });
+    }
+
+    void mark_incomplete_rows() {
+        auto row = report_.rows.begin();
+        for (const std::string& period : report_.periods) {
+            const auto behind = report_.devices_behind(period);
+            for (; row != report_.rows.end() && row->day == period; ++row) {
+                row->is_complete =
+                    period > report_.incomplete_through.value_or("") && !behind.contains(row->bar);
+            }
+        }
+    }
+
     void add_totals() {
         std::map<std::string, TakingsSum> by_bar;
         for (const TakingsRow& row : report_.rows) {
@@ -225,7 +246,10 @@ class TakingsReader {
             report_.total += row.sum;
         }
         for (const auto& [name, sum] : by_bar) {
-            report_.bar_totals.push_back({report_.from, name, sum});
+            const bool is_behind = std::ranges::count(report_.unsent, name, &UnsentPours::bar) > 0;
+            report_.bar_totals.push_back(
+                {report_.from, name, sum, !is_behind && !report_.incomplete_through}
+            );
         }
         std::sort(report_.bar_totals.begin(), report_.bar_totals.end(), comes_before);
     }
@@ -245,6 +269,18 @@ TakingsSum& TakingsSum::operator+=(const TakingsSum& other) {
     charged_ml += other.charged_ml;
     charged_cents += other.charged_cents;
     return *this;
+}
+
+std::map<std::string, std::set<std::string>> TakingsReport::devices_behind(const std::string& period
+) const {
+    const auto next = std::ranges::upper_bound(periods, period);
+    std::map<std::string, std::set<std::string>> devices;
+    for (const UnsentPours& pours : unsent) {
+        if (pours.last_day >= period && (next == periods.end() || pours.first_day < *next)) {
+            devices[pours.bar].insert(pours.device);
+        }
+    }
+    return devices;
 }
 
 TakingsReport read_takings(pg::Session& session, const TakingsRequest& request) {

@@ -3,13 +3,16 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
+#include "central/ingest/pours/unsent.hpp"
 
 namespace tapline::pours {
 
@@ -36,6 +39,7 @@ struct TakingsRow {
     std::string day;  ///< one of TakingsReport::periods
     std::string bar;
     TakingsSum sum;
+    bool is_complete = true;  ///< no device may still hold its pours, and no archive lacks them
 };
 
 /// Dates are written as 2026-11-20, and bars are in natural order.
@@ -50,6 +54,14 @@ struct TakingsReport {
     std::int64_t quarantined_pours = 0;   ///< of these days; they wait, and are in no sum
     /// Sums up to this day may lack pours that were archived before t0021_bar_days.
     std::optional<std::string> incomplete_through;
+    std::vector<UnsentPours> unsent;  ///< those that concern these days and bars
+
+    [[nodiscard]] bool is_complete() const { return !incomplete_through && unsent.empty(); }
+
+    /// For each bar, the devices that may still hold pours of this one of `periods`.
+    [[nodiscard]] std::map<std::string, std::set<std::string>> devices_behind(
+        const std::string& period
+    ) const;
 };
 
 /// Only reads, inside or outside a transaction. The session's time zone serves the bars that have

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "common/strings.hpp"
+
 namespace tapline::pours {
 
 // A spreadsheet that expects semicolons or tabs starts a cell after each of them, in spite of the
@@ -20,21 +22,31 @@ std::string csv_cell(const std::string& text) {
     return cell + '"';
 }
 
+std::string devices_behind_cell(const std::string& bar, const std::set<std::string>& devices) {
+    constexpr std::size_t max_named_devices = 20;
+    const std::string names = first_few({devices.begin(), devices.end()}, max_named_devices);
+    return csv_cell(
+        fmt::format("{}{}(pours may still be on {})", bar, bar.empty() ? "" : " ", names)
+    );
+}
+
 std::string takings_csv(const TakingsReport& report) {
     // Without the byte order mark, Excel reads Russian names in the machine's code page.
     std::string text = "\uFEFFday,bar,pours,charged_ml,charged_cents,complete\r\n";
     auto row = report.rows.begin();
     for (const std::string& day : report.periods) {
-        const bool is_complete = day > report.incomplete_through.value_or("");
         const auto first = row;
         for (; row != report.rows.end() && row->day == day; ++row) {
             const auto& [count, ml, cents] = row->sum;
             text += fmt::format(
-                "{},{},{},{},{},{}\r\n", day, csv_cell(row->bar), count, ml, cents, is_complete
+                "{},{},{},{},{},{}\r\n", day, csv_cell(row->bar), count, ml, cents, row->is_complete
             );
         }
-        if (row == first && !is_complete) {
+        if (row == first && day <= report.incomplete_through) {
             text += day + ",,,,,false\r\n";
+        }
+        for (const auto& [bar, devices] : report.devices_behind(day)) {
+            text += fmt::format("{},{},0,0,0,false\r\n", day, devices_behind_cell(bar, devices));
         }
     }
     return text;

@@ -91,12 +91,6 @@ void count_device(const DashboardData& dashboard, const Device& device, BarState
         ++state.offline;
         state.off_until_opening += device.is_off_until_opening(dashboard.now) ? 1 : 0;
     }
-    const When& complete = device.stuck_since.known() ? device.stuck_since : device.heard;
-    const auto today = dashboard.today.find(device.bar);
-    if (complete.known() && today != dashboard.today.end() &&
-        complete.utc_s < today->second.start_s) {
-        ++state.behind;
-    }
 }
 
 }  // namespace
@@ -187,6 +181,9 @@ Findings evaluate(const DashboardData& dashboard, std::size_t per_kind) {
     count_unlisted("keg_low", dashboard.low_kegs, findings);
     for (auto& [name, state] : bars) {
         state.name = name;
+        if (const auto today = dashboard.today.find(name); today != dashboard.today.end()) {
+            state.behind = std::ssize(today->second.behind);
+        }
         findings.bars.push_back(std::move(state));
     }
     std::ranges::sort(findings.bars, [](const BarState& a, const BarState& b) {

@@ -49,6 +49,12 @@ std::string takings_csv(const DashboardData& dashboard) {
             one.difference_ml()
         );
     }
+    for (const auto& [name, today] : dashboard.today) {
+        if (!today.behind.empty()) {
+            const std::string cell = pours::devices_behind_cell(name, today.behind);
+            text += fmt::format("{},{},0,0,0,0,0\r\n", today.previous_day, cell);
+        }
+    }
     return text;
 }
 

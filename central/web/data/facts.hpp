@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -90,8 +91,8 @@ using DeviceVersions = std::map<std::string, Versions>;
 struct Today {
     std::int64_t volume_ml = 0;
     std::int64_t cents = 0;
-    std::int64_t start_s = 0;  ///< since 1970
     std::string previous_day{};
+    std::set<std::string> behind{};  ///< devices that may still hold pours of that day
 };
 
 /// Yesterday's pours of the taps of one bar.

@@ -40,6 +40,9 @@ void read_kegs(const Source& source, DashboardData& dashboard);
 /// Fills `today` and yesterday's `takings`, by each bar's own day.
 void read_two_days(const Source& source, DashboardData& dashboard);
 
+/// Fills Today::behind. It is apart from read_dashboard(), because `status` doesn't show it.
+void read_devices_behind(pg::Session& session, DashboardData& dashboard);
+
 /// All but `keeps`, `versions` and the server's certificate. A part that fails is named in
 /// DashboardData::unread; only a lost connection throws. `second`, unless it is null, reads
 /// the takings and the hours on another thread meanwhile; in a large chain they are half of

@@ -3,6 +3,7 @@
 #include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/bar_days.hpp"
+#include "central/ingest/pours/unsent.hpp"
 #include "central/ops/health/columns.hpp"
 #include "central/web/data/read.hpp"
 #include "common/error.hpp"
@@ -119,7 +120,7 @@ class TwoDaysReader {
             starts_[2].timestamp_us(day.time.until_us);
             from_s_ = std::min(from_s_, from_us / second_us);
             until_s_ = std::max(until_s_, until_us / second_us);
-            today_[day.bar] = {.start_s = until_us / second_us, .previous_day = found->second.date};
+            today_[day.bar] = {.previous_day = found->second.date};
         }
     }
 
@@ -213,6 +214,16 @@ class TwoDaysReader {
 
 void read_two_days(const Source& source, DashboardData& dashboard) {
     TwoDaysReader(source).read_into(dashboard);
+}
+
+void read_devices_behind(pg::Session& session, DashboardData& dashboard) {
+    for (const auto& unsent : pours::find_unsent_pours(session, pours::BarDays(session))) {
+        const auto today = dashboard.today.find(unsent.bar);
+        if (today != dashboard.today.end() &&
+            unsent.overlaps(today->second.previous_day, today->second.previous_day)) {
+            today->second.behind.insert(unsent.device);
+        }
+    }
 }
 
 }  // namespace tapline::page

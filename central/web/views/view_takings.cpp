@@ -1,6 +1,8 @@
 #include "central/web/views/view_takings.hpp"
 
+#include <algorithm>
 #include <chrono>
+#include <span>
 
 #include <fmt/format.h>
 
@@ -98,6 +100,17 @@ Html takings_warnings(const View& view, const pours::TakingsReport& report) {
         warnings +=
             paragraph(warning(translate("takings.incomplete", {*report.incomplete_through})));
     }
+    constexpr std::size_t max_named_devices = 10;
+    const std::size_t named = std::min(report.unsent.size(), max_named_devices);
+    for (const pours::UnsentPours& unsent : std::span(report.unsent).first(named)) {
+        warnings += paragraph(warning(translate(
+            "takings.unsent", {device_link(unsent.device), unsent.first_day, unsent.last_day}
+        )));
+    }
+    if (report.unsent.size() > named) {
+        const auto more = static_cast<std::int64_t>(report.unsent.size() - named);
+        warnings += paragraph(translate("takings.more_unsent", {translate.number(more)}));
+    }
     if (report.quarantined_pours > 0) {
         const Html count = translate.number(report.quarantined_pours);
         warnings += paragraph(link_to("/quarantine", translate("takings.quarantined", {count})));
@@ -152,7 +165,11 @@ Html sums_by_period(const View& view, const pours::TakingsReport& report, const 
     Table table = sums_table(view, by == "day" ? "takings.day" : "takings.from");
     for (const auto& [day, sum] : sums) {
         const Html date = html("<time>{}</time>", {day});
-        add_sum_row(view, table, linked ? link_to(search + day, date) : date, sum);
+        Html label = linked ? link_to(search + day, date) : date;
+        if (day <= report.incomplete_through || !report.devices_behind(day).empty()) {
+            label += " " + warning(view.translate("takings.partial"));
+        }
+        add_sum_row(view, table, label, sum);
     }
     return sums_section(view, "by_" + by, table);
 }

@@ -142,6 +142,23 @@ class Takings(ChangeCase):
             self.good("controllers", "bar", "Pub", "a", "b", "--since", "2025-06-02")
             self.assertEqual(self.rows("--to", "2025-06-30"), {("06-01", "Club"): 100, ("06-02", "Pub"): 600})
 
+    def test_days_are_incomplete_while_a_silent_device_may_hold_their_pours(self):
+        self.pour(self.a, 100, "06-01 20:00")
+        self.pour(self.a, 200, "06-02 20:00")
+        self.sql("UPDATE tapline.controller SET last_seen = '2025-06-02 12:00Z' WHERE name = 'b';"
+                 "UPDATE tapline.cursor SET updated_at = '2025-06-02 12:00Z' WHERE journal_id = %s", (self.b.journal,))
+        days = ("--from", "2025-06-01", "--to", "2025-06-02")
+        code, report, errors = self.verb("takings", *days)
+        self.assertEqual((code, report["complete"], [row["complete"] for row in report["rows"]]),
+                         (1, False, [True, False]))
+        self.assertEqual([(one["device"], one["from"]) for one in report["unsent"]], [("b", "2025-06-02")])
+        self.assertIn("Incomplete: b may still hold pours of 2025-06-02", errors)
+        self.assertEqual(self.csv(*days)[1:], [["2025-06-02", "", "1", "200", "180", "false"],
+                                               ["2025-06-02", "(pours may still be on b)", "0", "0", "0", "false"]])
+        self.assertTrue(self.good("takings", "--day", "2025-06-01")["complete"])
+        Sender(self.stage.central, "b")
+        self.assertTrue(self.good("takings", *days)["complete"])
+
     def csv(self, *options):
         done = run_command("tapline-central", ["takings", "--csv", *options],
                            env={"DATABASE_URL": self.stage.database_url})

@@ -236,6 +236,7 @@ class Overview(PageCase):
         self.assertEqual([kind for kind, _ in page.needs()], ["silent"] * 5 + ["backup"])
         self.assertEqual([len(page.rows(part)) for part in ("bars", "kegs", "yesterday")], [10, 4, 11])
         self.assertIn("may still send more: 1001", page.text("yesterday"))
+        self.assertIn("Old Town (pours may still be on pi-1, ", site.get("/yesterday.csv").body)
         self.assertIn("1 to 50 of 1001", site.get(page.link("More of this kind: 996")).text())
         self.assertEqual(len(site.get("/bars?from=50").rows("devices")), 1)
         self.assertEqual(len(site.get("/devices?bar=Hafen").rows()), 20)

@@ -19,6 +19,20 @@ TEST_CASE("TakingsPage.WarnsOfArchivedPoursEvenWithoutRows") {
     CHECK_THAT(shown.body.markup(), Catch::Contains("up to 2026-01-31 may be too low"));
 }
 
+TEST_CASE("TakingsPage.NamesTenDevicesThatMayHoldPoursAndMarksTheirDays") {
+    pours::TakingsReport report;
+    report.periods = {"2026-11-19", "2026-11-20"};
+    report.rows = {{"2026-11-19", "Pub", {1, 1, 100}}, {"2026-11-20", "Pub", {1, 1, 100}}};
+    for (int n = 1; n <= 12; ++n) {
+        report.unsent.push_back({"pi-" + std::to_string(n), "Pub", "2026-11-20", "2026-11-20"});
+    }
+    const std::string body = takings_page(View{translations_for("en")}, report).body.markup();
+    CHECK_THAT(body, Catch::Contains("pi-10") && !Catch::Contains("pi-11"));
+    CHECK_THAT(body, Catch::Contains("More devices that may still hold pours: 2."));
+    CHECK(body.find("<time>2026-11-20") < body.find("incomplete"));
+    CHECK(body.rfind("incomplete") < body.find("<time>2026-11-19"));
+}
+
 TEST_CASE("TakingsChart.SmallBarsShareOneColourAndStillCount") {
     pours::TakingsReport report;
     report.periods = {"2026-11-20"};
