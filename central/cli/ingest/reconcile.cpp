@@ -42,6 +42,7 @@ struct ReconcileOptions : Confirmation {
     std::string guest;
     std::string keg;
     std::string journal;
+    bool z_reports = false;
     std::int64_t tap_id = 0;
     std::string zone;
     std::optional<std::string> bar;
@@ -61,9 +62,11 @@ struct ReconcileOptions : Confirmation {
 void check(const ReconcileOptions& options) {
     const int subjects =
         static_cast<int>(!options.guest.empty()) + static_cast<int>(!options.keg.empty()) +
-        static_cast<int>(!options.journal.empty()) + static_cast<int>(!options.request.day.empty());
+        static_cast<int>(!options.journal.empty()) + static_cast<int>(options.z_reports) +
+        static_cast<int>(!options.request.day.empty());
     if (subjects > 1) {
-        usage("--guest, --keg, --journal and --day can't be combined; use one of them");
+        usage("--guest, --keg, --journal, --z-reports and --day can't be combined; use one of them"
+        );
     }
     const auto& price = options.price;
     const bool has_price = !price.per_liter.empty();
@@ -111,6 +114,8 @@ reconcile::ReportRequest to_request(const ReconcileOptions& options) {
     } else if (!options.journal.empty()) {
         request.scope = Scope::journals;
         request.id = parse_id_filter(options.journal);
+    } else if (options.z_reports) {
+        request.scope = Scope::z_reports;
     } else if (!request.day.empty()) {
         request.scope = Scope::day;
         request.tap_id = options.tap_id == 0 ? std::nullopt : std::optional(options.tap_id);
@@ -329,6 +334,7 @@ void add_reconcile_verb(Command& app, Context& context) {
     verb->add_option("--keg", options->keg, "a keg's key, or all")->type_name("KEY");
     verb->add_option("--journal", options->journal, "the details of one journal, or of all")
         ->type_name("UUID");
+    verb->add_flag("--z-reports", options->z_reports, "only the pours that Z reports lack");
     verb->add_option("--tap", options->tap_id, "with --day: only this tap")
         ->in_range(1, 2147483647)
         ->type_name("N");

@@ -13,8 +13,8 @@ namespace tapline::reconcile {
 TAPLINE_TO_JSON(ReceiptLine, pour_id, journal_id, epoch, seq, settled_at, value)
 TAPLINE_TO_JSON(JournalFault, seq, code, detail)
 TAPLINE_TO_JSON(DayFault, pour_id, detail)
-TAPLINE_TO_JSON(LatePour, pour_id, shift_id, poured_at, volume_ml, amount_cents, cause)
-TAPLINE_TO_JSON(LatePours, count, recent, listed)
+TAPLINE_TO_JSON(LatePour, pour_id, shift_id, poured_at, volume_ml, amount_cents, cause, accepted)
+TAPLINE_TO_JSON(LatePours, count, recent, unaccepted, listed)
 TAPLINE_TO_JSON(
     MispricedPour, pour_id, guest_id, beverage, poured_at, volume_ml, charged_cents, right_cents
 )
@@ -398,7 +398,7 @@ std::string late_pours_text(const reconcile::LatePours& late, std::int64_t limit
             pour.poured_at,
             pour.volume_ml,
             settle::money_text(pour.amount_cents),
-            pour.cause
+            pour.cause + (pour.accepted ? ", accepted" : "")
         );
     }
     if (late.count > limit) {
@@ -411,6 +411,11 @@ std::string late_pours_text(const reconcile::LatePours& late, std::int64_t limit
             late.recent,
             reconcile::late_pour_alert_days
         );
+    }
+    if (late.unaccepted > 0) {
+        text +=
+            "Add them to your accounts by hand, then run `tapline-central reconcile --z-reports "
+            "--accept --reason WHY`.\n";
     }
     return text;
 }

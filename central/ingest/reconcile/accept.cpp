@@ -62,6 +62,9 @@ Acceptance accept_differences(
         accepted.pours =
             accept_journal_faults(books, request.id, justification.who, justification.reason);
     }
+    if (accepted.before.late_pours) {
+        accepted.pours += accept_late_pours(books, justification.who, justification.reason);
+    }
     test_stop_at("accept.commit");
     transaction.commit();
     return accepted;

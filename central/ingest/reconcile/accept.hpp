@@ -16,7 +16,7 @@ struct Acceptance {
     std::int64_t pours = 0;
 };
 
-/// Accepts every difference of guests, kegs and journals in the request's scope, in one
+/// Accepts every difference of guests, kegs, journals and Z reports in the request's scope, in one
 /// transaction. Throws as build_report, Justification and WriteTransaction.
 Acceptance accept_differences(
     pg::Session& session, const ReportRequest& request, const Justification& justification

@@ -71,7 +71,7 @@ bool Report::balanced() const {
     const auto has_faults = [](const JournalState& journal) { return journal.fault_count > 0; };
     return std::ranges::none_of(accounts, differs) &&
            (!journals || std::ranges::none_of(*journals, has_faults)) &&
-           (!late_pours || late_pours->recent == 0) &&
+           (!late_pours || late_pours->unaccepted == 0) &&
            (!gaps || std::ranges::none_of(*gaps, &GapReport::has_unproven_resends)) &&
            (!taps || std::ranges::all_of(*taps, &TapDay::balanced));
 }
@@ -99,7 +99,15 @@ Report build_report(const Books& books, const ReportRequest& request) {
             throw_not_found("journal", *request.id);
         }
     }
-    if (everything && !books.rules().shifts.empty()) {
+    if (request.scope == Scope::z_reports && books.rules().shifts.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "rules_lack_section",
+            "this database has no Z reports that this role can read",
+            "they need the section `shifts` of the settling rules: see docs/settling.md"
+        );
+    }
+    if ((request.scope == Scope::z_reports || everything) && !books.rules().shifts.empty()) {
         report.late_pours = find_late_pours(books, request.limit);
     }
     if (request.scope == Scope::day) {

@@ -15,7 +15,7 @@
 
 namespace tapline::reconcile {
 
-enum class Scope { everything, guests, kegs, journals, day };
+enum class Scope { everything, guests, kegs, journals, z_reports, day };
 
 struct ReportRequest {
     Scope scope = Scope::everything;

@@ -6,6 +6,7 @@ import re
 import unittest
 
 from lab import Cluster, run_command
+from lab.existing_bar import TO_0016
 from lab.programs import ROOT
 
 GUEST = "00000000-0000-4000-8001-000000000001"
@@ -81,6 +82,19 @@ class Reconcile(unittest.TestCase):
             self.run_sql(SETTLE, pour=f"00000000-0000-7000-8005-00000000000{seq}", seq=seq)
         self.run_sql("UPDATE tapline.receipt SET corrected_at = '2026-11-20 18:00:00+00';"
                      "UPDATE tapline.receipt SET corrected_at = '2026-11-21 18:00:00+00' WHERE seq = 3;")
+
+    def test_pours_that_a_z_report_lacks_are_accepted_as_advised(self):
+        self.bar_with_three_pours()
+        self.assertEqual(self.json_of("--z-reports", code=3)["error"]["kind"], "rules_lack_section")
+        self.run_sql(TO_0016.replace("sync_status varchar(20)", "sync_status varchar(20) DEFAULT 'synced'")
+                     .replace("is_manual_reconcile boolean", "is_manual_reconcile boolean DEFAULT false") + """
+            CREATE TABLE shifts AS
+                SELECT 1 AS id, timestamptz '2026-11-20 17:00Z' AS opened_at, timestamptz '2026-11-20 23:00Z' AS closed_at;
+            CREATE TABLE shift_reports AS SELECT id AS shift_id, 'Z' AS report_type, closed_at AS generated_at FROM shifts""")
+        advice = re.search("`tapline-central (reconcile --z-reports .*)`", self.verb("reconcile", code=1)).group(1)
+        self.assertIn("and 3 pours", self.verb(*advice.split()))
+        late = self.json_of()["missing_from_z_reports"]
+        self.assertEqual((late["count"], late["recent"], late["unaccepted"]), (3, 3, 0))
 
     def test_a_price_is_corrected_only_if_it_held_throughout_the_pours_interval(self):
         self.bar_with_three_pours()

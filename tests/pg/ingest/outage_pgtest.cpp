@@ -2,6 +2,7 @@
 // kegs, closes shifts and migrates. Its books must be right once those pours arrive.
 #include "central/db/access/grants.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/reconcile/accept.hpp"
 #include "central/ingest/reconcile/correct.hpp"
 #include "central/ingest/reconcile/late_pours.hpp"
 #include "common/error.hpp"
@@ -324,6 +325,37 @@ TEST_CASE(
         CHECK(reconcile::find_late_pours(books, 10).recent == 0);
         CHECK(reconcile::find_late_pours(books, 10).count == 1);
     }
+}
+
+TEST_CASE("A pour that its Z report lacks is a difference until it is accepted", "[outage]") {
+    OutageFixture f;
+    f.backend.open_shift(evening(0));
+    f.pour_at(10, "a", 400);
+    f.pour_at(20, "b", 300);
+    f.book_at(60, 300);
+    f.backend.close_shift(evening(100));
+    CHECK(f.backend.make_z_reports() == 300);
+    f.deliver();
+    reconcile::ReportRequest z_reports;
+    z_reports.scope = reconcile::Scope::z_reports;
+    const auto accept = [&](const reconcile::ReportRequest& request) {
+        return reconcile::accept_differences(f.session, request, {"anna", "booked by hand"});
+    };
+    f.session.run("UPDATE kegs SET current_volume_ml = current_volume_ml - 5");
+    CHECK_FALSE(reconcile::build_report(f.session, z_reports).balanced());
+
+    SECTION("with every other difference") {
+        CHECK(accept({}).pours == 1);
+        CHECK(reconcile::build_report(f.session, {}).balanced());
+    }
+    SECTION("alone") {
+        CHECK(accept(z_reports).pours == 1);
+        CHECK_FALSE(reconcile::build_report(f.session, {}).balanced());
+    }
+    const auto report = reconcile::build_report(f.session, z_reports);
+    CHECK(report.balanced());
+    CHECK(report.late_pours.value().listed.at(0).accepted);
+    CHECK(accept(z_reports).pours == 0);
 }
 
 TEST_CASE("A NOT NULL column stops only the pours that have no pending row", "[outage]") {
