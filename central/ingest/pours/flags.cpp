@@ -23,7 +23,7 @@ struct FlagInfo {
     std::string_view meaning;
 };
 
-constexpr std::array<FlagInfo, 18> known_flags{{
+constexpr std::array<FlagInfo, 19> known_flags{{
     {settle::flag_inactive_card, "inactive_card", "the card was blocked or not in use"},
     {settle::flag_inactive_guest, "inactive_guest", "the guest was blocked"},
     {settle::flag_overdrawn, "overdrawn", "the charge left the balance below zero"},
@@ -54,6 +54,9 @@ constexpr std::array<FlagInfo, 18> known_flags{{
     {settle::flag_booked_during_hold,
      "booked_during_hold",
      "it was booked during a hold, when prices or balances may have been changing"},
+    {settle::flag_small_tail,
+     "small_tail",
+     "only the beer that ran while the valve closed overdrew the balance"},
 }};
 
 constexpr std::string_view count_unseen_sql = R"sql(
@@ -76,7 +79,7 @@ WITH marked AS (
     INSERT INTO tapline.flag_seen (journal_id, epoch, seq, flag, who)
     SELECT r.journal_id, r.epoch, r.seq, 1 << b.bit, $2::text
     FROM tapline.receipt r CROSS JOIN LATERAL (
-        SELECT bit FROM generate_series(0, 30) AS bit WHERE r.flags & $1::int & (1 << bit) <> 0 OFFSET 0) b
+        SELECT bit FROM generate_series(0, 30) AS bit WHERE {} & $1::int & (1 << bit) <> 0 OFFSET 0) b
     WHERE {} AND ($3::bigint IS NULL OR extract(epoch FROM r.settled_at) * 1000000 <= $3::bigint)
     ORDER BY 1, 2, 3, 4
     ON CONFLICT DO NOTHING RETURNING journal_id, epoch, seq)
@@ -97,6 +100,15 @@ WHERE seen_before < n.at
 
 }  // namespace
 
+std::string flags_to_review_sql() {
+    return fmt::format(
+        "(r.flags & CASE WHEN r.flags & {} = 0 THEN {} ELSE {} END)",
+        settle::flag_small_tail,
+        reported_flags,
+        reported_flags & ~settle::flag_overdrawn
+    );
+}
+
 std::string recently_flagged_sql() {
     return fmt::format(
         "r.flags & {} <> 0 AND r.settled_at >="
@@ -107,11 +119,11 @@ std::string recently_flagged_sql() {
 
 std::string unseen_flags_sql() {
     return fmt::format(
-        "CASE WHEN {} THEN r.flags & {} & ~(SELECT coalesce(bit_or(s.flag), 0)"
+        "CASE WHEN {} THEN {} & ~(SELECT coalesce(bit_or(s.flag), 0)"
         " FROM tapline.flag_seen s"
         " WHERE (s.journal_id, s.epoch, s.seq) = (r.journal_id, r.epoch, r.seq)) ELSE 0 END",
         recently_flagged_sql(),
-        reported_flags
+        flags_to_review_sql()
     );
 }
 
@@ -188,7 +200,8 @@ std::int64_t mark_seen(pg::Session& session, const SeenRequest& request) {
         params.add(request.receipt->seq);
     }
     const std::int64_t marked =
-        session.exec_params(fmt::format(mark_seen_sql, condition), params)[0].integer(0);
+        session.exec_params(fmt::format(mark_seen_sql, flags_to_review_sql(), condition), params)[0]
+            .integer(0);
     session.query(fmt::format(advance_watermark_sql, unseen_flags_sql(), recently_flagged_sql()));
     scope.commit();
     return marked;

@@ -17,6 +17,9 @@ namespace tapline::pours {
 /// booking_differs and booked_during_hold. The index receipt_reported_idx has the same mask.
 inline constexpr settle::Flags reported_flags = 204903;
 
+/// Returns an SQL expression for the flags of the receipt `r` that a person must see. They are the
+/// reported ones, except an overdraft that a small tail explains.
+[[nodiscard]] std::string flags_to_review_sql();
 /// Returns an SQL expression for the unseen flags of the receipt `r`.
 [[nodiscard]] std::string unseen_flags_sql();
 /// Returns an SQL condition that finds, by index, the receipts `r` that may have unseen flags.

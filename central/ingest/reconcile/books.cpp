@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
 #include "common/error.hpp"
 
@@ -197,6 +198,7 @@ std::string Books::expand(std::string_view sql) const {
         fmt::arg("closed", closed),
         fmt::arg("open", closed_through_ ? "r.settled_at > " + closed : "true"),
         fmt::arg("booked_by_bar", fmt::format("r.flags & {} <> 0", settle::flags_booked_by_bar)),
+        fmt::arg("unseen", pours::unseen_flags_sql()),
         fmt::arg("erased", fmt::format("'{}'", pours::erased_guest_id))
     );
 }

@@ -16,7 +16,8 @@
 //
 // A query is a format string. `WITH {bar}` defines these tables, and `$1::{key}` casts to the type
 // of the bar's keys. {closed} is the end of the last closed period or -infinity, {open} tests
-// whether receipt `r` was settled after it, and {erased} is pours::erased_guest_id.
+// whether receipt `r` was settled after it, {unseen} is its unseen flags, and {erased} is
+// pours::erased_guest_id.
 #pragma once
 
 #include <optional>

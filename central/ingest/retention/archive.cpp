@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
-#include "central/ingest/pours/flags.hpp"
+#include "central/ingest/pours/settled_pour.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "central/ingest/pours/takings.hpp"
 #include "central/ingest/reconcile/books.hpp"
@@ -21,8 +21,8 @@ namespace tapline::retention {
 
 namespace {
 
-// $1 the period's end, $2 limit, $3 to $5 the last receipt of the previous batch, $6 the reported
-// flags, $7 whether balances are reconciled. A receipt stays while it has an unseen flag, or while
+// $1 the period's end, $2 limit, $3 to $5 the last receipt of the previous batch, $6 whether
+// balances are reconciled. A receipt stays while it has an unseen flag, or while
 // the open period has a correction of it. It also stays if the bar's row is dated after the period,
 // because that row would then count as a pour of the bar's own.
 constexpr std::string_view next_receipts_sql = R"sql(
@@ -30,12 +30,10 @@ WITH {bar}, batch AS MATERIALIZED (
     SELECT r.ctid AS row_id FROM tapline.receipt r
     WHERE (r.journal_id, r.epoch, r.seq) > ($3::uuid, $4::bigint, $5::bigint)
     AND CASE WHEN r.settled_at > $1::timestamptz THEN false
-        WHEN r.flags & $6::int <> 0 AND r.settled_at >= (SELECT w.seen_before FROM tapline.flag_watermark w)
-            AND r.flags & $6::int & ~(SELECT coalesce(bit_or(s.flag), 0) FROM tapline.flag_seen s
-                WHERE (s.journal_id, s.epoch, s.seq) = (r.journal_id, r.epoch, r.seq)) <> 0 THEN false
+        WHEN {unseen} <> 0 THEN false
         WHEN (SELECT max(k.created_at) FROM tapline.correction k
             WHERE (k.journal_id, k.epoch, k.seq) = (r.journal_id, r.epoch, r.seq)) > $1::timestamptz THEN false
-        WHEN $7::boolean AND (SELECT max(greatest(p.created_at, p.poured_at)) FROM bar_pours p
+        WHEN $6::boolean AND (SELECT max(greatest(p.created_at, p.poured_at)) FROM bar_pours p
             WHERE p.pour_id = r.pour_id) > $1::timestamptz THEN false
         ELSE true END
     ORDER BY r.journal_id, r.epoch, r.seq LIMIT $2::bigint)
@@ -189,7 +187,6 @@ class Archiver {
                 last.journal_id,
                 last.epoch,
                 last.seq,
-                pours::reported_flags,
                 books_.has_accounts()
             );
             if (!keep_takings_sql_.empty()) {

@@ -6,6 +6,30 @@
 
 -- tapline: upgrade
 
+CREATE OR REPLACE FUNCTION tapline.flag_names(flags integer) RETURNS text[]
+    LANGUAGE sql IMMUTABLE PARALLEL SAFE
+    RETURN array_remove(ARRAY[
+        CASE WHEN flags & 1 <> 0 THEN 'inactive_card' END,
+        CASE WHEN flags & 2 <> 0 THEN 'inactive_guest' END,
+        CASE WHEN flags & 4 <> 0 THEN 'overdrawn' END,
+        CASE WHEN flags & 8 <> 0 THEN 'tap_locked' END,
+        CASE WHEN flags & 16 <> 0 THEN 'keg_not_in_use' END,
+        CASE WHEN flags & 32 <> 0 THEN 'assignment_uncertain' END,
+        CASE WHEN flags & 64 <> 0 THEN 'price_differs' END,
+        CASE WHEN flags & 128 <> 0 THEN 'volume_unreliable' END,
+        CASE WHEN flags & 256 <> 0 THEN 'card_respelled' END,
+        CASE WHEN flags & 512 <> 0 THEN 'legacy' END,
+        CASE WHEN flags & 1024 <> 0 THEN 'resolved' END,
+        CASE WHEN flags & 2048 <> 0 THEN 'price_from_journal' END,
+        CASE WHEN flags & 4096 <> 0 THEN 'resent' END,
+        CASE WHEN flags & 8192 <> 0 THEN 'history_lost' END,
+        CASE WHEN flags & 16384 <> 0 THEN 'booked_by_backend' END,
+        CASE WHEN flags & 32768 <> 0 THEN 'booked_by_staff' END,
+        CASE WHEN flags & 65536 <> 0 THEN 'booking_differs' END,
+        CASE WHEN flags & 131072 <> 0 THEN 'booked_during_hold' END,
+        CASE WHEN flags & 262144 <> 0 THEN 'small_tail' END
+    ], NULL);
+
 CREATE TABLE tapline.check_result (
     source text NOT NULL,
     check_id text NOT NULL,
@@ -64,3 +88,25 @@ ALTER TABLE tapline.cursor DROP COLUMN was_prunable_through;
 ALTER TABLE tapline.backup DROP COLUMN fault, DROP COLUMN directory, DROP COLUMN host;
 ALTER TABLE tapline.central DROP COLUMN accepted_problems, DROP COLUMN report_s;
 DROP TABLE tapline.check_result;
+CREATE OR REPLACE FUNCTION tapline.flag_names(flags integer) RETURNS text[]
+    LANGUAGE sql IMMUTABLE PARALLEL SAFE
+    RETURN array_remove(ARRAY[
+        CASE WHEN flags & 1 <> 0 THEN 'inactive_card' END,
+        CASE WHEN flags & 2 <> 0 THEN 'inactive_guest' END,
+        CASE WHEN flags & 4 <> 0 THEN 'overdrawn' END,
+        CASE WHEN flags & 8 <> 0 THEN 'tap_locked' END,
+        CASE WHEN flags & 16 <> 0 THEN 'keg_not_in_use' END,
+        CASE WHEN flags & 32 <> 0 THEN 'assignment_uncertain' END,
+        CASE WHEN flags & 64 <> 0 THEN 'price_differs' END,
+        CASE WHEN flags & 128 <> 0 THEN 'volume_unreliable' END,
+        CASE WHEN flags & 256 <> 0 THEN 'card_respelled' END,
+        CASE WHEN flags & 512 <> 0 THEN 'legacy' END,
+        CASE WHEN flags & 1024 <> 0 THEN 'resolved' END,
+        CASE WHEN flags & 2048 <> 0 THEN 'price_from_journal' END,
+        CASE WHEN flags & 4096 <> 0 THEN 'resent' END,
+        CASE WHEN flags & 8192 <> 0 THEN 'history_lost' END,
+        CASE WHEN flags & 16384 <> 0 THEN 'booked_by_backend' END,
+        CASE WHEN flags & 32768 <> 0 THEN 'booked_by_staff' END,
+        CASE WHEN flags & 65536 <> 0 THEN 'booking_differs' END,
+        CASE WHEN flags & 131072 <> 0 THEN 'booked_during_hold' END
+    ], NULL);

@@ -51,11 +51,17 @@ struct PoursFixture {
         drink("b", 2'000, 2);
     }
 
-    void drink(const std::string& id, std::int64_t volume_ml, std::int64_t guest = 1) {
+    void drink(
+        const std::string& id,
+        std::int64_t volume_ml,
+        std::int64_t guest = 1,
+        std::int64_t tail_ml = 0
+    ) {
         const auto seq = static_cast<Seq>(journal.rows().size()) + 1;
         RawPour row = pour(seq, id, volume_ml);
         set(row, "card_uid", Text{guest == 1 ? "8c5efc0c" : "aa.BB.01"});
         set(row, "tap_id", guest);
+        set(row, "tail_volume_ml", tail_ml);
         set(row, "price_cents", volume_ml * 450 * guest / 1'000);
         journal.add(row);
         (void)ack(send(settler, journal.controller(), journal.batch(seq, seq)));
@@ -390,6 +396,17 @@ TEST_CASE("A flag stays unseen until it is marked, however old it is", "[pours]"
             "SELECT (seen_before > now() - interval '2 days')::int FROM tapline.flag_watermark"
         ) == 1
     );
+}
+
+TEST_CASE("An overdraft by a small tail keeps its flag, but nobody has to see it", "[pours]") {
+    PoursFixture f;
+    f.session.run("UPDATE guests SET balance = 1.79");
+    f.drink("c", 403, 1, 5);
+    CHECK(f.find(&Filter::flags, settle::flag_overdrawn) == "c");
+    CHECK(pours::count_unseen(f.session)->pours == 0);
+    f.drink("d", 403, 1, 5);
+    CHECK(f.find(&Filter::unseen, true) == "d");
+    CHECK(pours::mark_seen(f.session, {std::nullopt, pours::reported_flags, {}, "anna"}) == 1);
 }
 
 TEST_CASE("Days, times and amounts are read as people type them", "[pours]") {

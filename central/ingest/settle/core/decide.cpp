@@ -19,6 +19,8 @@ constexpr std::int64_t us_of_day(std::chrono::sys_days day) {
 constexpr std::int64_t priced_since_us = us_of_day(std::chrono::year(2026) / 2 / 28);
 // Until this day volume_ml was the largest half-second tick of the session.
 constexpr std::int64_t summed_since_us = us_of_day(std::chrono::year(2026) / 3 / 1);
+// About half a second of flow. A longer tail means that the valve doesn't close properly.
+constexpr std::int64_t max_small_tail_ml = 30;
 constexpr std::int64_t plausible_since_us = us_of_day(std::chrono::year(2020) / 1 / 1);
 
 std::optional<std::int64_t> known_time(const PourTime& time) noexcept {
@@ -56,6 +58,13 @@ Flags flags_of(
     const bool priced = when_us ? *when_us >= priced_since_us : pour.duration_ms.has_value();
     set(priced && price_differs(pour, facts, charge), flag_price_differs);
     return flags;
+}
+
+/// A tap closes its valve when the credit is used up, and a little more runs meanwhile.
+bool tail_explains_debt(const CleanPour& pour, const Charge& charge, std::int64_t debt_cents) {
+    const std::int64_t tail_ml = std::min(pour.tail_volume_ml, max_small_tail_ml);
+    // The tail's share of the amount is rounded up.
+    return (debt_cents - 1) * pour.volume_ml < charge.amount_cents * tail_ml;
 }
 
 std::optional<Rejection> missing_part(const CleanPour& pour, const Facts& facts) {
@@ -248,8 +257,10 @@ Decision decide(
     charge.flags |= options.operator_decided ? flag_resolved : 0;
     charged_cents += charge.amount_cents;
     drawn_ml += charge.volume_ml;
-    if (charge.amount_cents > 0 && facts.holder->balance_cents < charged_cents) {
+    const std::int64_t debt_cents = charged_cents - facts.holder->balance_cents;
+    if (charge.amount_cents > 0 && debt_cents > 0) {
         charge.flags |= flag_overdrawn;
+        charge.flags |= tail_explains_debt(pour, charge, debt_cents) ? flag_small_tail : 0;
     }
     return charge;
 }

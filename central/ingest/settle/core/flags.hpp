@@ -28,6 +28,8 @@ inline constexpr Flags flag_booked_by_backend = 16384;
 inline constexpr Flags flag_booked_by_staff = 32768;
 inline constexpr Flags flag_booking_differs = 65536;  ///< it names another guest or keg
 inline constexpr Flags flag_booked_during_hold = 131072;
+/// With flag_overdrawn: only the beer that ran while the valve closed wasn't covered.
+inline constexpr Flags flag_small_tail = 262144;
 
 /// The bar's program moved the money and the beer of such a receipt (prior_booking.hpp).
 inline constexpr Flags flags_booked_by_bar = flag_booked_by_backend | flag_booked_by_staff;

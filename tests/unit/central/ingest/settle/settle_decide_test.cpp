@@ -113,6 +113,24 @@ TEST_CASE("The tap's rounding and its default price are no price difference") {
     CHECK(flags_at(pour, nov_20_us) == 0);
 }
 
+TEST_CASE("An overdraft is marked as small only if up to 30 ml of tail explain it") {
+    // The pour is one litre for 4.50, so 10 ml cost 4.5 cents.
+    const auto flags_with = [](std::int64_t tail_ml, std::int64_t debt_cents) {
+        auto pour = clean();
+        pour.tail_volume_ml = tail_ml;
+        auto known = facts();
+        known.holder->balance_cents = 450 - debt_cents;
+        Running running;
+        return std::get<Charge>(decide(pour, exact_at(nov_20_us), known, running, {})).flags;
+    };
+    CHECK(flags_with(10, 0) == 0);
+    CHECK(flags_with(10, 5) == (flag_overdrawn | flag_small_tail));
+    CHECK(flags_with(10, 6) == flag_overdrawn);
+    CHECK(flags_with(0, 1) == flag_overdrawn);
+    CHECK(flags_with(500, 14) == (flag_overdrawn | flag_small_tail));
+    CHECK(flags_with(500, 15) == flag_overdrawn);
+}
+
 TEST_CASE("the sums of one transaction count for overdraft and dryness") {
     Running running;
     auto known = facts();
