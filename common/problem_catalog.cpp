@@ -326,6 +326,10 @@ constexpr auto rows = std::to_array<ProblemType>({
      "Enter that period's top-ups, card handovers, keg and price changes and corrections again. "
      "Then run on the server:",
      "tapline-central pours seen --gap {}"},
+    {"history_trigger",
+     critical,
+     "Late pours wait in quarantine, because their guest, keg or price is in doubt. Run this with "
+     "the database URL of the table's owner:"},
     {"altered", warning, "To list them, run on the server:", "tapline-central reconcile"},
     {"keg_empty", warning, "Change the keg, and enter the new one in the bar's program."},
     {"keg_low", notice, "Have the next keg ready."},

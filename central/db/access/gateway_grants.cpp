@@ -87,6 +87,7 @@ constexpr Right rights[] = {
     {"tapline.backup", "SELECT (backup_id, host, directory, fault)", since_t0023},
     {"tapline.backup", "UPDATE (host, directory, fault)", since_t0023},
     {"tapline.backup_cursor", "SELECT", since_t0023},
+    {"tapline.history_watch", "SELECT, INSERT, UPDATE", since_t0023},
 };
 
 /// What the page reads, and what the verbs behind its forms write. It can't create an account, or
@@ -129,6 +130,7 @@ constexpr Right page_rights[] = {
     {"tapline.archived_takings", "SELECT", since_t0021},
     {"tapline.planned_window", "DELETE", since_t0021},
     {"tapline.check_result", "SELECT", since_t0023},
+    {"tapline.history_watch", "SELECT", since_t0023},
 };
 
 constexpr std::string_view columns_read_sql = R"sql(

@@ -15,6 +15,7 @@
 #include "central/db/pg/pipeline.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/fit.hpp"
+#include "central/db/settling_rules/history_triggers.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/db/sql/text.hpp"
 #include "common/error.hpp"
@@ -325,15 +326,17 @@ const Rules* adapt_to_database(
     const OptionalTables tables = optional_tables(session);
     rules.has_charge_records = tables.charge_records;
     rules.has_rollout_tables = tables.rollouts;
+    rules.has_stored_lapses = has_stored_lapses(session);
     rules.charge_records_denied =
         !rules.has_charge_records && level::has(session, level::Feature::periods);
     std::string variant = fmt::format(
-        "{};{};{};{};{};{};{};{};{};{};{}",
+        "{};{};{};{};{};{};{};{};{};{};{};{}",
         rules.copy_added.name,
         joined(rules.missing_columns),
         rules.keeps_utc,
         rules.price_is_rounded,
         rules.has_rollout_tables,
+        rules.has_stored_lapses,
         rules.has_charge_records,
         rules.charge_records_denied,
         rules.has_price_history,

@@ -114,6 +114,7 @@ struct Rules {
     bool has_charge_records = false;     ///< see has_charge_records() in choose.hpp
     bool charge_records_denied = false;  ///< they are off only for lack of privileges
     bool has_rollout_tables = false;     ///< see has_rollout_tables() in choose.hpp
+    bool has_stored_lapses = false;      ///< see history_triggers.hpp
 };
 
 /// The privilege and columns of "SELECT (a, b)". A whole table has one empty column name.

@@ -247,7 +247,7 @@ DatabaseFacts check_state(const Scope& scope, const pg::DatabaseUrl& url, Report
     checks.check_part("durability", "fsync, full_page_writes and autovacuum are on");
     check_locale(session, report);
     check_revisions(scope, session, report);
-    checks.check_part("rules", "the settling rules fit the schema");
+    checks.check_part("rules", "the settling rules fit the schema, and their history is recorded");
     check_indexes(session, report);
     checks.check_hold();
     checks.check_part("gaps", "no lost period waits for review");

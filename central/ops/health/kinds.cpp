@@ -39,6 +39,7 @@ constexpr auto kind_table = std::to_array<Kind>({
     {"flagged", "flags", "Flagged pours: {0} – {1}."},
     {"gap", "gaps", "The database may have lost what was entered between {0} and {1}."},
     {"no_rules", "rules", "No pour can be charged: {0}"},
+    {"history_trigger", "rules", "A trigger that records tapline.{0} is disabled or missing."},
     {"hold", "safety", "Charging is on hold: {0}"},
     {"backup", "safety", "There is no recent verified backup."},
     {"rollout_failed", "rollout", "The rollout has stopped, because the migration failed on {0}."},

@@ -40,6 +40,10 @@ void add_central_problems(const State& state, std::vector<Problem>& problems) {
     if (!state.no_rules.empty()) {
         problems.push_back({"no_rules", "", {}, state.no_rules});
     }
+    for (const bar::HistoryLapse& lapse : state.stopped_histories) {
+        problems.push_back({"history_trigger", lapse.subject, {}, lapse.table});
+        problems.back().command = "psql \"$DATABASE_URL\" -c " + in_shell_quotes(lapse.repair_sql);
+    }
     if (state.hold_since.known()) {
         problems.push_back({"hold", "", state.hold_since, state.hold_reason});
         if (hold::decode_reason(state.hold_reason).owner.change_id) {

@@ -9,6 +9,7 @@
 #include "central/ingest/settle/recovery/gaps.hpp"
 #include "central/ops/health/check_results.hpp"
 #include "central/ops/health/columns.hpp"
+#include "central/ops/health/history_watch.hpp"
 #include "central/ops/health/read_pours.hpp"
 #include "central/ops/health/read_server.hpp"
 #include "common/error.hpp"
@@ -115,6 +116,9 @@ void read_rules_fit(pg::Session& session, State& state) {
     const auto fit = bar::usable(situation.rules, situation.schema);
     if (const auto* obstacle = std::get_if<std::string>(&fit)) {
         state.no_rules = *obstacle;
+    } else {
+        state.stopped_histories =
+            read_stopped_histories(session, *std::get<const bar::Rules*>(fit));
     }
 }
 

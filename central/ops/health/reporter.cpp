@@ -6,6 +6,7 @@
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/ingest/fleet/devices/centrals.hpp"
+#include "central/ops/health/history_watch.hpp"
 #include "common/error.hpp"
 #include "common/one_line.hpp"
 #include "common/spdlog.hpp"
@@ -115,6 +116,7 @@ bool Reporter::store(bool stopped) {
         if (level::has(session, level::Feature::stored_checks)) {
             session.query(report_settings_sql, name_, report_s, joined(accepted_, ","));
         }
+        watch_histories(session);
         warned_ = false;
         return true;
     } catch (const Error& error) {

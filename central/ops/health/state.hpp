@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "central/db/compat/fleet_terms.hpp"
+#include "central/db/settling_rules/history_triggers.hpp"
 #include "central/ingest/fleet/silence.hpp"
 #include "central/ingest/rollout/overview.hpp"
 #include "central/ops/health/policy.hpp"
@@ -131,6 +132,7 @@ struct State {
     std::map<std::string, std::string> unread;
     std::string no_rules;         ///< why no settling rules fit
     std::vector<Device> devices;  ///< sorted by name
+    std::vector<bar::HistoryLapse> stopped_histories;
     std::vector<QuarantineKind> quarantine;
     std::vector<UnseenFlag> flags;
     std::vector<UnseenGap> gaps;

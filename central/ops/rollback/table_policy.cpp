@@ -74,6 +74,7 @@ constexpr TablePolicy all_table_policies[] = {
     {"tapline.former_bar", OnRestore::replace},
     {"tapline.former_controller", OnRestore::replace},
     {"tapline.central", OnRestore::replace},
+    {"tapline.history_watch", OnRestore::replace},
     {"tapline.check_result", OnRestore::replace},
     {"tapline.alert", OnRestore::replace},
     {"tapline.alert_outbox", OnRestore::replace},

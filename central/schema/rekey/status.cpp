@@ -23,10 +23,6 @@ constexpr std::string_view applied_sql = R"sql(
 SELECT revision_id FROM tapline.revision_log WHERE lineage = 'app' AND outcome = 'done' AND starts_with(revision_id, $1)
 GROUP BY 1 HAVING (array_agg(action ORDER BY log_id DESC))[1] <> 'downgrade'
 )sql";
-constexpr std::string_view running_sql = R"sql(
-SELECT FROM pg_locks WHERE locktype = 'advisory' AND granted AND (classid::bigint << 32 | objid::bigint) = $1::bigint
-    AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
-)sql";
 // $1 table -> its parts that are in good order
 constexpr std::string_view sound_parts_sql = R"sql(
 SELECT 'column ' || quote_ident(attname) FROM pg_attribute WHERE attrelid = to_regclass($1)
@@ -148,7 +144,7 @@ std::optional<Position> find_position(pg::Session& session) {
         while (position.whole < steps.size() && has_item(applied, steps[position.whole])) {
             ++position.whole;
         }
-        position.running = !session.query(running_sql, revision::runner_lock_key).empty();
+        position.running = revision::is_migration_running(session);
     }
     one_moment.commit();  // the watch counts each rollback as a failure
     return found;

@@ -150,7 +150,16 @@ void log_entry(pg::Session& session, const pg::Statement& statement, const LogEn
     );
 }
 
+constexpr std::string_view runner_lock_held_sql = R"sql(
+SELECT FROM pg_locks WHERE locktype = 'advisory' AND granted AND (classid::bigint << 32 | objid::bigint) = $1::bigint
+    AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
+)sql";
+
 }  // namespace
+
+bool is_migration_running(pg::Session& session) {
+    return !session.query(runner_lock_held_sql, runner_lock_key).empty();
+}
 
 std::string who() {
     std::array<char, 256> host{};

@@ -88,6 +88,9 @@ class Ledger {
 /// "tapline" as a number: the advisory lock that says that an upgrade runs.
 inline constexpr std::int64_t runner_lock_key = 32758232781516389;
 
+/// Whether any session holds that lock in this database.
+[[nodiscard]] bool is_migration_running(pg::Session& session);
+
 /// Throws Error{refused, "digest_changed"} when a file of an applied revision isn't the one that
 /// was applied. heads: of the version table; ids without a file are left to the planner.
 void check_digests(

@@ -74,8 +74,23 @@ $body$;
 CREATE TRIGGER note_return BEFORE UPDATE ON tapline.controller
     FOR EACH ROW WHEN (NEW.last_seen > OLD.last_seen + interval '65 minutes') EXECUTE FUNCTION tapline.note_return();
 
+CREATE TABLE tapline.history_watch (
+    subject text PRIMARY KEY,
+    definitions text,
+    versions text[],
+    is_off boolean NOT NULL,
+    unrecorded_until timestamptz,
+    stored_by text NOT NULL,
+    last_log_id bigint NOT NULL
+);
+COMMENT ON TABLE tapline.history_watch IS 'what serve last saw of the triggers that record the history of cards, kegs and prices';
+COMMENT ON COLUMN tapline.history_watch.versions IS 'the xmin of each trigger in pg_trigger';
+COMMENT ON COLUMN tapline.history_watch.unrecorded_until IS 'changes before this time may be missing from the history';
+COMMENT ON COLUMN tapline.history_watch.stored_by IS 'the transaction that wrote this row; a restored row has another xmin';
+
 -- tapline: downgrade
 
+DROP TABLE tapline.history_watch;
 DROP TRIGGER note_return ON tapline.controller;
 DROP FUNCTION tapline.note_return();
 ALTER TABLE tapline.controller DROP COLUMN returned_at;

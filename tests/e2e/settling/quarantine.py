@@ -8,7 +8,7 @@ import subprocess
 import time
 import unittest
 
-from lab import Stage
+from lab import Stage, wait_until
 from lab.programs import clean_environment, program, run_command
 from lab.wire_calls import HELLO, JOURNAL, JSON, batch, hello
 
@@ -48,6 +48,31 @@ class Quarantine(unittest.TestCase):
 
     def charges(self):
         return self.sql("SELECT guest_id::text, amount::text FROM tapline.receipt ORDER BY seq")
+
+    def test_a_disabled_trigger_is_reported_and_late_pours_wait_even_after_its_repair(self):
+        def problems():
+            listed = json.loads(run_command("tapline-central", ["devices", "--json"], env=self.env).stdout)
+            return [one for one in listed["problems"] if one["code"] == "history_trigger"]
+
+        self.hand_card_to(self.guests[0])
+        self.assertEqual(problems(), [])
+        self.sql("ALTER TABLE cards DISABLE TRIGGER USER; DROP TRIGGER tapline_note_card_guest ON cards")
+        self.hand_card_to(self.guests[1])
+        self.stage.central.stop()
+        self.stage.central.start().wait_ready()
+        wait_until(lambda: self.sql("SELECT subject FROM tapline.history_watch WHERE is_off") == [("cards",)], 60,
+                   "the stored lapse")
+        [problem] = problems()
+        self.assertEqual(problem["severity"], "critical")
+        subprocess.run(problem["remedy"].partition("owner: ")[2], shell=True, env={**os.environ, **self.env},
+                       check=True, capture_output=True)
+        self.assertEqual(problems(), [])
+        self.central("check")
+
+        self.pour(1)
+        self.assertIn("changes of cards weren't recorded", self.central("quarantine", "show", "1"))
+        self.resolve(1, "--guest", self.guests[0])
+        self.assertEqual(self.charges(), [(self.guests[0], "112.50")])
 
     def test_a_doubtful_pour_is_resolved_by_candidate_or_guest_or_written_off(self):
         self.hand_card_to(self.guests[0])

@@ -5,9 +5,11 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/history_triggers.hpp"
 #include "central/ingest/settle/group.hpp"
 #include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "central/ingest/settle/times/history.hpp"
+#include "common/system/clock.hpp"
 #include "tests/pg/ingest/later_bar.hpp"
 #include "tests/support/pg_cluster.hpp"
 
@@ -125,6 +127,104 @@ TEST_CASE("An undated pour waits with its candidates until one is chosen", "[ass
     REQUIRE(candidates.size() == 3);
     CHECK(f.resolve(candidates[1].assignment()) == "settled");
     CHECK(f.charges() == "2 1 4.50 by_operator 1024");
+}
+
+TEST_CASE("A late pour waits if a change of its card may not have been recorded", "[assignment]") {
+    AssignmentFixture f;
+    f.boots = {{"boot", 1, true, {}}};
+    const std::string hand_over = fmt::format("UPDATE cards SET guest_id = '{}'", guest_id(2));
+    const auto run_unrecorded = [&](bool is_checked_meanwhile) {
+        f.session.run("ALTER TABLE cards DISABLE TRIGGER USER; " + hand_over);
+        if (is_checked_meanwhile) {
+            bar::store_history_lapses(f.session);
+        }
+        f.session.run("ALTER TABLE cards ENABLE TRIGGER USER");
+    };
+    SECTION("the trigger is disabled, and no check has run") {
+        f.session.run("ALTER TABLE cards DISABLE TRIGGER USER; " + hand_over);
+    }
+    SECTION("it fires only on a replica") {
+        f.session.run(
+            "ALTER TABLE cards ENABLE REPLICA TRIGGER tapline_note_card_guest; " + hand_over
+        );
+    }
+    SECTION("it is dropped, in a database that can't store lapses") {
+        f.session.run(
+            "DROP TABLE tapline.history_watch; DROP TRIGGER tapline_note_card_guest ON cards; " +
+            hand_over
+        );
+        bar::store_history_lapses(f.session);
+    }
+    SECTION("it is back") {
+        run_unrecorded(true);
+        bar::store_history_lapses(f.session);
+    }
+    SECTION("it was off only between two checks") {
+        bar::store_history_lapses(f.session);
+        run_unrecorded(false);
+        if (GENERATE(false, true)) {
+            bar::store_history_lapses(f.session);
+        }
+    }
+    f.deliver(10);
+    CHECK(f.bar.quarantined_code() == "assignment_uncertain");
+    CHECK(settle::retry_quarantined(f.session, 1, {"tester", "again"}).outcome == "waiting");
+    CHECK(f.resolve({.keg_id = keg_id(1)}) == "assignment_uncertain");
+    CHECK(f.resolve({guest_id(1)}) == "settled");
+    CHECK(f.charges() == "1 1 4.50 by_operator 1024");
+}
+
+TEST_CASE("Only a pour from before the end of a lapse is a guess", "[assignment]") {
+    AssignmentFixture f;
+    f.boots = {{"boot", 1, true, {}}};
+    f.options.guess_uncertain = true;
+    const std::string table = GENERATE("taps", "beverages");
+    f.session.run("ALTER TABLE " + table + " DISABLE TRIGGER USER");
+    bar::store_history_lapses(f.session);
+    f.session.run("ALTER TABLE " + table + " ENABLE TRIGGER USER");
+    bar::store_history_lapses(f.session);
+    f.session.query(
+        "UPDATE tapline.history_watch SET unrecorded_until = $1 WHERE unrecorded_until IS NOT NULL",
+        f.at(100)
+    );
+    bar::store_history_lapses(f.session);
+    f.deliver(99);
+    f.deliver(101);
+    CHECK(f.charges() == "1 1 4.50 guessed 32, 1 1 4.50 unchanged");
+}
+
+TEST_CASE("A prompt pour settles while history isn't recorded", "[assignment]") {
+    AssignmentFixture f;
+    f.boots = {{"boot", 1, true, {}}};
+    f.session.run("ALTER TABLE cards DISABLE TRIGGER USER");
+    // It is dated and received in the future, so that it stays prompt however slow this test is.
+    const UtcTime soon = system_clock().now_utc() + std::chrono::hours(1);
+    RawPour row = pour(1, "prompt", 1'000);
+    set(row, "recorded_at", Text{format_utc(soon)});
+    set(row, "price_cents", {});
+    f.journal.add(std::move(row));
+    f.send_through(1, static_cast<int>((soon.time_since_epoch().count() - f.start_ms) / 1'000 + 1));
+    CHECK(f.charges() == "1 1 4.50 unchanged");
+}
+
+TEST_CASE("A migration or a restore that rewrites the triggers is no lapse", "[assignment]") {
+    AssignmentFixture f;
+    bar::store_history_lapses(f.session);
+    f.session.run("ALTER TABLE cards DISABLE TRIGGER USER; ALTER TABLE cards ENABLE TRIGGER USER");
+    SECTION("a revision has run") {
+        f.session.run(
+            "INSERT INTO tapline.revision_log (lineage, revision_id, action, outcome, heads_after, "
+            "duration_ms, system_user_name) VALUES ('app', 'backfill', 'upgrade', 'done', '{}', 1, "
+            "'anna')"
+        );
+    }
+    SECTION("the stored rows are copies") {
+        f.session.run("UPDATE tapline.history_watch SET subject = subject");
+    }
+    f.deliver(10);
+    bar::store_history_lapses(f.session);
+    f.deliver(20);
+    CHECK(f.charges() == "1 1 4.50 unchanged, 1 1 4.50 unchanged");
 }
 
 TEST_CASE("The guess setting charges the latest candidate and flags it", "[assignment]") {

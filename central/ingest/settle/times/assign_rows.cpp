@@ -1,6 +1,7 @@
 #include "central/ingest/settle/times/assign_rows.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <set>
 #include <utility>
@@ -10,6 +11,8 @@
 #include "central/ingest/settle/times/candidates.hpp"
 #include "central/ingest/settle/times/given_parts.hpp"
 #include "central/ingest/settle/times/history.hpp"
+#include "central/ingest/settle/times/unrecorded.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::settle {
 
@@ -82,6 +85,8 @@ class Assigner {
                      rows[i].latest_pending_us}
                 );
                 row_of_.push_back(i);
+                has_late_pour_ = has_late_pour_ ||
+                                 is_late(rows[i], scopes_.back().interval.from_us, now_.count());
             }
         }
     }
@@ -91,15 +96,20 @@ class Assigner {
             return read_retention_limits(session_, rules_);
         }
         pg::Pending limits;
+        pg::Pending lapses;
         const History history(session_, rules_, scopes_, [&] {
+            if (has_late_pour_) {
+                lapses = bar::queue_history_lapses(session_, rules_.has_stored_lapses);
+            }
             limits = queue_retention_limits(session_, rules_);
         });
+        lapses_ = bar::lapses_for_rules(lapses.get(), rules_);
         std::vector<std::pair<std::size_t, Timeline>> waiting;
         for (std::size_t pour = 0; pour < scopes_.size(); ++pour) {
             Timeline timeline = history.timeline(scopes_[pour]);
             const Facts& facts = facts_[row_of_[pour]];
             if (request_probes(pour, timeline) || !rows_[row_of_[pour]].given.empty() ||
-                !facts.holder || !facts.keg) {
+                !facts.holder || !facts.keg || unrecorded_doubt(pour)) {
                 waiting.emplace_back(pour, std::move(timeline));
             }
             if (probed_.size() < probes_per_statement && pour + 1 < scopes_.size()) {
@@ -134,6 +144,15 @@ class Assigner {
   private:
     [[nodiscard]] Probe probe_at(std::size_t pour, std::optional<std::int64_t> at_us) const {
         return {scopes_[pour].card_uid, scopes_[pour].tap_id, at_us};
+    }
+
+    [[nodiscard]] std::optional<Rejection> unrecorded_doubt(std::size_t pour) const {
+        const SettleRow& row = rows_[row_of_[pour]];
+        const std::int64_t from_us = scopes_[pour].interval.from_us;
+        if (lapses_.empty() || !is_late(row, from_us, now_.count())) {
+            return std::nullopt;
+        }
+        return doubt_from_lapses(lapses_, row, from_us, options_);
     }
 
     /// Returns false if nothing can have changed in the pour's interval.
@@ -216,7 +235,8 @@ class Assigner {
         }
         candidates.narrow_by_tap_price();
         const Stretch& best = candidates.best(row.time->assignment_us());
-        if (!candidates.is_in_doubt()) {
+        const auto unrecorded = unrecorded_doubt(pour);
+        if (!candidates.is_in_doubt() && !unrecorded) {
             take(pour, best.facts, row.given.empty() ? candidates.basis() : row.given.basis);
             if (candidates.is_chargeable() && facts.basis != Basis::unchanged) {
                 const Candidate only = candidates.list().front();
@@ -226,7 +246,7 @@ class Assigner {
             take(pour, best.facts, Basis::guessed);
         } else {
             take(pour, best.facts, candidates.basis());
-            facts.obstacle = candidates.rejection();
+            facts.obstacle = unrecorded ? *unrecorded : candidates.rejection();
         }
     }
 
@@ -292,6 +312,9 @@ class Assigner {
     const DecideOptions& options_;
     std::vector<PourScope> scopes_;    ///< one per pour that needs a payer
     std::vector<std::size_t> row_of_;  ///< per pour: its index in rows_ and facts_
+    std::chrono::microseconds now_ = system_clock().now_utc().time_since_epoch();
+    bool has_late_pour_ = false;
+    std::vector<bar::HistoryLapse> lapses_;  ///< read only if there is a late pour
     std::map<Probe, Facts> probed_;
     std::optional<AuthorisedTimes> authorised_;  ///< read when the first pour is in doubt
 };

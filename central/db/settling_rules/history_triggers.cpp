@@ -1,0 +1,121 @@
+#include "central/db/settling_rules/history_triggers.hpp"
+
+#include <fmt/format.h>
+
+#include "central/db/pg/decode.hpp"
+#include "central/db/settling_rules/analysis.hpp"
+
+namespace tapline::bar {
+
+namespace {
+
+// Defines `state`, with a row for each history. {} is the stored rows or their stand-in.
+//
+// A trigger is known by the function that it calls, because the bar may rename its tables or write
+// its own triggers. Those of t0010_triggers must exist wherever their table does. The bar's own are
+// missed only once they have been seen.
+//
+// A version is the xmin of a trigger's catalog row. It reveals that the trigger was disabled and
+// enabled, or dropped and created, between two checks. A restore or a migration changes it too, so
+// it counts only if the stored row is no copy and no revision has run since.
+constexpr std::string_view history_state_sql = R"sql(
+WITH history (prefix, subject, history) AS (
+    VALUES ('card', 'cards', 'card_guest_history'), ('tap', 'kegs', 'tap_keg_history'), ('price', 'prices', 'price_history')),
+found AS MATERIALIZED (
+    SELECT t.oid, t.tgname, t.tgrelid, t.tgparentid, t.tgenabled, t.xmin::text AS version, substring(
+        CASE p.proname WHEN 'record_history' THEN encode(t.tgargs, 'escape') ELSE p.proname END
+        FROM '^(?:note_)?(card|tap|price)') AS prefix
+    FROM pg_trigger t JOIN pg_proc p ON p.oid = t.tgfoid
+    WHERE NOT t.tgisinternal AND p.pronamespace = to_regnamespace('tapline')),
+repair AS MATERIALIZED (
+    SELECT f.prefix, format('ALTER TABLE %s.%I ENABLE TRIGGER %I;', c.relnamespace::regnamespace, c.relname, f.tgname) AS statement
+    FROM found f JOIN pg_class c ON c.oid = f.tgrelid WHERE f.tgenabled NOT IN ('O', 'A')
+    UNION ALL
+    SELECT b.prefix, format('CREATE TRIGGER %s AFTER %s ON %s FOR EACH ROW %sEXECUTE FUNCTION tapline.record_history(%s);',
+        b.name, b.event, b.relation, CASE b.name WHEN 'tapline_note_tap_renamed'
+            THEN 'WHEN (current_setting(''tapline.settling'', true) IS DISTINCT FROM ''on'') ' END, b.arguments)
+    FROM (VALUES
+        ('card', 'tapline_note_card_guest', 'UPDATE', 'public.cards', 'card_guest, card_uid, guest_id'),
+        ('card', 'tapline_note_card_deleted', 'DELETE', 'public.cards', 'card_guest, card_uid, guest_id'),
+        ('card', 'tapline_note_card_renamed', 'UPDATE', 'public.cards', 'card_key, card_uid, card_uid'),
+        ('tap', 'tapline_note_tap_keg', 'UPDATE', 'public.taps', 'tap_keg, tap_id, keg_id'),
+        ('tap', 'tapline_note_tap_deleted', 'DELETE', 'public.taps', 'tap_keg, tap_id, keg_id'),
+        ('tap', 'tapline_note_tap_renamed', 'UPDATE', 'public.taps', 'tap_key, tap_id, tap_id'),
+        ('price', 'tapline_note_price', 'UPDATE', 'public.beverages', 'price, beverage_id, sell_price_per_liter'))
+        AS b (prefix, name, event, relation, arguments)
+    JOIN pg_class c ON c.oid = to_regclass(b.relation) AND c.relkind IN ('r', 'p')
+    WHERE NOT EXISTS (SELECT FROM found f WHERE f.tgrelid = c.oid AND f.tgname = b.name)
+        AND NOT EXISTS (SELECT FROM tapline.setting WHERE key = 'tables' AND value = 'own')),
+state AS (
+    SELECT h.*, n.versions, w.versions AS stored_versions, w.is_comparable, w.is_off AS was_off, w.unrecorded_until,
+        coalesce((SELECT string_agg(statement, ' ' ORDER BY statement) FROM repair r WHERE r.prefix = h.prefix),
+            CASE WHEN n.versions IS NULL THEN w.definitions END) AS repair,
+        (w.is_off OR w.is_comparable AND NOT w.versions <@ n.versions) IS TRUE AS was_interrupted
+    FROM history h
+    CROSS JOIN LATERAL (SELECT array_agg(version ORDER BY oid) AS versions FROM found f
+        WHERE f.prefix = h.prefix AND f.tgparentid = 0) n
+    LEFT JOIN ({}) w (subject, definitions, versions, is_off, unrecorded_until, is_comparable) ON w.subject = h.subject)
+)sql";
+
+constexpr std::string_view stored_watch_sql = R"sql(
+SELECT subject, definitions, versions, is_off, unrecorded_until,
+    xmin::text = stored_by AND last_log_id = (SELECT coalesce(max(log_id), 0) FROM tapline.revision_log)
+FROM tapline.history_watch
+)sql";
+constexpr std::string_view no_stored_watch_sql =
+    "SELECT '', '', ARRAY[''], false, now(), false WHERE false";
+
+constexpr std::string_view select_lapses_sql = R"sql(
+SELECT subject, history, repair, was_off IS TRUE,
+    CASE WHEN repair IS NULL AND NOT was_interrupted THEN (extract(epoch FROM unrecorded_until) * 1000000)::bigint END
+FROM state WHERE repair IS NOT NULL OR was_interrupted OR unrecorded_until IS NOT NULL ORDER BY subject
+)sql";
+
+// pg_get_triggerdef() may wait for a lock on the bar's table, so it runs only after a change.
+constexpr std::string_view store_lapses_sql = R"sql(
+INSERT INTO tapline.history_watch AS w (subject, definitions, versions, is_off, unrecorded_until, stored_by, last_log_id)
+SELECT s.subject, (SELECT string_agg(pg_get_triggerdef(f.oid) || ';', ' ' ORDER BY f.oid) FROM found f
+        WHERE f.prefix = s.prefix AND f.tgparentid = 0),
+    s.versions, s.repair IS NOT NULL, CASE WHEN s.repair IS NOT NULL OR s.was_interrupted THEN clock_timestamp() END,
+    pg_current_xact_id()::xid::text, (SELECT coalesce(max(log_id), 0) FROM tapline.revision_log)
+FROM state s
+WHERE (s.versions IS NOT NULL OR s.repair IS NOT NULL)
+    AND (s.versions, s.repair IS NOT NULL, true) IS DISTINCT FROM (s.stored_versions, s.was_off, s.is_comparable)
+ON CONFLICT (subject) DO UPDATE SET definitions = coalesce(excluded.definitions, w.definitions), versions = excluded.versions,
+    is_off = excluded.is_off, unrecorded_until = greatest(w.unrecorded_until, excluded.unrecorded_until),
+    stored_by = excluded.stored_by, last_log_id = excluded.last_log_id
+)sql";
+
+constexpr std::string_view watch_privilege_sql =
+    "SELECT has_table_privilege(to_regclass('tapline.history_watch'), $1) IS TRUE";
+
+}  // namespace
+
+bool has_stored_lapses(pg::Session& session) {
+    return session.query(watch_privilege_sql, "SELECT")[0].boolean(0);
+}
+
+pg::Pending queue_history_lapses(pg::Session& session, bool stored) {
+    static const std::string with_stored =
+        fmt::format(history_state_sql, stored_watch_sql).append(select_lapses_sql);
+    static const std::string catalog_only =
+        fmt::format(history_state_sql, no_stored_watch_sql).append(select_lapses_sql);
+    return stored ? pg::enqueue(session, {"history_lapses", with_stored})
+                  : pg::enqueue(session, {"history_lapses_t0008", catalog_only});
+}
+
+std::vector<HistoryLapse> lapses_for_rules(const pg::Result& found, const Rules& rules) {
+    auto lapses = pg::decode_all<HistoryLapse>(found);
+    std::erase_if(lapses, [&rules](const HistoryLapse& lapse) {
+        return !analysis_of(rules.facts).reads.contains({"tapline", lapse.table});
+    });
+    return lapses;
+}
+
+void store_history_lapses(pg::Session& session) {
+    if (session.query(watch_privilege_sql, "UPDATE")[0].boolean(0)) {
+        session.run(fmt::format(history_state_sql, stored_watch_sql).append(store_lapses_sql));
+    }
+}
+
+}  // namespace tapline::bar

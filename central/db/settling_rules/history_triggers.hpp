@@ -1,0 +1,42 @@
+// Triggers on the bar's tables record who held a card, which keg was on a tap, and what a beer
+// cost. Late pours are charged by that history, so central watches whether it is recorded.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "central/db/pg/pipeline.hpp"
+#include "central/db/pg/session.hpp"
+#include "central/db/settling_rules/rules.hpp"
+
+namespace tapline::bar {
+
+/// A history that may lack changes.
+struct HistoryLapse {
+    std::string subject;     ///< cards, kegs or prices
+    std::string table;       ///< the history's, in the schema tapline
+    std::string repair_sql;  ///< empty if its triggers work again
+    bool is_stored = false;  ///< store_history_lapses() has found the triggers off already
+    /// Microseconds since 1970; nullopt means until now. A change that wasn't recorded falsifies
+    /// all earlier times too, so the start of a lapse doesn't matter.
+    std::optional<std::int64_t> until_us;
+};
+
+/// Whether t0023_checks is applied, and this role may read the lapses that it stores.
+[[nodiscard]] bool has_stored_lapses(pg::Session& session);
+
+/// Reads the catalog, and with `stored` also past lapses. It takes no lock on the bar's tables.
+[[nodiscard]] pg::Pending queue_history_lapses(pg::Session& session, bool stored);
+
+/// Decodes that result, and keeps the histories that the section `facts` of these rules reads.
+[[nodiscard]] std::vector<HistoryLapse> lapses_for_rules(
+    const pg::Result& found, const Rules& rules
+);
+
+/// Stores what the catalog shows now, so that a lapse is still known when the triggers are back. It
+/// writes only after a change, and does nothing without t0023_checks and its grants.
+void store_history_lapses(pg::Session& session);
+
+}  // namespace tapline::bar
