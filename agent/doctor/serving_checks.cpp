@@ -8,6 +8,7 @@
 #include "agent/doctor/tap_health.hpp"
 #include "agent/service/systemd_unit.hpp"
 #include "common/log.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::doctor {
 

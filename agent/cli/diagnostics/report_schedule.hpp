@@ -20,8 +20,8 @@ class RuntimeFile {
 
     [[nodiscard]] std::string read() const;
     /// Returns false if the text couldn't be stored.
-    bool write(const std::string& text
-    ) const;  // NOLINT(modernize-use-nodiscard): it may be ignored
+    // NOLINTNEXTLINE(modernize-use-nodiscard): a report goes on without its memory
+    bool write(const std::string& text) const;
 
   private:
     std::filesystem::path path_;
