@@ -47,6 +47,12 @@ class ConfigFile {
     /// Whether it stands in the file, whatever its value; doesn't mark it as known.
     [[nodiscard]] bool has(const std::string& key) const { return entries_.contains(key); }
 
+    /// For a value that the caller finds wrong. Adds the file's name to the message, and throws or
+    /// keeps the error like the others.
+    void refuse(const std::string& what, const std::string& hint) {
+        tell(name_ + ": " + what, hint);
+    }
+
     /// Throws when the file holds a key that nobody asked for.
     void finish();
 

@@ -4,6 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "central/cli/serve.hpp"
 #include "central/cli/support/credentials.hpp"
 #include "central/cli/support/doctor_scope.hpp"
 #include "central/cli/support/revision_options.hpp"
@@ -34,18 +35,22 @@ std::optional<trust::Paths> doctor_tls(const Context& context, const std::string
     return in_use ? std::optional(trust::paths_in(beside)) : std::nullopt;
 }
 
-/// After a mistake in the settings, the other checks go on with the defaults.
-central_doctor::Report check_central_settings(Context& context) {
+/// If the file can't be read, the other checks go on with the defaults.
+central_doctor::Report check_central_settings(Context& context, const std::string& tls_directory) {
+    central_doctor::Report report;
     try {
-        central_doctor::Report report(context.settings().alerts.ignore);
+        report = central_doctor::Report(context.settings().alerts.ignore);
+        ServeFlags flags;
+        flags.tls.directory = tls_directory;
+        check_serve_settings(context, flags);
         report.add({"settings", central_doctor::Verdict::ok, "valid"});
-        return report;
     } catch (const Error& error) {
-        context.kept_settings.emplace();
-        central_doctor::Report report;
+        if (!context.kept_settings) {
+            context.kept_settings.emplace();
+        }
         report.add_error("settings", error);
-        return report;
     }
+    return report;
 }
 
 void print_doctor_report(const Context& context, const central_doctor::Report& report) {
@@ -60,7 +65,7 @@ void print_doctor_report(const Context& context, const central_doctor::Report& r
 }
 
 void run_doctor(Context& context, const std::string& tls_directory, bool is_full) {
-    central_doctor::Report report = check_central_settings(context);
+    central_doctor::Report report = check_central_settings(context, tls_directory);
     central_doctor::Scope scope = doctor_scope(context);
     scope.tls = [&] { return doctor_tls(context, tls_directory); };
     scope.check_revisions = servable_revisions;

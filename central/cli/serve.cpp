@@ -1,12 +1,15 @@
+#include "central/cli/serve.hpp"
+
 #include <algorithm>
 #include <memory>
 
-#include "central/cli/support/context.hpp"
 #include "central/cli/support/credentials.hpp"
 #include "central/cli/support/doctor_scope.hpp"
 #include "central/cli/web/page_options.hpp"
+#include "central/ops/health/reporter.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/service/service.hpp"
+#include "central/web/data/people.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -16,15 +19,6 @@ namespace tapline::cli {
 namespace {
 
 constexpr const char* default_listen = "127.0.0.1:8080";
-
-struct ServeFlags {
-    std::string listen;
-    std::string metrics;
-    std::string page;
-    std::string embedded;
-    TlsSettings tls;
-    bool check = false;
-};
 
 /// The flags, else the file, else systemd's credentials; nullopt: no TLS.
 std::optional<TlsOptions> tls_options(
@@ -65,25 +59,25 @@ std::string place_of_flag(
     if (!flag.empty()) {
         return "--" + setting;
     }
-    return setting + " in " +
-           (context.config_path.empty() ? default_config_path : context.config_path);
+    return setting + " in " + context.config_file();
 }
 
-void run_serve(const Context& context, const ServeFlags& flags) {
-    const Settings settings = context.settings();
-    set_log_level(settings.log_level);
-    if (flags.check) {
-        check_before_serving(context.database().url);
-        check_page(context, flags.page);
-        return;
-    }
-    change::set_reporter(nullptr);  // what the page's actions report goes to the log
+/// Throws for every mistake in the settings that can be seen without the database. Only the
+/// service gets systemd's credentials, so a check from outside assumes that it has those in
+/// /etc/tapline.
+ServeOptions serve_options(const Context& context, const ServeFlags& flags) {
+    const Settings& settings = context.settings();
     ServeOptions options;
     std::string listen = flags.listen.empty() ? settings.listen : flags.listen;
     options.tls = tls_options(flags, settings, context.environment);
+    std::error_code unreadable;
+    const bool may_get_tls =
+        flags.check &&
+        (std::filesystem::exists(context.beside_config("tls/server.pem"), unreadable) || unreadable
+        );
     options.listen = parse_listen(
         listen.empty() ? default_listen : listen,
-        options.tls.has_value(),
+        options.tls || may_get_tls,
         place_of_flag(context, flags.listen, "listen")
     );
     options.price_from_journal = settings.price_from_journal;
@@ -98,14 +92,18 @@ void run_serve(const Context& context, const ServeFlags& flags) {
     if (!metrics.empty()) {
         options.metrics = parse_metrics(metrics, place_of_flag(context, flags.metrics, "metrics"));
     }
-    options.page = page_options(context, flags.page);
+    options.page = page_options(context, flags.page, flags.check);
     options.alerts = settings.alerts;
     options.checks = doctor_scope(context);
     options.alerts.state_directory = context.environment("STATE_DIRECTORY").value_or("");
     options.watched_directories = {settings.backup.directory, settings.change.directory};
+    return options;
+}
+
+void choose_database(const Context& context, const ServeFlags& flags, ServeOptions& options) {
     if (flags.embedded.empty()) {
         options.database_url = context.database().url;
-    } else if (context.find_database(settings)) {
+    } else if (context.find_database(context.settings())) {
         throw Error(
             ErrorKind::usage,
             "two_databases",
@@ -116,10 +114,45 @@ void run_serve(const Context& context, const ServeFlags& flags) {
         options.embedded = flags.embedded;
         options.watched_directories.push_back(flags.embedded);
     }
+}
+
+void run_serve_check(const Context& context, const ServeFlags& flags) {
+    set_log_level(context.settings().log_level);
+    // The database comes first, because the package's upgrade acts on its refusal.
+    check_before_serving(context.database().url);
+    if (const auto page = serve_options(context, flags).page) {
+        pg::Session session(context.connect_options());
+        page::require_page_tables(session);
+        page::require_zone(session, page->settings);
+    }
+}
+
+void run_serve(const Context& context, const ServeFlags& flags) {
+    set_log_level(context.settings().log_level);
+    change::set_reporter(nullptr);  // what the page's actions report goes to the log
+    ServeOptions options = serve_options(context, flags);
+    choose_database(context, flags, options);
     serve(options);
 }
 
 }  // namespace
+
+void check_serve_settings(const Context& context, ServeFlags flags) {
+    flags.check = true;
+    const auto page = serve_options(context, flags).page;
+    if (!page || page->settings.zone == "UTC") {
+        return;
+    }
+    try {
+        pg::Session session = health::connect_for_checks(context.database().url, program_name);
+        page::require_zone(session, page->settings);
+    } catch (const Error& error) {
+        // A database that is away or unnamed is the finding of another check.
+        if (error.code() == "bad_zone") {
+            throw;
+        }
+    }
+}
 
 void add_serve_verb(Command& app, Context& context) {
     const auto flags = std::make_shared<ServeFlags>();
@@ -158,7 +191,7 @@ void add_serve_verb(Command& app, Context& context) {
     verb->add_flag(
             "--check",
             flags->check,
-            "only check that the database has what this version needs; exit 3 if not"
+            "only check the settings and the database; exit 2 or 3 if it wouldn't start"
     )
         ->excludes("--embedded");
     verb->footer(
@@ -166,7 +199,9 @@ void add_serve_verb(Command& app, Context& context) {
         "  tapline-central serve --embedded /var/lib/tapline/central\n"
         "  tapline-central serve --listen 0.0.0.0:8443 --tls /etc/tapline/tls"
     );
-    verb->callback([&context, flags] { run_serve(context, *flags); });
+    verb->callback([&context, flags] {
+        (flags->check ? run_serve_check : run_serve)(context, *flags);
+    });
 }
 
 }  // namespace tapline::cli

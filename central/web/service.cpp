@@ -186,17 +186,22 @@ void check_database(const Settings& settings) {
             "name it in database_url under [page] (docs/page.md)"
         );
     }
-    require_zone(session, settings.zone);
+    require_zone(session, settings);
 }
 
 }  // namespace
 
-void require_zone(pg::Session& session, const std::string& zone) {
+void require_zone(pg::Session& session, const Settings& settings) {
+    const std::string& zone = settings.zone;
     if (zone != "UTC" && session.query(known_zone_sql, zone).empty()) {
         throw Error(
             ErrorKind::usage,
             "bad_zone",
-            fmt::format("zone under [page]: '{}' isn't the name of a time zone", printable(zone)),
+            fmt::format(
+                "{}: zone under [page]: '{}' isn't the name of a time zone",
+                settings.file,
+                printable(zone)
+            ),
             "use a time zone name such as Europe/Berlin"
         );
     }

@@ -17,7 +17,7 @@
 namespace tapline::page {
 
 /// Error{usage, "bad_zone"}.
-void require_zone(pg::Session& session, const std::string& zone);
+void require_zone(pg::Session& session, const Settings& settings);
 
 class Service {
   public:

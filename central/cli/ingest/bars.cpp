@@ -18,6 +18,7 @@
 #include "central/ingest/pours/bar_days.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "central/schema/revision/ledger.hpp"
+#include "central/web/service.hpp"
 #include "common/error.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
@@ -212,6 +213,9 @@ pg::Session connect_in_zone(const Context& context, const std::string& option) {
     const std::string zone =
         option.empty() ? context.settings().page.zone : pg::unambiguous_zone(option);
     if (pours::query_or_empty(session, set_named_zone_sql, zone).empty()) {
+        if (option.empty()) {
+            page::require_zone(session, context.settings().page);
+        }
         throw Error(
             ErrorKind::usage,
             "bad_zone",

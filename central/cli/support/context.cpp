@@ -151,12 +151,11 @@ change::RekeyMatrix read_rekey_matrix(ConfigFile& file) {
             file.text("change.rekey." + key).value_or(words[static_cast<int>(reaction)]);
         const auto* found = std::find(std::next(words), std::end(words), word);
         if (found == std::end(words)) {
-            throw Error(
-                ErrorKind::usage,
-                "config",
+            file.refuse(
                 fmt::format("change.rekey.{} can't be '{}'", key, word),
                 "write warn, ask, back_phase or back_all"
             );
+            return;
         }
         reaction = static_cast<change::Reaction>(found - words);
     };
@@ -240,6 +239,7 @@ Settings read_settings(const std::string& path, bool required) {
     settings.backup = read_backup(file);
     settings.change = read_change(file);
     settings.page = read_page(file);
+    settings.page.file = path;
     settings.alerts = alerts::read_settings(file, settings.change.receivers);
     settings.alerts.policy = {
         settings.change.backup_age_h,
@@ -269,6 +269,18 @@ const Settings& Context::settings() const {
     return *kept_settings;
 }
 
+std::string Context::config_file() const {
+    return config_path.empty() ? default_config_path : config_path;
+}
+
+alerts::Settings Context::alert_settings() const {
+    std::vector<Error> mistakes;
+    ConfigFile file = ConfigFile::read_around(config_file(), false, mistakes);
+    alerts::Settings read = alerts::read_settings(file, webhook::read_receivers(file, "change"));
+    read.state_directory = environment("STATE_DIRECTORY").value_or("");
+    return read;
+}
+
 std::optional<pg::DatabaseUrl> Context::find_database(const Settings& settings) const {
     if (!database_url_flag.empty()) {
         return pg::database_url_from_flag(database_url_flag);
@@ -285,8 +297,7 @@ std::optional<pg::DatabaseUrl> Context::find_database(const Settings& settings) 
 }
 
 std::filesystem::path Context::beside_config(const std::string& name) const {
-    return std::filesystem::path(config_path.empty() ? default_config_path : config_path)
-        .replace_filename(name);
+    return std::filesystem::path(config_file()).replace_filename(name);
 }
 
 std::optional<pg::DatabaseUrl> Context::stored_database() const {

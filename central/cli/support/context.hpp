@@ -82,6 +82,9 @@ struct Context {
 
     /// Read once: a file that is edited while a verb works changes nothing of it.
     [[nodiscard]] const Settings& settings() const;
+    [[nodiscard]] std::string config_file() const;
+    /// Skips the file's mistakes, so that an alert about them can still be sent.
+    [[nodiscard]] alerts::Settings alert_settings() const;
     /// --database-url, else the environment (central/db/pg/url.hpp), else systemd's credential,
     /// else the file. nullopt: none of them.
     [[nodiscard]] std::optional<pg::DatabaseUrl> find_database(const Settings& settings) const;

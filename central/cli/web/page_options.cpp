@@ -1,8 +1,14 @@
 #include "central/cli/web/page_options.hpp"
 
+#include <cerrno>
+
+#include <unistd.h>
+
+#include <fmt/format.h>
+
 #include "central/cli/support/credentials.hpp"
+#include "central/ingest/gateway/server_tls.hpp"
 #include "central/service/service.hpp"
-#include "central/web/data/people.hpp"
 #include "central/web/text/base_path.hpp"
 #include "common/system/files.hpp"
 
@@ -10,32 +16,54 @@ namespace tapline::cli {
 
 namespace {
 
-/// A relative name is one of systemd's credentials, where there are any.
-std::string page_file(const Context& context, const std::string& name) {
+std::string read_page_file(const Context& context, const char* setting, const std::string& name) {
     if (name.empty()) {
         return {};
     }
-    const auto path =
-        std::filesystem::path(context.environment("CREDENTIALS_DIRECTORY").value_or("")) / name;
-    std::string text = read_file_if_exists(path).value_or("");
+    const std::filesystem::path path = page_file(context, name);
+    std::string text = try_read_file(path).value_or("");
     if (text.empty()) {
         throw Error(
             ErrorKind::usage,
             "tls_files",
-            path.string() + " is missing or empty",
+            fmt::format(
+                "{}: {} under [page] names {}, which is missing, empty or unreadable",
+                context.config_file(),
+                setting,
+                path.string()
+            ),
             "correct cert, key or proxy_ca under [page]"
         );
     }
     return text;
 }
 
+void read_page_files(const Context& context, page::Options& options) {
+    const page::Settings& settings = options.settings;
+    options.tls_chain = read_page_file(context, "cert", settings.certificate);
+    options.tls_key = read_page_file(context, "key", settings.key);
+    options.proxy_roots = read_page_file(context, "proxy_ca", settings.proxy_ca);
+    try {
+        static_cast<void>(
+            gateway::make_context({options.tls_key, options.tls_chain, options.proxy_roots})
+        );
+    } catch (const Error& error) {
+        throw Error(
+            error.kind(),
+            error.code(),
+            fmt::format("{}: under [page], {}", settings.file, error.what()),
+            "cert, key and proxy_ca must name PEM files, and the key must be the certificate's"
+        );
+    }
+}
+
 void check_page_settings(const page::Settings& settings) {
-    const auto require = [](bool holds, const char* what) {
+    const auto require = [&settings](bool holds, const char* what) {
         if (!holds) {
             throw Error(
                 ErrorKind::usage,
                 "config",
-                std::string("under [page], ") + what,
+                settings.file + ": under [page], " + what,
                 "correct the configuration file; docs/page.md has examples"
             );
         }
@@ -62,7 +90,7 @@ std::optional<ListenAddress> page_address(const Settings& all, const std::string
         return std::nullopt;
     }
     check_page_settings(all.page);
-    const std::string where = flag.empty() ? "listen under [page]" : "--page";
+    const std::string where = flag.empty() ? all.page.file + ": listen under [page]" : "--page";
     const ListenAddress address = parse_listen(listen, true, where);
     if (!is_loopback(address) && all.page.key.empty()) {
         throw Error(
@@ -77,7 +105,19 @@ std::optional<ListenAddress> page_address(const Settings& all, const std::string
 
 }  // namespace
 
-std::optional<page::Options> page_options(const Context& context, const std::string& flag) {
+std::filesystem::path page_file(const Context& context, const std::string& name) {
+    return std::filesystem::path(context.environment("CREDENTIALS_DIRECTORY").value_or("")) / name;
+}
+
+bool is_only_for_service(const Context& context, const std::string& name) {
+    const std::filesystem::path path = page_file(context, name);
+    return !name.empty() && ::access(path.c_str(), R_OK) != 0 &&
+           (errno == EACCES || path.is_relative());
+}
+
+std::optional<page::Options> page_options(
+    const Context& context, const std::string& flag, bool only_check
+) {
     const Settings& all = context.settings();
     const auto address = page_address(all, flag);
     if (!address) {
@@ -92,25 +132,23 @@ std::optional<page::Options> page_options(const Context& context, const std::str
     options.host = address->host;
     options.port = address->port;
     options.loopback = is_loopback(*address);
-    options.tls_chain = page_file(context, all.page.certificate);
-    options.tls_key = page_file(context, all.page.key);
-    options.proxy_roots = page_file(context, all.page.proxy_ca);
+    const auto is_hidden = [&](const std::string& name) {
+        return only_check && is_only_for_service(context, name);
+    };
+    if (!all.page.key.empty() && !is_hidden(all.page.certificate) && !is_hidden(all.page.key) &&
+        !is_hidden(all.page.proxy_ca)) {
+        read_page_files(context, options);
+    }
     if (const auto handed = credential_database(context.environment, "page_database_url")) {
         options.settings.database_url = handed->url;
     } else if (!all.page.database_url.empty()) {
         options.settings.database_url =
-            pg::parse_database_url(all.page.database_url, "database_url under [page]").url;
+            pg::parse_database_url(
+                all.page.database_url, all.page.file + ": database_url under [page]"
+            )
+                .url;
     }
     return options;
-}
-
-void check_page(const Context& context, const std::string& flag) {
-    const Settings& all = context.settings();
-    if (page_address(all, flag)) {
-        pg::Session session(context.connect_options());
-        page::require_page_tables(session);
-        page::require_zone(session, all.page.zone);
-    }
 }
 
 }  // namespace tapline::cli

@@ -8,12 +8,16 @@ namespace tapline::cli {
 
 /// nullopt: there is no page. Its database_url is empty if it has no role of its own.
 /// Error{usage, "config" | "listen_address" | "tls_files"}; Error{refused, "page_beyond_loopback"}.
+/// With only_check, it skips the files that only the service can read.
 [[nodiscard]] std::optional<page::Options> page_options(
-    const Context& context, const std::string& flag
+    const Context& context, const std::string& flag, bool only_check
 );
 
-/// For `serve --check`. It leaves out the page's role and files, because their credentials exist
-/// only inside the service.
-void check_page(const Context& context, const std::string& flag);
+/// Where a file of [page] is. A relative name is one of systemd's credentials, if there are any.
+[[nodiscard]] std::filesystem::path page_file(const Context& context, const std::string& name);
+
+/// Whether this process can't read that file although the service may: it is a credential, or
+/// belongs to another user.
+[[nodiscard]] bool is_only_for_service(const Context& context, const std::string& name);
 
 }  // namespace tapline::cli

@@ -10,7 +10,11 @@ namespace tapline::alerts {
 Settings read_settings(ConfigFile& file, const std::vector<webhook::Receiver>& fallback) {
     Settings settings;
     settings.receivers = webhook::read_receivers(file, "alerts");
-    webhook::check_receivers(settings.receivers, "alerts");
+    try {
+        webhook::check_receivers(settings.receivers, "alerts");
+    } catch (const Error& error) {
+        file.refuse(error.what(), error.hint());
+    }
     if (!file.boolean("alerts.enabled").value_or(true)) {
         settings.receivers.clear();
     } else if (settings.receivers.empty()) {
@@ -21,9 +25,7 @@ Settings read_settings(ConfigFile& file, const std::vector<webhook::Receiver>& f
     settings.ignore = file.texts("alerts.ignore");
     for (const std::string& code : settings.ignore) {
         if (health::find_kind(code) == nullptr && find_problem_type(code) == nullptr) {
-            throw Error(
-                ErrorKind::usage,
-                "config",
+            file.refuse(
                 "alerts.ignore names the unknown problem '" + printable(code) + "'",
                 "write kinds as `tapline-central alerts status` shows them, such as backup"
             );

@@ -19,7 +19,7 @@ struct Settings {
     std::string state_directory;  ///< from systemd
 };
 
-/// The fallback applies if the table names no webhook. Throws Error{usage, "config"}.
+/// The fallback applies if the table names no webhook. Reports mistakes as the file does.
 [[nodiscard]] Settings read_settings(
     ConfigFile& file, const std::vector<webhook::Receiver>& fallback
 );

@@ -18,6 +18,7 @@ struct Settings {
     std::string proxy_name;  ///< the common name in that certificate
     std::int64_t session_minutes = 12 * 60;
     std::int64_t cache_s = 10;  ///< 0: every request reads the database
+    std::string file;           ///< that these were read from, for messages
 };
 
 }  // namespace tapline::page

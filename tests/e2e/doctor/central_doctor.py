@@ -172,6 +172,28 @@ class CentralDoctor(unittest.TestCase):
         standby.start()
         self.assertIn("two_primaries", self.examine())
 
+    def test_the_doctor_refuses_the_settings_that_serve_refuses(self) -> None:
+        page, env = 'page.listen = "127.0.0.1:0"\n', {"DATABASE_URL": self.stage.database_url}
+        pem, other_key = self.stage.path("tls/server.pem"), self.stage.path("tls/ca.key")
+        for lines, code, setting in (('metrics = "0.0.0.0:1"', "metrics_beyond_loopback", "metrics"),
+                                     ('alerts.webhooks = ["nowhere"]', "config", "alerts.webhooks"),
+                                     (f'{page}page.cert = "{pem}"\npage.key = "{other_key}"', "tls_files", "[page]"),
+                                     (page + 'page.zone = "Berlin"', "bad_zone", "zone under [page]")):
+            self.configure(lines)
+            self.examine()
+            [check] = [one for one in self.checks if one["id"] == "settings"]
+            self.assertEqual((check["verdict"], check["code"]), ("fail", code))
+            self.assertIn(self.config, check["measured"])
+            self.assertIn(setting, check["measured"])
+            commands = [["serve", "--listen", "127.0.0.1:0"], ["serve", "--check"]]
+            for words in commands + [["status"]] * (code == "bad_zone"):
+                done = run_command("tapline-central", [*words, "--json", "--config", self.config], env=env)
+                self.assertEqual(json.loads(done.stdout)["error"]["message"], check["measured"], words)
+        # Only the service gets these certificates, and the package's upgrade must not be refused for that.
+        self.configure(f'listen = "0.0.0.0:8443"\n{page}page.cert = "server.pem"\npage.key = "server.pem"')
+        must("tapline-central", ["serve", "--check", "--config", self.config], env=env)
+        self.expect(0)
+
     @only_long(SHORT)
     def test_a_frozen_database_does_not_hang_the_doctor(self) -> None:
         pid = self.stage.cluster.process.pid
