@@ -8,6 +8,7 @@
 #include "central/cli/web/page_options.hpp"
 #include "central/ops/health/reporter.hpp"
 #include "central/ops/plan/reporter.hpp"
+#include "central/service/failed_start.hpp"
 #include "central/service/service.hpp"
 #include "central/web/data/people.hpp"
 #include "common/command_line.hpp"
@@ -128,11 +129,22 @@ void run_serve_check(const Context& context, const ServeFlags& flags) {
 }
 
 void run_serve(const Context& context, const ServeFlags& flags) {
-    set_log_level(context.settings().log_level);
+    const auto began = std::chrono::steady_clock::now();
     change::set_reporter(nullptr);  // what the page's actions report goes to the log
-    ServeOptions options = serve_options(context, flags);
-    choose_database(context, flags, options);
-    serve(options);
+    ServeOptions options;
+    try {
+        set_log_level(context.settings().log_level);
+        options = serve_options(context, flags);
+        choose_database(context, flags, options);
+        serve(options);
+    } catch (const Error& error) {
+        handle_failed_start(error, context.alert_settings(), options.database_url, began);
+        throw;
+    } catch (const std::exception& other) {
+        const Error error(ErrorKind::bug, "internal", other.what());
+        handle_failed_start(error, context.alert_settings(), options.database_url, began);
+        throw;
+    }
 }
 
 }  // namespace

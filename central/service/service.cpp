@@ -43,15 +43,14 @@ void upgrade_new(const revision::LineageSet& set, const std::string& url) {
 }
 
 /// After a power cut both come up at the same time, and PostgreSQL has its log to replay.
-/// Returns false if it hasn't answered in time.
-bool wait_for_database(const std::string& url) {
+void wait_for_database(const std::string& url) {
     pg::ConnectOptions options;
     options.url = url;
     const auto begin = std::chrono::steady_clock::now();
     bool told = false;
     while (!pg::accepts_connections(options)) {
         if (std::chrono::steady_clock::now() - begin >= start_patience) {
-            return false;
+            return;
         }
         if (!told) {
             told = true;
@@ -61,7 +60,6 @@ bool wait_for_database(const std::string& url) {
         }
         std::this_thread::sleep_for(start_pause);
     }
-    return true;
 }
 
 /// Those that concern this database.
@@ -181,9 +179,7 @@ void serve(const ServeOptions& options) {
     try {
         const pg::ServiceDeadlines deadlines;
         alerts::Monitor monitor(options.alerts, url);
-        if (!wait_for_database(url)) {
-            monitor.report_failed_start();
-        }
+        wait_for_database(url);
         const revision::LineageSet set = load_lineages_for(url);
         if (check_database(set, url) && !embedded) {
             spdlog::warn(

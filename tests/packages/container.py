@@ -430,10 +430,10 @@ class Served(ServedCase):
         machine.run("mv", "/etc/tapline/tls", "/root/tls")
         with self.pouring():
             machine.run("systemctl", "restart", CENTRAL, code=1)
-            wait_until(lambda: machine.show(CENTRAL, "ActiveState") == "failed", PATIENCE_S, "it gives up")
-            self.assertEqual((machine.show(CENTRAL, "ExecMainStatus"), machine.show(CENTRAL, "NRestarts")), ("3", "0"))
+            wait_until(lambda: "without TLS" in machine.show(CENTRAL, "StatusText"), PATIENCE_S, "it tries again")
             machine.write("/etc/tapline/central.toml", "")
-            machine.run("systemctl", "restart", CENTRAL)
+            wait_until(lambda: machine.show(CENTRAL, "ActiveState") == "active", 3 * PATIENCE_S, "it returns by itself")
+            self.assertEqual(machine.show("tapline-remind.timer", "ActiveState"), "active")
             self.assertIn(" 0100007F:1F90 00000000:0000 0A ", machine.run("cat", "/proc/net/tcp"), "127.0.0.1:8080 listens")
             machine.run("mv", "/root/tls", "/etc/tapline/tls")
             machine.write("/etc/tapline/central.toml", settings)

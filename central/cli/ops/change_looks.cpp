@@ -6,6 +6,7 @@
 
 #include "central/cli/ops/change_common.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/ops/alerts/monitor.hpp"
 #include "central/ops/change/approve.hpp"
 #include "central/ops/change/notices/notice.hpp"
 #include "central/ops/change/pause.hpp"
@@ -104,12 +105,13 @@ void abandon(const Context& context, const LookOptions& options) {
 }
 
 void remind(const Context& context, const LookOptions& options) {
+    // This comes first, because it must work with wrong settings and without the database.
+    alerts::Monitor(context.alert_settings()).announce_if_stopped();
     const std::string directory = options.common.changes(context);
     change::sync_records([&context] { return context.connect_options(); }, directory);
-    // Every central has this timer, and it must not fail because another one is at work.
-    const bool busy_elsewhere =
-        !change::Lock::is_held(directory) && change::Lock::holder(directory);
-    if (busy_elsewhere || (options.common.id.empty() && change::list_changes(directory).empty())) {
+    // Every central has this timer, and it must not fail because a command is at work.
+    const bool busy = change::Lock::is_held(directory) || change::Lock::holder(directory);
+    if (busy || (options.common.id.empty() && change::list_changes(directory).empty())) {
         return;
     }
     const auto lock = options.common.lock(context, "remind");
@@ -274,7 +276,7 @@ void add_change_looks(Command& family, Context& context) {
         ->required();
     add("remind",
         "send a notice if the change's window opens within a day; for a key conversion, also a "
-        "week ahead; and while settling is paused",
+        "week ahead; while settling is paused; and if central has stopped",
         remind);
     add("status", "show a change's state and what to do next", status);
     add("list", "list all changes", print_changes);

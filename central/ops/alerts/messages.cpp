@@ -10,6 +10,7 @@
 #include "common/json_text.hpp"
 #include "common/one_line.hpp"
 #include "common/problem_catalog.hpp"
+#include "common/row_hash.hpp"
 #include "common/strings.hpp"
 #include "common/system/clock.hpp"
 
@@ -155,20 +156,50 @@ std::vector<webhook::Message> compose(const News& news, const health::State& sta
     return messages;
 }
 
-webhook::Message database_message(bool lost, const std::string& host, std::int64_t now_s) {
-    Item item{{"database", host}, "", lost};
-    item.alert.summary = fmt::format(
-        "Central on {} {}",
-        host,
-        lost ? "can't write to its database, so no pour is charged. The taps keep their pours."
-             : "can write to its database again."
-    );
-    if (lost) {
-        item.remedy = problem_remedy("database");
+Outage failed_start(const Error& error) {
+    const std::string detail = printable_message(error.what(), max_line_bytes);
+    std::string words = error.code() + detail;
+    std::erase_if(words, [](char c) { return c >= '0' && c <= '9'; });
+    return {"start-" + to_hex(sha256(words)).substr(0, 8), detail, error.hint()};
+}
+
+std::string outage_kind(const std::string& cause) {
+    if (cause == cause_database_lost) {
+        return "database";
     }
-    health::State state;
-    state.now.utc_s = now_s;
-    return message_about({item}, lost, state);
+    return cause == cause_stopped ? "no_central" : "start_failed";
+}
+
+webhook::Message outage_message(const Outage& outage, const std::string& host, std::int64_t now_s) {
+    const std::string kind = outage_kind(outage.cause);
+    const char* what = kind == "database"     ? "can't write to its database"
+                       : kind == "no_central" ? "isn't running"
+                                              : "can't start";
+    Item item{{kind, host}, outage.hint.empty() ? "" : outage.hint + ". ", true};
+    item.remedy += problem_remedy(kind);
+    item.alert.summary = fmt::format(
+        "Central on {} {}, so no pour is charged. The taps keep their pours.{}",
+        host,
+        what,
+        outage.detail.empty() ? "" : " The cause: " + outage.detail
+    );
+    return make_message("problem", text_of({item}, true, {}), {item}, now_s);
+}
+
+webhook::Message recovery_message(
+    const std::set<std::string>& causes, const std::string& host, std::int64_t now_s
+) {
+    const bool only_database = causes == std::set<std::string>{cause_database_lost};
+    const std::string summary = fmt::format(
+        "Central on {} {} again.", host, only_database ? "can write to its database" : "serves"
+    );
+    std::vector<Item> items;
+    for (const std::string& cause : causes) {
+        if (items.empty() || items.back().alert.code != outage_kind(cause)) {
+            items.push_back({{outage_kind(cause), host, "", "", summary}});
+        }
+    }
+    return make_message("resolved", "Resolved: " + printable_message(summary), items, now_s);
 }
 
 webhook::Message test_message(std::int64_t now_s) {

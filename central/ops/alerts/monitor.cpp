@@ -1,5 +1,7 @@
 #include "central/ops/alerts/monitor.hpp"
 
+#include <algorithm>
+
 #include "central/ops/health/read.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -9,8 +11,21 @@
 
 namespace tapline::alerts {
 
+namespace {
+
+constexpr std::chrono::seconds longest_request{12};
+/// The timer's unit has a time limit, so a longer delay_s doesn't apply to it.
+constexpr std::int64_t longest_restart_s = 60;
+
+}  // namespace
+
 Monitor::Monitor(Settings settings, std::string database_url)
-    : settings_(std::move(settings)), database_url_(std::move(database_url)) {
+    : settings_(std::move(settings)),
+      database_url_(std::move(database_url)),
+      lock_(settings_.state_directory) {
+    if (!database_url_.empty()) {
+        lock_.create();
+    }
     for (const webhook::Receiver& receiver : settings_.receivers) {
         senders_.emplace_back(
             receiver, database_url_, settings_.state_directory, settings_.check_s
@@ -23,6 +38,13 @@ Monitor::~Monitor() {
 }
 
 void Monitor::check(std::optional<std::int64_t> server_certificate_end_s) {
+    // The lock is taken only now, so that a central that keeps crashing counts as stopped.
+    if (!has_lock_ && lock_.try_lock_for_serving()) {
+        has_lock_ = true;
+        for (Sender& sender : senders_) {
+            sender.read_markers();
+        }
+    }
     if (senders_.empty()) {
         return;
     }
@@ -64,21 +86,33 @@ void Monitor::note_database(bool lost) {
         database_changed_at_ = now;
     }
     if (now - database_changed_at_ >= std::chrono::seconds(settings_.delay_s) &&
-        !has_item(settings_.ignore, "database")) {
+        !(lost && has_item(settings_.ignore, "database"))) {
         for (Sender& sender : senders_) {
-            sender.report_database(lost);
+            sender.report(lost ? std::optional(Outage{cause_database_lost}) : std::nullopt);
         }
     }
 }
 
-void Monitor::report_failed_start() {
-    if (settings_.state_directory.empty() || has_item(settings_.ignore, "database")) {
+void Monitor::announce(const Outage& outage) {
+    if (senders_.empty() || has_item(settings_.ignore, outage_kind(outage.cause)) ||
+        !lock_.try_lock_for_announcing()) {
         return;
     }
     for (Sender& sender : senders_) {
-        sender.report_database(true);
+        sender.read_markers();
+        sender.report(outage);
     }
-    wait_for_senders(std::chrono::seconds(5));
+    wait_for_senders(longest_request);
+}
+
+void Monitor::announce_if_stopped() {
+    // A central takes the lock at its first check.
+    const std::chrono::seconds patience(
+        std::min(settings_.delay_s, longest_restart_s) + settings_.check_s + 2
+    );
+    if (!senders_.empty() && lock_.stays_free_for(patience)) {
+        announce({cause_stopped});
+    }
 }
 
 void Monitor::log_failure(const std::string& text) {

@@ -1,4 +1,5 @@
-// Looks for problems while central serves, and has them sent (docs/alerts.md).
+// Looks for problems while central serves, and has them sent. It also announces when
+// central doesn't serve (docs/alerts.md).
 #pragma once
 
 #include <chrono>
@@ -7,13 +8,15 @@
 #include <string>
 
 #include "central/ops/alerts/sender.hpp"
+#include "central/ops/alerts/serving_lock.hpp"
 #include "central/ops/health/idle_taps.hpp"
 
 namespace tapline::alerts {
 
 class Monitor {
   public:
-    Monitor(Settings settings, std::string database_url);
+    /// A process that only announces an outage gives no database_url.
+    explicit Monitor(Settings settings, std::string database_url = {});
     /// Gives requests that are under way a moment, so that a restart doesn't repeat them.
     ~Monitor();
     Monitor(const Monitor&) = delete;
@@ -23,9 +26,13 @@ class Monitor {
     /// receiver, and logs its errors.
     void check(std::optional<std::int64_t> server_certificate_end_s);
 
-    /// For a central that has waited in vain for its database and is about to exit. It does nothing
-    /// without a state directory, because each restart would repeat the message.
-    void report_failed_start();
+    // These two are for a process that doesn't serve. They return when the webhooks have answered.
+    // Without a state directory they do nothing, because each run would repeat the message.
+
+    /// Does nothing while another central serves from the same state directory.
+    void announce(const Outage& outage);
+    /// Waits as long as a restart may take, and announces it if no central serves by then.
+    void announce_if_stopped();
 
   private:
     void look(std::optional<std::int64_t> server_certificate_end_s);
@@ -35,6 +42,8 @@ class Monitor {
 
     Settings settings_;
     std::string database_url_;
+    ServingLock lock_;
+    bool has_lock_ = false;
     std::list<Sender> senders_;
     health::IdleTapFinder idle_taps_;
     bool database_lost_ = false;

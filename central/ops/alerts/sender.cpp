@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <bit>
+#include <utility>
 
 #include <fmt/format.h>
 
-#include "central/ops/alerts/messages.hpp"
 #include "central/ops/health/reporter.hpp"
 #include "common/error.hpp"
 #include "common/one_line.hpp"
@@ -20,6 +20,8 @@ namespace {
 /// Chats limit bursts of messages.
 constexpr int max_messages_per_check = 3;
 constexpr std::int64_t late_after_s = 600;
+/// An error whose text changes at each start must not flood the chat.
+constexpr std::size_t max_known_causes = 8;
 
 std::int64_t retry_wait_s(std::int64_t first_s, std::int64_t attempts) {
     return std::min<std::int64_t>(first_s << std::clamp<std::int64_t>(attempts - 1, 0, 10), 300);
@@ -40,21 +42,33 @@ pg::Session connect(const std::string& database_url) {
 Sender::Sender(
     webhook::Receiver receiver,
     std::string database_url,
-    const std::filesystem::path& state_directory,
+    std::filesystem::path state_directory,
     std::int64_t first_retry_s
 )
     : receiver_(std::move(receiver)),
       database_url_(std::move(database_url)),
-      first_retry_s_(first_retry_s) {
-    if (!state_directory.empty()) {
-        marker_ = state_directory / ("database-lost." + receiver_.id());
-        std::error_code unreadable;
-        knows_database_lost_ = std::filesystem::exists(marker_, unreadable);
-    }
-}
+      state_directory_(std::move(state_directory)),
+      first_retry_s_(first_retry_s) {}
 
 Sender::~Sender() {
     stop_ = true;
+}
+
+// The cause is in the name, because a full disk still takes an empty file.
+std::filesystem::path Sender::marker(const std::string& cause) const {
+    return state_directory_ / (cause + "." + receiver_.id());
+}
+
+void Sender::read_markers() {
+    if (!wait_until({})) {
+        return;
+    }
+    std::error_code unreadable;
+    for (const auto& file : std::filesystem::directory_iterator(state_directory_, unreadable)) {
+        if (const std::string cause = file.path().stem(); file.path() == marker(cause)) {
+            known_causes_.insert(cause);
+        }
+    }
 }
 
 bool Sender::wait_until(std::chrono::steady_clock::time_point deadline) {
@@ -83,10 +97,16 @@ void Sender::send_queued(pg::Session& session) {
     }
 }
 
-void Sender::report_database(bool lost) {
-    if (wait_until({}) && lost != knows_database_lost_ &&
-        std::chrono::steady_clock::now() >= std::max(database_retry_at_, quiet_until_)) {
-        work_ = std::async(std::launch::async, [this, lost] { send_database_message(lost); });
+void Sender::report(const std::optional<Outage>& outage) {
+    if (!wait_until({}) ||
+        std::chrono::steady_clock::now() < std::max(report_retry_at_, quiet_until_)) {
+        return;
+    }
+    // After any other announcement, the receiver already knows that no pour is charged.
+    const std::size_t limit = outage && outage->cause == cause_stopped ? 1 : max_known_causes;
+    if (outage ? known_causes_.size() < limit && !known_causes_.contains(outage->cause)
+               : !known_causes_.empty()) {
+        work_ = std::async(std::launch::async, [this, outage] { send_report(outage); });
     }
 }
 
@@ -121,25 +141,30 @@ void Sender::drain(std::optional<Queued> next) {
     }
 }
 
-void Sender::send_database_message(bool lost) {
+void Sender::send_report(const std::optional<Outage>& outage) {
     const auto now_s = system_clock().now_utc().time_since_epoch() / std::chrono::seconds(1);
-    const webhook::Message message = database_message(lost, health::host_name(), now_s);
-    const auto outcome = post(message);
+    const auto outcome = post(
+        outage ? outage_message(*outage, health::host_name(), now_s)
+               : recovery_message(known_causes_, health::host_name(), now_s)
+    );
     if (!outcome.error.empty()) {
-        log_failure(outcome.error, ++database_attempts_);
-        database_retry_at_ = std::chrono::steady_clock::now() +
-                             std::chrono::seconds(retry_wait_s(first_retry_s_, database_attempts_));
+        log_failure(outcome.error, ++report_attempts_);
+        report_retry_at_ = std::chrono::steady_clock::now() +
+                           std::chrono::seconds(retry_wait_s(first_retry_s_, report_attempts_));
         return;
     }
-    database_attempts_ = 0;
-    knows_database_lost_ = lost;
-    if (marker_.empty()) {
+    report_attempts_ = 0;
+    if (outage) {
+        known_causes_.insert(outage->cause);
+        if (!state_directory_.empty()) {
+            write_secret_file(marker(outage->cause), "");
+        }
         return;
     }
-    if (lost) {
-        write_secret_file(marker_, "");
-    } else {
-        std::filesystem::remove(marker_);
+    for (const std::string& cause : std::exchange(known_causes_, {})) {
+        if (!state_directory_.empty()) {
+            std::filesystem::remove(marker(cause));
+        }
     }
 }
 

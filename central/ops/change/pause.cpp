@@ -72,13 +72,13 @@ void record_override(
     }
 }
 
-/// Each central's timer fires every 15 minutes. The one that sent the last reminder sends the next,
-/// and another takes over once it has missed its turn.
-bool is_reminded_elsewhere(const Record& record, const std::string& me) {
+/// Each central's timer fires every 5 minutes, and a reminder goes out every 15. The central that
+/// sent the last one sends the next, and another takes over once it has missed its turn.
+bool was_just_reminded(const Record& record, const std::string& me) {
     const Event& last = record.events().back();
+    const std::chrono::minutes pause(last.who == me ? 13 : 20);
     return last.kind() == EventKind::notice && last.data.value("about", "") == "paused" &&
-           last.who != me &&
-           last.at > format_utc(system_clock().now_utc() - std::chrono::minutes(20));
+           last.at > format_utc(system_clock().now_utc() - pause);
 }
 
 }  // namespace
@@ -135,7 +135,7 @@ void remind_of_pause(const Connect& connect, const Settings& settings, Record& r
     const auto open = active_hold(session);
     if (open && open->paused && open->owner.change_id == change.id) {
         report_lines(fmt::format("{} keeps settling paused: {}\n", change.id, pause_advice));
-        if (!is_reminded_elsewhere(record, change_author(settings).who)) {
+        if (!warning.empty() || !was_just_reminded(record, change_author(settings).who)) {
             notify(settings, record, "paused", warning);
         }
     }

@@ -21,6 +21,7 @@ from lab.long_run import LONG, only_long
 from lab.old_release import OLD_HEAD, needs_old_release, use_old
 from lab.page_case import PageCase
 from lab.programs import ROOT
+from lab.shifted_clock import shifted_clock
 from lab.visits import AUTHORISE, DOWN, OPEN, UP
 
 UNDO = ("change", "recover", "--confirm", WORD, "--spread", "0")
@@ -124,12 +125,16 @@ class Pause(ChangeCase):
         notices = self.listen_for_notices()
         self.assertNotIn("taps are served again", self.failed_run("fail bbbb"))
         self.good("change", "remind")
+        self.assertEqual(notices, ["started", "failed", "paused"], "the timer fires more often than it reminds")
+        if LONG:
+            self.good("change", "remind", env=shifted_clock("+14m"))
         with open(self.config, "a", encoding="utf-8") as config:
             config.write(f'ci_users = ["{getpass.getuser()}"]\n')
         # The timer of another central, which has another name in the record, stays quiet.
-        errors = self.verb("change", "remind", "--changes", self.stage.path("there"), env={"TAPLINE_ACTOR": "timer"})[2]
+        errors = self.verb("change", "remind", "--changes", self.stage.path("there"),
+                           env={"TAPLINE_ACTOR": "timer", **(shifted_clock("+28m") if LONG else {})})[2]
         self.assertIn("keeps settling paused", errors)
-        self.assertEqual(notices, ["started", "failed", "paused", "paused"])
+        self.assertEqual(notices, ["started", "failed", "paused"] + ["paused"] * LONG)
         self.refused("settling_paused", "hold", "close")
         with urllib.request.urlopen(self.stage.central.url + "/v1/status", timeout=10) as status:
             self.assertIsNone(json.load(status)["maintenance"]["until"])
