@@ -4,6 +4,8 @@
 #include <memory>
 #include <thread>
 
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/use_future.hpp>
 #include <fmt/format.h>
 
 #include "central/db/access/environment.hpp"
@@ -14,6 +16,7 @@
 #include "central/ingest/gateway/pg_backend.hpp"
 #include "central/ingest/settle/settler.hpp"
 #include "central/ops/alerts/monitor.hpp"
+#include "central/ops/alerts/pinger.hpp"
 #include "central/ops/doctor/background.hpp"
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/own_tables.hpp"
@@ -103,6 +106,14 @@ ListenAddress parse_address(const std::string& text, const std::string& where, i
         address.host = address.host.substr(1, address.host.size() - 2);
     }
     return address;
+}
+
+/// Blocks for the answer of /readyz, which takes at most 2.5 s.
+bool is_ready(gateway::PgBackend& backend) {
+    boost::asio::io_context io;
+    auto obstacle = boost::asio::co_spawn(io, backend.obstacle(), boost::asio::use_future);
+    io.run();
+    return !obstacle.get();
 }
 
 settle::SettleOptions settle_options_for(const ServeOptions& options, const std::string& url) {
@@ -214,6 +225,10 @@ void serve(const ServeOptions& options) {
             const PeriodicTask alert_checks(std::chrono::seconds(options.alerts.check_s), [&] {
                 monitor.check(gateway.certificate_end_s());
             });
+            std::optional<alerts::Pinger> pinger;
+            if (!options.alerts.ping_url.empty()) {
+                pinger.emplace(options.alerts, [&backend] { return is_ready(backend); });
+            }
             gateway.run();
         }
         settler.stop();

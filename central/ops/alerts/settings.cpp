@@ -4,6 +4,7 @@
 #include "common/config.hpp"
 #include "common/log.hpp"
 #include "common/problem_catalog.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::alerts {
 
@@ -15,7 +16,14 @@ Settings read_settings(ConfigFile& file, const std::vector<webhook::Receiver>& f
     } catch (const Error& error) {
         file.refuse(error.what(), error.hint());
     }
+    settings.ping_url = trimmed(file.text("alerts.ping_url").value_or(""));
+    if (!settings.ping_url.empty() && !webhook::is_http_url(settings.ping_url)) {
+        file.refuse(
+            "alerts.ping_url isn't a URL", "write the whole URL, with https:// and without spaces"
+        );
+    }
     if (!file.boolean("alerts.enabled").value_or(true)) {
+        settings.ping_url.clear();
         settings.receivers.clear();
     } else if (settings.receivers.empty()) {
         settings.receivers = fallback;

@@ -13,6 +13,7 @@ namespace tapline::alerts {
 struct Settings {
     std::vector<webhook::Receiver> receivers;  ///< empty: alerts are off
     std::vector<std::string> ignore;           ///< kinds or codes of problems
+    std::string ping_url;                      ///< a secret; empty: no ping
     std::int64_t check_s = 10;
     std::int64_t delay_s = 60;    ///< how long a problem lasts before it is announced
     health::Policy policy;        ///< `ignore`, with the settings of other tables

@@ -125,12 +125,14 @@ Outcome outcome_of(const ChildEnd& end, const std::string& url) {
 
 Outcome post_from(const Desk& desk, const Request& request, const std::atomic<bool>* stop) {
     std::string config = fmt::format(
-        "{}max-time = 10\ndata-binary = {}\nmax-filesize = 65536\n"
+        "{}max-time = 10\nmax-filesize = 65536\n"
         "write-out = \"\\n%{{http_code}} %header{{retry-after}}\"\nurl = {}\n",
         common_options,
-        quoted("@" + desk.put("body", request.body)),
         quoted(request.url)
     );
+    if (!request.is_get) {
+        config += fmt::format("data-binary = {}\n", quoted("@" + desk.put("body", request.body)));
+    }
     for (const std::string& header : request.headers) {
         config += fmt::format("header = {}\n", quoted(header));
     }

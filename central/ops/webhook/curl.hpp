@@ -12,8 +12,9 @@ namespace tapline::webhook {
 
 struct Request {
     std::string url;
-    std::vector<std::string> headers;
-    std::string body;
+    std::vector<std::string> headers{};
+    std::string body{};
+    bool is_get = false;  ///< a GET without a body, for a receiver that takes no POST
 };
 
 struct Outcome {

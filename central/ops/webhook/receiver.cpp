@@ -140,6 +140,11 @@ std::vector<Receiver> read_receivers(ConfigFile& file, const std::string& table)
     return receivers;
 }
 
+bool is_http_url(const std::string& url) {
+    return has_http_scheme(url) && !Receiver{.url = url}.host().empty() &&
+           url.find_first_of(" \t\r\n") == std::string::npos;
+}
+
 void check_receivers(const std::vector<Receiver>& receivers, const std::string& table) {
     if (receivers.size() > max_receivers) {
         throw Error(
@@ -151,8 +156,7 @@ void check_receivers(const std::vector<Receiver>& receivers, const std::string& 
     }
     for (const Receiver& receiver : receivers) {
         const std::string key = setting_key(table, receiver.format);
-        if (!has_http_scheme(receiver.url) || receiver.host().empty() ||
-            receiver.url.find_first_of(" \t\r\n") != std::string::npos) {
+        if (!is_http_url(receiver.url)) {
             throw Error(
                 ErrorKind::usage,
                 "config",

@@ -35,6 +35,8 @@ struct Receiver {
 /// Reads `webhooks`, `slack_webhooks`, `telegram_webhooks` and `ntfy_webhooks`, without duplicates.
 [[nodiscard]] std::vector<Receiver> read_receivers(ConfigFile& file, const std::string& table);
 
+[[nodiscard]] bool is_http_url(const std::string& url);
+
 /// Throws Error{usage, "config"} for a URL that can't work, or more than max_receivers.
 void check_receivers(const std::vector<Receiver>& receivers, const std::string& table);
 

@@ -6,6 +6,7 @@ import json
 import os
 import socket
 import threading
+import time
 import unittest
 from pathlib import Path
 
@@ -22,6 +23,7 @@ class CentralFailure(unittest.TestCase):
     def setUp(self) -> None:
         self.events: list[str] = []
         self.texts: list[str] = []
+        self.pings = 0
         case = self
 
         class Receiver(http.server.BaseHTTPRequestHandler):
@@ -31,6 +33,12 @@ class CentralFailure(unittest.TestCase):
                 case.events.append(" ".join([body["event"], *(one["kind"] for one in body["problems"])]))
                 self.send_response(200)
                 self.end_headers()
+
+            def do_GET(self) -> None:
+                case.pings += 1
+                self.send_response(404)
+                self.end_headers()
+                self.wfile.write(f"no check at {self.path}".encode())
 
             def log_message(self, *_: object) -> None:
                 pass
@@ -110,6 +118,20 @@ class CentralFailure(unittest.TestCase):
         self.run_timer()
         self.run_timer()
         self.recovers("problem no_central", "resolved no_central")
+
+    def test_the_ping_needs_no_webhook_and_stops_while_central_cannot_settle(self) -> None:
+        self.configure(setting="ping_url")
+        self.central.start().wait_ready()
+        wait_until(lambda: self.pings, 30, self.central.log_tail)
+        self.sql(BREAK_RULES)
+        wait_until(lambda: "no ping is sent" in self.central.log_text(), 30, self.central.log_tail)
+        before = self.pings
+        time.sleep(4)  # longer than the pause between two pings
+        self.assertEqual(self.pings, before)
+        self.sql(REPAIR_RULES)
+        wait_until(lambda: self.pings > before, 30, self.central.log_tail)
+        self.assertEqual(self.central.log_text().count("fails: answered 404: no check at"), 1)
+        self.assertNotIn("s3cret", self.central.log_text())
 
 
 if __name__ == "__main__":

@@ -72,6 +72,15 @@ Settings alert_settings_of(const std::string& text) {
 
 }  // namespace
 
+TEST_CASE("The ping's URL is checked without being quoted, and is off with the alerts") {
+    const std::string ping = "ping_url = ' http://127.0.0.1/s3cret '\n";
+    CHECK(alert_settings_of(ping).ping_url == "http://127.0.0.1/s3cret");
+    CHECK(alert_settings_of(ping + "enabled = false").ping_url.empty());
+    CHECK_THROWS_WITH(
+        alert_settings_of("ping_url = 's3cret'"), "central.toml: alerts.ping_url isn't a URL"
+    );
+}
+
 TEST_CASE("Alerts: a dark bar is one message within five minutes, whenever it goes dark") {
     for (int second = 0; second < 60; ++second) {
         AlertedChain chain;
