@@ -345,6 +345,16 @@ constexpr auto rows = std::to_array<ProblemType>({
      critical,
      "Run this on the server, then restart tapline-central:",
      "tapline-central tls renew"},
+    {"page_certificate",
+     warning,
+     "Replace the files that cert and key under [page] name. If they are systemd's credentials, "
+     "then run:",
+     "sudo systemctl restart tapline-central"},
+    {"page_off",
+     warning,
+     "Pours are still charged, and the page starts by itself once the cause is gone. To read "
+     "central's log:",
+     "journalctl -u tapline-central"},
     {"rollout_failed",
      warning,
      "To see the cause and the ways to go on, run on the server:",

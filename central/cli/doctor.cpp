@@ -8,6 +8,7 @@
 #include "central/cli/support/credentials.hpp"
 #include "central/cli/support/doctor_scope.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/cli/web/page_options.hpp"
 #include "central/ingest/fleet/devices/centrals.hpp"
 #include "central/ops/doctor/nightly.hpp"
 #include "central/service/start_checks.hpp"
@@ -68,6 +69,11 @@ void run_doctor(Context& context, const std::string& tls_directory, bool is_full
     central_doctor::Report report = check_central_settings(context, tls_directory);
     central_doctor::Scope scope = doctor_scope(context);
     scope.tls = [&] { return doctor_tls(context, tls_directory); };
+    const Settings& settings = context.settings();
+    if (const std::string& name = settings.page.certificate;
+        !settings.page.listen.empty() && !name.empty() && !is_only_for_service(context, name)) {
+        scope.page_certificate = page_file(context, name);
+    }
     scope.check_revisions = servable_revisions;
     scope.has_run_nightly = is_full;
     if (is_full) {

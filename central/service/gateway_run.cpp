@@ -6,7 +6,6 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
-#include "central/ingest/trust/address.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
 
@@ -71,7 +70,7 @@ GatewayRun::GatewayRun(
         }
     );
     if (options_.page) {
-        start_page();
+        start_page(material);
     }
     if (material) {
         use(*material);
@@ -108,11 +107,7 @@ void GatewayRun::use(const trust::Material& material) {
     certificate_end_s_ =
         std::chrono::duration_cast<std::chrono::seconds>(end.time_since_epoch()).count();
     if (page_) {
-        const auto root = pki::Certificate::all_from_pem(material.server_chain).back();
-        const auto hosts = pki::Certificate::from_pem(material.server_chain).names();
-        const auto url =
-            trust::https_url(hosts.empty() ? "HOST" : hosts.front(), options_.listen.port);
-        page_->use_fleet(root.fingerprint(), url, page::When{certificate_end_s_.load()});
+        page_->use_fleet(material);
     }
     parts_.reporter.use(material);
     material_ = material;
@@ -203,27 +198,13 @@ void GatewayRun::start_metrics() {
     spdlog::info("metrics at http://{}:{}/metrics", at.host, listener_->port());
 }
 
-void GatewayRun::start_page() {
+void GatewayRun::start_page(const std::optional<trust::Material>& material) {
     page::Options options = *options_.page;
     options.gauges = options_.metrics.has_value();
     if (options.settings.database_url.empty()) {
         options.settings.database_url = parts_.database_url;
     }
-    try {
-        page_.emplace(std::move(options));
-    } catch (const Error& error) {
-        // A rollback can take the page's tables or rights away, and the next start must still
-        // settle.
-        if (error.kind() == ErrorKind::usage) {
-            throw;
-        }
-        spdlog::error(
-            "the page is off until the next start ({}): {}; {}",
-            error.code(),
-            error.what(),
-            error.hint()
-        );
-    }
+    page_.emplace(std::move(options), material, options_.listen.port, parts_.reporter);
 }
 
 void GatewayRun::spawn(asio::awaitable<void> running) {

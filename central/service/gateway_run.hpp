@@ -18,6 +18,7 @@
 #include "central/metrics/listener.hpp"
 #include "central/ops/health/reporter.hpp"
 #include "central/service/heartbeat.hpp"
+#include "central/service/page_run.hpp"
 #include "central/service/service.hpp"
 
 namespace tapline::cli {
@@ -58,7 +59,7 @@ class GatewayRun {
     void schedule_renewal();
     void reload_on_signal();
     void start_metrics();
-    void start_page();
+    void start_page(const std::optional<trust::Material>& material);
     void spawn(boost::asio::awaitable<void> running);
     void stop();
 
@@ -74,7 +75,7 @@ class GatewayRun {
     std::atomic<std::int64_t> certificate_end_s_{0};
     gateway::Server server_;
     std::optional<metrics::Listener> listener_;
-    std::optional<page::Service> page_;
+    std::optional<PageRun> page_;
     boost::asio::signal_set signals_;
     boost::asio::signal_set hangups_;
     std::optional<trust::Material> material_;

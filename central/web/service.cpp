@@ -259,6 +259,10 @@ class Service::Impl {
         asio::post(reader_.thread, [this, ends] { reader_.options.fleet_certificate_ends = ends; });
     }
 
+    void use_certificate(const std::string& key, const std::string& chain) {
+        asio::post(io_, [this, key, chain] { server_.use({key, chain, options_.proxy_roots}); });
+    }
+
   private:
     void run() {
         while (!io_.stopped()) {
@@ -431,6 +435,10 @@ std::vector<metrics::Gauge> Service::gauges() const {
 
 void Service::use_fleet(const RowHash& root, const std::string& url, When certificate_ends) {
     impl_->use_fleet(root, url, certificate_ends);
+}
+
+void Service::use_certificate(const std::string& key, const std::string& chain) {
+    impl_->use_certificate(key, chain);
 }
 
 }  // namespace tapline::page

@@ -29,10 +29,12 @@ class Service {
     Service(const Service&) = delete;
     Service& operator=(const Service&) = delete;
 
-    // Any thread; neither waits for the database.
+    // Any thread; none waits for the database.
     [[nodiscard]] std::vector<metrics::Gauge> gauges() const;
     /// Whenever the fleet's certificates were read.
     void use_fleet(const RowHash& root, const std::string& url, When certificate_ends);
+    /// For new connections to a page with TLS. The caller has checked that the two fit.
+    void use_certificate(const std::string& key, const std::string& chain);
 
   private:
     class Impl;

@@ -42,6 +42,8 @@ void read_page_files(const Context& context, page::Options& options) {
     const page::Settings& settings = options.settings;
     options.tls_chain = read_page_file(context, "cert", settings.certificate);
     options.tls_key = read_page_file(context, "key", settings.key);
+    options.certificate_file = page_file(context, settings.certificate);
+    options.key_file = page_file(context, settings.key);
     options.proxy_roots = read_page_file(context, "proxy_ca", settings.proxy_ca);
     try {
         static_cast<void>(

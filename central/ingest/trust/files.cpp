@@ -271,6 +271,14 @@ std::optional<Material> extend_if_due(const Material& material, UtcTime now) {
     return extended;
 }
 
+std::string extended_chain(
+    const std::string& chain, const std::optional<Material>& fleet, UtcTime now
+) {
+    static_cast<void>(pki::Certificate::from_pem(chain));
+    const Material other{"", chain, "", fleet ? fleet->authority : std::nullopt};
+    return extend_if_due(other, now).value_or(other).server_chain;
+}
+
 void store_extended(const Paths& paths, const Material& before, const Material& extended) {
     const FileDescriptor lock = lock_directory(paths.certificate.parent_path());
     if (read_file_if_exists(paths.certificate) == before.server_key + before.server_chain) {

@@ -67,6 +67,12 @@ struct NameChanges {
 /// Returns the material with an extended server certificate, if that is due and possible.
 [[nodiscard]] std::optional<Material> extend_if_due(const Material& material, UtcTime now);
 
+/// Applies extend_if_due() to another socket's chain. One that the fleet's CA didn't make, or that
+/// isn't due, is returned unchanged. Throws if it holds no certificate.
+[[nodiscard]] std::string extended_chain(
+    const std::string& chain, const std::optional<Material>& fleet, UtcTime now
+);
+
 /// Writes an extended certificate to server.pem, unless a command has changed that file since
 /// `before` was loaded. Key and certificate in separate files are the operator's, and stay.
 void store_extended(const Paths& paths, const Material& before, const Material& extended);

@@ -11,6 +11,7 @@
 #include "central/ops/health/machine.hpp"
 #include "central/ops/health/server_problems.hpp"
 #include "common/strings.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::central_doctor {
 
@@ -35,7 +36,7 @@ class MachineChecks {
     void check_certificates() {
         const auto paths = scope_.tls();
         if (!paths) {
-            report_.add({id_, Verdict::skip, "TLS isn't set up on this machine"});
+            report_certificates(std::nullopt, {}, {});
             return;
         }
         require_permission(paths->key);
@@ -56,15 +57,12 @@ class MachineChecks {
             );
             return;
         }
-        report_.add_problems(
-            id_,
-            problems,
-            fmt::format(
-                "the server's lasts until {}, and the CA's until {}",
-                health::When{served.ends_s}.day(),
-                health::When{served.ca_ends_s}.day()
-            )
+        const std::string measured = fmt::format(
+            "the server's lasts until {}, and the CA's until {}",
+            health::When{served.ends_s}.day(),
+            health::When{served.ca_ends_s}.day()
         );
+        report_certificates(stored, std::move(problems), {measured});
     }
 
     void check_recovery_key() {
@@ -165,6 +163,39 @@ class MachineChecks {
                        : std::vector<backup::Manifest>();
         std::erase_if(all, [](const backup::Manifest& one) { return one.verified_at.empty(); });
         return all;
+    }
+
+    /// Adds the page's certificate to what was found about the devices' one.
+    void report_certificates(
+        const std::optional<trust::Material>& fleet,
+        std::vector<health::Problem> problems,
+        std::vector<std::string> measured
+    ) {
+        const UtcTime now = system_clock().now_utc();
+        health::PageState page;
+        if (!scope_.page_certificate.empty()) {
+            page.certificate_ends_s = health::page_certificate_end_s(
+                trust::extended_chain(read_file(scope_.page_certificate), fleet, now), fleet
+            );
+        } else if (facts_) {
+            // Only the service can read a credential, so its report has to do.
+            const auto running = health::running_centrals(facts_->state);
+            const auto local =
+                std::ranges::find_if(running, health::is_on_this_host, &health::Central::name);
+            page.certificate_ends_s = local == running.end() ? 0 : local->page.certificate_ends_s;
+        }
+        if (page.certificate_ends_s != 0) {
+            const health::When today{now.time_since_epoch() / std::chrono::seconds(1)};
+            health::add_page_problems(health::host_name(), page, today, problems);
+            measured.push_back(
+                "the page's lasts until " + health::When{page.certificate_ends_s}.day()
+            );
+        }
+        if (measured.empty()) {
+            report_.add({id_, Verdict::skip, "TLS isn't set up on this machine"});
+        } else {
+            report_.add_problems(id_, problems, joined(measured, "; "));
+        }
     }
 
     [[nodiscard]] bool awaits_reload(const health::ServerCertificates& files) const {

@@ -69,6 +69,8 @@ constexpr auto kind_table = std::to_array<Kind>({
     {"server_disk", "centrals", "A disk of {0} is nearly full: {1} MiB are free."},
     {"server_clock", "centrals", "The clocks of {0} and PostgreSQL differ by {1} s."},
     {"server_certificate", "centrals", "The last day of the server's certificate is {0}."},
+    {"page_certificate", "centrals", "The last day of the page's certificate on {1} is {0}."},
+    {"page_off", "centrals", "The page of {0} is off: {1}"},
     {"webhook", "alerts", "Alerts don't reach a webhook: {0}"},
     {"unread", "", "The part “{0}” could not be read: {1}"},
     // Only the page finds these, because they need the bar's tables or the records of changes.

@@ -82,4 +82,17 @@ ServerCertificates describe_certificates(const trust::Material& material) {
     return described;
 }
 
+std::int64_t page_certificate_end_s(
+    const std::string& chain, const std::optional<trust::Material>& fleet
+) {
+    const auto page = pki::Certificate::from_pem(chain);
+    if (fleet) {
+        const auto server = pki::Certificate::from_pem(fleet->server_chain);
+        if (page.public_hash() == server.public_hash() && page.not_after() >= server.not_after()) {
+            return 0;
+        }
+    }
+    return expiry_s(page);
+}
+
 }  // namespace tapline::health

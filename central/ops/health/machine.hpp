@@ -22,4 +22,9 @@ namespace tapline::health {
 
 [[nodiscard]] ServerCertificates describe_certificates(const trust::Material& material);
 
+/// Returns 0 if the page shares the devices' certificate, whose end is a problem of its own.
+[[nodiscard]] std::int64_t page_certificate_end_s(
+    const std::string& chain, const std::optional<trust::Material>& fleet
+);
+
 }  // namespace tapline::health

@@ -28,9 +28,11 @@ ON CONFLICT (name) DO UPDATE SET seen_at = now(), stopped = $2, version = $3, cl
     certificate_ends_at = excluded.certificate_ends_at, ca_ends_at = excluded.ca_ends_at
 )sql";
 
-constexpr std::string_view report_settings_sql =
-    "UPDATE tapline.central SET report_s = $2, accepted_problems = string_to_array($3, ',') WHERE "
-    "name = $1";
+constexpr std::string_view report_settings_sql = R"sql(
+UPDATE tapline.central SET report_s = $2, accepted_problems = string_to_array($3, ','),
+    page_certificate_ends_at = to_timestamp(nullif($4::bigint, 0)), page_error = nullif($5, '')
+WHERE name = $1
+)sql";
 
 /// A killed central is missed after three of these.
 constexpr std::int64_t report_s = 10;
@@ -70,6 +72,13 @@ void Reporter::use(const trust::Material& material) {
     due_at_ = {};
 }
 
+void Reporter::use(const PageState& page) {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(page_, page) != page) {
+        due_at_ = {};
+    }
+}
+
 void Reporter::report_if_due() {
     {
         const std::lock_guard lock(mutex_);
@@ -92,6 +101,7 @@ Reporter::~Reporter() {
 bool Reporter::store(bool stopped) {
     std::unique_lock lock(mutex_);
     const ServerCertificates certificates = certificates_;
+    const PageState page = page_;
     lock.unlock();
     try {
         const Disk disk = fullest_of(measure_disks(directories_));
@@ -114,7 +124,14 @@ bool Reporter::store(bool stopped) {
             certificates.ca_ends_s
         );
         if (level::has(session, level::Feature::stored_checks)) {
-            session.query(report_settings_sql, name_, report_s, joined(accepted_, ","));
+            session.query(
+                report_settings_sql,
+                name_,
+                report_s,
+                joined(accepted_, ","),
+                page.certificate_ends_s,
+                page.error
+            );
         }
         watch_histories(session);
         warned_ = false;

@@ -31,8 +31,9 @@ class Reporter {
     Reporter(const Reporter&) = delete;
     Reporter& operator=(const Reporter&) = delete;
 
-    /// Any thread may call this. New certificates make a report due.
+    /// Any thread may call these two. A change makes a report due.
     void use(const trust::Material& material);
+    void use(const PageState& page);
 
     /// Call it every `period`, from one thread at a time. It blocks, and logs its errors.
     void report_if_due();
@@ -44,8 +45,9 @@ class Reporter {
     std::string name_;
     std::vector<std::string> directories_;
     std::vector<std::string> accepted_;
-    std::mutex mutex_;  ///< guards the next two
+    std::mutex mutex_;  ///< guards the next three
     ServerCertificates certificates_;
+    PageState page_;
     std::chrono::steady_clock::time_point due_at_{};
     bool stored_ = false;
     bool warned_ = false;

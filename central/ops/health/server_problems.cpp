@@ -12,6 +12,8 @@ namespace tapline::health {
 namespace {
 
 constexpr std::int64_t certificate_warning_s = 30 * day_s;
+/// Let's Encrypt's clients renew when 30 days are left, which must not raise a warning.
+constexpr std::int64_t page_certificate_warning_s = 14 * day_s;
 /// A rotation waits for every device, and an older agent can take 90 days for a step.
 constexpr std::int64_t ca_warning_s = 180 * day_s;
 /// PostgreSQL's WAL alone may grow by this much, with the default max_wal_size.
@@ -194,6 +196,18 @@ void add_expiry_problems(
     judge("ca_certificate", certificates.ca_ends_s, ca_warning_s);
 }
 
+void add_page_problems(
+    const std::string& host, const PageState& page, When now, std::vector<Problem>& problems
+) {
+    const std::int64_t ends_s = page.certificate_ends_s;
+    if (ends_s != 0 && ends_s - now.utc_s < page_certificate_warning_s) {
+        problems.push_back({"page_certificate", host, {}, When{ends_s}.day(), host});
+    }
+    if (!page.error.empty()) {
+        problems.push_back({"page_off", host, {}, host, page.error});
+    }
+}
+
 void add_server_problems(const State& state, std::vector<Problem>& problems) {
     const std::vector<Central> running = running_centrals(state);
     add_database_problems(state.database, problems);
@@ -211,6 +225,7 @@ void add_server_problems(const State& state, std::vector<Problem>& problems) {
     for (const Central& central : running) {
         add_disk_problem(central.name, central.fullest_disk, problems);
         add_clock_problem(central.name, central.clock_offset_ms, problems);
+        add_page_problems(central.name, central.page, state.now, problems);
     }
 }
 

@@ -18,6 +18,9 @@ void add_clock_problem(
     const std::string& host, std::int64_t offset_ms, std::vector<Problem>& problems
 );
 /// An end of 0 isn't judged.
+void add_page_problems(
+    const std::string& host, const PageState& page, When now, std::vector<Problem>& problems
+);
 void add_expiry_problems(
     const ServerCertificates& certificates, When now, std::vector<Problem>& problems
 );

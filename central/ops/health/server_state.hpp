@@ -26,6 +26,13 @@ struct ServerCertificates {
     std::int64_t ca_ends_s = 0;
 };
 
+struct PageState {
+    std::int64_t certificate_ends_s = 0;  ///< 0 unless the page has a certificate of its own
+    std::string error;                    ///< why it is off although it is configured
+
+    bool operator==(const PageState&) const = default;
+};
+
 /// A `serve` process, by its last report.
 struct Central {
     std::string name;
@@ -38,6 +45,7 @@ struct Central {
     ServerCertificates certificates;
     std::int64_t report_s = fleet::central_report_s;
     std::string accepted_problems;  ///< separated by commas
+    PageState page;
 };
 
 /// One line of a check that `serve` or the nightly job has run.

@@ -24,6 +24,8 @@ struct Options {
     std::string tls_key;  ///< PEM, as the next two; empty: plain HTTP
     std::string tls_chain;
     std::string proxy_roots;
+    std::string key_file;          ///< where tls_key came from
+    std::string certificate_file;  ///< where tls_chain came from
     bool loopback = false;
     bool price_from_journal = false;
     bool guess_uncertain = false;

@@ -50,6 +50,9 @@ COMMENT ON COLUMN tapline.check_result.expires_at IS 'when the check is overdue;
 ALTER TABLE tapline.central ADD COLUMN report_s integer, ADD COLUMN accepted_problems text[];
 COMMENT ON COLUMN tapline.central.report_s IS 'seconds between its reports; NULL: 30';
 COMMENT ON COLUMN tapline.central.accepted_problems IS 'its setting alerts.ignore';
+ALTER TABLE tapline.central ADD COLUMN page_certificate_ends_at timestamptz, ADD COLUMN page_error text;
+COMMENT ON COLUMN tapline.central.page_certificate_ends_at IS 'NULL unless its page has a certificate of its own';
+COMMENT ON COLUMN tapline.central.page_error IS 'why its page is off although it is configured';
 
 ALTER TABLE tapline.backup ADD COLUMN host text, ADD COLUMN directory text, ADD COLUMN fault text;
 COMMENT ON COLUMN tapline.backup.host IS 'where its files were last seen; NULL for a backup of another tool';
@@ -101,6 +104,7 @@ ALTER TABLE tapline.alert DROP COLUMN severity;
 UPDATE tapline.cursor SET prunable_through = was_prunable_through WHERE was_prunable_through > prunable_through;
 ALTER TABLE tapline.cursor DROP COLUMN was_prunable_through;
 ALTER TABLE tapline.backup DROP COLUMN fault, DROP COLUMN directory, DROP COLUMN host;
+ALTER TABLE tapline.central DROP COLUMN page_error, DROP COLUMN page_certificate_ends_at;
 ALTER TABLE tapline.central DROP COLUMN accepted_problems, DROP COLUMN report_s;
 DROP TABLE tapline.check_result;
 CREATE OR REPLACE FUNCTION tapline.flag_names(flags integer) RETURNS text[]

@@ -341,7 +341,7 @@ class Overview(PageCase):
         before = self.stage.settled()
         Sender(central.start().wait_ready(), cause.replace("_", "-")).pour()
         wait_until(lambda: self.stage.settled() == before + 1, 30, "the pour is settled")
-        self.assertIn(f"the page is off until the next start ({cause})", central.log_tail())
+        self.assertIn(f"the page is off, and central keeps trying ({cause})", central.log_tail())
         self.assertEqual(central.stop(), 0)
 
     def test_wrong_settings_are_refused_but_settling_needs_neither_the_rights_nor_the_tables_of_the_page(self):

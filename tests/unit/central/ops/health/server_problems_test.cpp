@@ -43,6 +43,15 @@ TEST_CASE("ServerProblems.BeginJustPastTheirLimits") {
     CHECK(kinds_found(state) == "central_silent");
 }
 
+TEST_CASE("ServerProblems.IncludeThePageAndItsOwnCertificate") {
+    State state = two_healthy_centrals();
+    PageState& page = state.centrals->back().page;
+    page.certificate_ends_s = state.now.utc_s + 14 * day_s;
+    CHECK(kinds_found(state).empty());
+    page = {page.certificate_ends_s - 1, "its port is in use"};
+    CHECK(kinds_found(state) == "page_certificate page_off");
+}
+
 TEST_CASE("ServerProblems.LeaveOutACentralThatANewMachineHasReplaced") {
     State state = two_healthy_centrals();
     state.centrals->back().seen.utc_s -= 2 * day_s;
