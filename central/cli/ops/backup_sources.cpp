@@ -55,10 +55,10 @@ void add_tls_sources(const Context& context, const std::string& flag, backup::So
         named.empty() ? sources.config.parent_path() / "tls" : fs::absolute(named);
     std::error_code error;
     if (!context.environment("CREDENTIALS_DIRECTORY") && !fs::exists(directory, error) && !error) {
-        sources.missing.push_back(fmt::format(
+        sources.missing_certificates = fmt::format(
             "the certificates: there are none in {}; name their directory in tls.dir",
             directory.string()
-        ));
+        );
         return;
     }
     for (const std::string name : {"ca.pem", "ca.key", "server.pem", "next.key"}) {

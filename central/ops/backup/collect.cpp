@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "common/config_filter.hpp"
 #include "common/error.hpp"
@@ -258,6 +259,11 @@ void store_bundle(
 ) {
     forbid_core_dumps();
     Bundle bundle = collect_files(sources);
+    if (!sources.missing_certificates.empty() &&
+        level::has(session, level::Feature::certificates) &&
+        !session.run("SELECT 1 FROM tapline.certificate LIMIT 1").empty()) {
+        bundle.missing.insert(bundle.missing.begin(), sources.missing_certificates);
+    }
     collect_roles(session, bundle);
     std::optional<PublicKey> key;
     try {

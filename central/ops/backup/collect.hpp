@@ -28,6 +28,7 @@ struct Sources {
     std::filesystem::path changes;
     std::vector<std::filesystem::path> revisions;
     std::vector<std::string> missing;  ///< the first lines of Bundle::missing
+    std::string missing_certificates;  ///< another one, if any device has a certificate
     CopyOptions copy;
 };
 
