@@ -78,7 +78,7 @@ ServeOptions serve_options(const Context& context, const ServeFlags& flags) {
         );
     options.listen = parse_listen(
         listen.empty() ? default_listen : listen,
-        options.tls || may_get_tls,
+        options.tls || may_get_tls || flags.may_get_tls,
         place_of_flag(context, flags.listen, "listen")
     );
     options.price_from_journal = settings.price_from_journal;
@@ -117,7 +117,10 @@ void choose_database(const Context& context, const ServeFlags& flags, ServeOptio
     }
 }
 
-void run_serve_check(const Context& context, const ServeFlags& flags) {
+void run_serve_check(const Context& context, const ServeFlags& given) {
+    // The package's upgrade runs this without the flags that a drop-in gives the service.
+    ServeFlags flags = given;
+    flags.may_get_tls = flags.listen.empty();
     set_log_level(context.settings().log_level);
     // The database comes first, because the package's upgrade acts on its refusal.
     check_before_serving(context.database().url);

@@ -14,6 +14,7 @@ struct ServeFlags {
     std::string embedded;
     TlsSettings tls;
     bool check = false;
+    bool may_get_tls = false;  ///< by flags that this check can't see
 };
 
 /// Throws the error with which `serve` would refuse the settings.
