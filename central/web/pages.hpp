@@ -36,6 +36,8 @@ class Pages {
     /// unless the fleet is large enough to make reading costly.
     [[nodiscard]] const Snapshot& background_snapshot(pg::Session& session);
 
+    [[nodiscard]] const Snapshot& last_snapshot() const { return snapshot_; }
+
     /// Reads the four weeks of pours that the first snapshot would otherwise have to wait for.
     void preload(pg::Session& session);
 

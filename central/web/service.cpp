@@ -353,8 +353,21 @@ class Service::Impl {
         if (!context.view.admitted) {
             return answer_with(context, login_page(context.view, context.request.target, {}), 403);
         }
-        return &worker == &reporter_ ? answer_takings(context, session)
-                                     : pages_.answer(context, session);
+        if (&worker == &reporter_) {
+            return answer_takings(context, session);
+        }
+        http::Response response = pages_.answer(context, session);
+        // The metrics must not contradict a start page that has just been shown.
+        if (options_.gauges && context.view.path == "/") {
+            publish_gauges(pages_.last_snapshot());
+        }
+        return response;
+    }
+
+    void publish_gauges(const Snapshot& snapshot) {
+        auto fresh = gauges_of(snapshot.dashboard, snapshot.findings);
+        const std::lock_guard lock(mutex_);
+        gauges_.swap(fresh);
     }
 
     http::Response act(RequestContext& context, std::optional<RefusedForm>& refused) {
@@ -391,12 +404,8 @@ class Service::Impl {
     void run_maintenance() {
         share_changes();
         if (options_.gauges) {
-            reader_.later([this] {
-                const Snapshot& now = pages_.background_snapshot(reader_.session());
-                auto fresh = gauges_of(now.dashboard, now.findings);
-                const std::lock_guard lock(mutex_);
-                gauges_.swap(fresh);
-            });
+            reader_.later([this] { publish_gauges(pages_.background_snapshot(reader_.session())); }
+            );
         }
         timer_.expires_after(upkeep_pause);
         timer_.async_wait([this](const boost::system::error_code&) {
