@@ -50,14 +50,6 @@ void add_change_problems(const DashboardData& dashboard, std::vector<Problem>& p
     }
 }
 
-/// The device's own page has its other findings.
-void keep_gravest_findings(std::vector<Problem>& problems) {
-    const auto of_one_device = [](const Problem& first, const Problem& next) {
-        return first.kind == "finding" && next.kind == "finding" && first.device == next.device;
-    };
-    problems.erase(std::unique(problems.begin(), problems.end(), of_one_device), problems.end());
-}
-
 void keep_gravest(std::vector<Problem> all, std::size_t per_kind, Findings& findings) {
     rank_problems(all);
     for (Problem& alert : all) {
@@ -175,7 +167,6 @@ Findings evaluate(const DashboardData& dashboard, std::size_t per_kind) {
     Findings findings;
     findings.accepted = health::remove_accepted(health::accepted_names(dashboard), all);
     findings.unchecked = health::find_unchecked(dashboard);
-    keep_gravest_findings(all);
     keep_gravest(std::move(all), per_kind, findings);
     count_unlisted("keg_empty", dashboard.empty_kegs, findings);
     count_unlisted("keg_low", dashboard.low_kegs, findings);

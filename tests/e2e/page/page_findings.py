@@ -43,7 +43,8 @@ class Findings(PageCase):
             wait_until(lambda: status()["trouble"], 60, "status names the lock")
             said = status()
             self.assertEqual(report(), 0)
-        gravest, = self.shown(site, "/")
+        gravest, *others = self.shown(site, "/")
+        self.assertIn("temperature", " ".join(others))
         self.assertIn(said["trouble"], gravest)
         self.assertIn(said["what_to_do"], gravest)
         self.assertRegex(" ".join(self.shown(site)), "temperature: 85 °C.*Ventilate")
@@ -56,7 +57,7 @@ class Findings(PageCase):
         stage.central.stop()
         self.assertEqual(report(), 4)
 
-    def test_a_finding_keeps_its_start_stays_text_and_lapses_when_reports_end(self):
+    def test_a_finding_keeps_its_start_stays_text_and_lasts_until_the_next_report(self):
         Sender(self.stage.central, "pi")
         site = self.serve()
         one = {"check": "a", "text": NASTY + "\0", "advice": NASTY}
@@ -67,7 +68,7 @@ class Findings(PageCase):
         self.assertEqual([("5 h ago" in line, line.count("<script>")) for line in self.shown(site)],
                          [(True, 2), (False, 2)])
         self.sql("UPDATE tapline.controller SET examined_at = now() - interval '2 hours'")
-        self.assertEqual(self.shown(site), [])
+        self.assertEqual(len(self.shown(site)), 2)
         self.post([{**one, "check": "clock_synchronized"}])
         self.assertEqual((len(self.shown(site)), self.shown(site, "/")), (1, []))
         self.post([])
