@@ -435,6 +435,10 @@ constexpr auto rows = std::to_array<ProblemType>({
      warning,
      "Check that machine and its service tapline-central. If it is gone for good, run:",
      "tapline-central doctor forget {}"},
+    {"missing_grants",
+     warning,
+     "Run as the database's owner:",
+     "tapline-central grants --gateway-role {}"},
     {"tls_differs",
      warning,
      "A rotation waits until they agree. Copy the TLS directory from the machine where it was last "

@@ -417,9 +417,10 @@ Group versions_group(
     return group;
 }
 
-void send_findings(const service::Settings& settings, const Report& troubles) {
+void send_findings(const service::Settings& settings, const Troubles& troubles) {
     wire::Findings findings;
-    for (const Check& check : troubles) {
+    findings.complete = troubles.is_complete;
+    for (const Check& check : troubles.problems) {
         const std::string severity(severity_name(severity_of(check)));
         findings.all.push_back({check.id, check.subject, check.measured, check.what_to_do, severity}
         );

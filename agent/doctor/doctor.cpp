@@ -90,7 +90,7 @@ Report check_serving(const Scope& scope, const std::vector<std::string>& journal
     return report;
 }
 
-Report find_troubles(const Scope& scope, const Report& serving) {
+Troubles find_troubles(const Scope& scope, const Report& serving) {
     constexpr std::array<std::string_view, 4> known_to_central{
         "pending", "quarantined", "clock_offset", "central_reachable"};
     Report report = serving;
@@ -98,9 +98,12 @@ Report find_troubles(const Scope& scope, const Report& serving) {
     for (const auto& journal : settings.journals) {
         look_at_all(scope, {status_group(scope.look, settings, journal)}, report);
     }
-    report = problems_of(add_quick_checks(scope, settings, std::move(report)));
-    std::erase_if(report, [&](const Check& check) { return has_item(known_to_central, check.id); });
-    return report;
+    report = add_quick_checks(scope, settings, std::move(report));
+    Report problems = problems_of(report);
+    std::erase_if(problems, [&](const Check& check) {
+        return has_item(known_to_central, check.id);
+    });
+    return {problems, unchecked_of(report).empty()};
 }
 
 }  // namespace tapline::doctor

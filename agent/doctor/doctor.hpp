@@ -33,11 +33,16 @@ struct Scope {
 /// Makes the cheap checks `backend` and `tap_program`, which say whether a guest can be served.
 [[nodiscard]] Report check_serving(const Scope& scope, const std::vector<std::string>& journals);
 
+struct Troubles {
+    Report problems;
+    bool is_complete = false;  ///< every check had a result
+};
+
 /// Returns the problems that `status` lists, without those that central sees by itself. `serving`
 /// comes from check_serving().
-[[nodiscard]] Report find_troubles(const Scope& scope, const Report& serving);
+[[nodiscard]] Troubles find_troubles(const Scope& scope, const Report& serving);
 
 /// Error{usage, "not_enrolled"}; Error{unreachable} unless central has stored them.
-void send_findings(const service::Settings& settings, const Report& troubles);
+void send_findings(const service::Settings& settings, const Troubles& troubles);
 
 }  // namespace tapline::doctor

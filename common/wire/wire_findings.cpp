@@ -21,7 +21,7 @@ std::string encode(const Findings& findings) {
              {"severity", printable(one.severity, longest_bytes)}}
         );
     }
-    return dump({{"findings", list}});
+    return dump({{"findings", list}, {"complete", findings.complete}});
 }
 
 std::string encode_findings_reply(bool stored) {
@@ -34,7 +34,7 @@ Findings decode_findings(std::string_view text) {
     if (reader.child("findings") == nullptr) {
         malformed("findings is missing");  // it would read as "all is well"
     }
-    return {reader.list<Finding>("findings", max_findings, [](const Json& item) {
+    auto all = reader.list<Finding>("findings", max_findings, [](const Json& item) {
         const Reader one(item);
         Finding finding;
         finding.check = one.text("check");
@@ -43,7 +43,8 @@ Findings decode_findings(std::string_view text) {
         finding.advice = one.text_or("advice");
         finding.severity = one.text_or("severity");
         return finding;
-    })};
+    });
+    return {std::move(all), reader.flag_or("complete", false)};
 }
 
 bool decode_findings_reply(std::string_view text) {

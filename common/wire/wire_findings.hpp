@@ -21,6 +21,8 @@ struct Finding {
 /// The gravest first. Empty: all is well.
 struct Findings {
     std::vector<Finding> all;
+    /// Every check had a result. Older agents don't say this, and lack some checks.
+    bool complete = false;
 };
 
 /// Leaves out what is beyond the limits, and escapes control characters.

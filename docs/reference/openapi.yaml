@@ -863,6 +863,7 @@ components:
               text: {type: string, maxLength: 1024}
               advice: {type: string, maxLength: 1024}
               severity: {type: string, description: 'notice, warning or critical'}
+        complete: {type: boolean, description: 'every check had a result; otherwise the device counts as not checked'}
     FindingsReply:
       type: object
       required: [stored]

@@ -63,12 +63,12 @@ int examine(const DoctorArguments& arguments) {
 }
 
 /// Returns false if the report was skipped to spare a metered link.
-bool send_report(const service::Settings& settings, const doctor::Report& troubles, bool if_due) {
+bool send_report(const service::Settings& settings, const doctor::Troubles& troubles, bool if_due) {
     if (settings.idle_heartbeat.count() == 0) {
         doctor::send_findings(settings, troubles);
         return true;
     }
-    const ReportSchedule schedule(troubles, process_environment());
+    const ReportSchedule schedule(troubles.problems, process_environment());
     if (if_due && !schedule.is_due()) {
         return false;
     }
@@ -88,7 +88,7 @@ ReportOutcome report_now(
 ) {
     auto troubles = doctor::find_troubles(scope, doctor::check_serving(scope, settings.journals));
     const bool sent = send_report(settings, troubles, if_due);
-    return {std::move(troubles), sent};
+    return {std::move(troubles.problems), sent};
 }
 
 ReportOutcome report_on_schedule(doctor::Scope scope, const service::Settings& settings) {
@@ -107,7 +107,7 @@ ReportOutcome report_on_schedule(doctor::Scope scope, const service::Settings& s
     const bool sent = send_report(settings, troubles, decision != ReportTrigger::Decision::news);
     trigger.note_stored();
     file.write(trigger.save());
-    return {std::move(troubles), sent};
+    return {std::move(troubles.problems), sent};
 }
 
 int report_to_central(const DoctorArguments& arguments) {

@@ -21,6 +21,9 @@ UPDATE tapline.controller c SET examined_at = now(), findings = (
 WHERE c.name = $1 RETURNING true
 )sql";
 
+constexpr std::string_view store_completeness_sql =
+    "UPDATE tapline.controller SET findings_complete = $2 WHERE name = $1";
+
 }  // namespace
 
 bool store_findings(
@@ -32,6 +35,9 @@ bool store_findings(
     const bool stored =
         level::has(session, level::Feature::page) &&
         !session.query(store_findings_sql, controller, wire::encode(findings)).empty();
+    if (stored && level::has(session, level::Feature::stored_checks)) {
+        session.query(store_completeness_sql, controller, findings.complete);
+    }
     transaction.commit();
     return stored;
 }

@@ -1,11 +1,8 @@
 #include <algorithm>
 #include <array>
-#include <set>
 
 #include <fmt/format.h>
 
-#include "central/db/settling_rules/choose.hpp"
-#include "central/db/settling_rules/indexes.hpp"
 #include "central/ops/doctor/checks.hpp"
 #include "central/ops/health/assessment.hpp"
 #include "central/ops/health/check_results.hpp"
@@ -24,17 +21,6 @@ namespace {
 constexpr std::string_view data_directory_sql = R"sql(
 SELECT max(setting) FROM pg_settings
 WHERE name = 'data_directory' AND inet_server_addr() IS NOT DISTINCT FROM inet_client_addr()
-)sql";
-
-// -> the encoding, and the collations in use whose library has another version now
-constexpr std::string_view locale_state_sql = R"sql(
-SELECT current_setting('server_encoding'), string_agg(name, ', ' ORDER BY name) FROM (
-    SELECT 'the default collation' AS name FROM pg_database
-    WHERE datname = current_database() AND datcollversion <> pg_database_collation_actual_version(oid)
-    UNION ALL
-    SELECT format('the collation %I', collname) FROM (SELECT oid, collname, collversion FROM pg_collation
-        WHERE oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass) OFFSET 0) used
-    WHERE collversion <> pg_collation_actual_version(oid)) changed
 )sql";
 
 /// These need the database, and are skipped together without it.
@@ -98,6 +84,7 @@ class StateChecks {
         }
         if (!running.empty() || state_.unread.contains("centrals")) {
             check_part("centrals", joined(running, "; "));
+            explain_unchecked_centrals();
         } else if (const auto problem = health::no_central_problem(state_)) {
             report_.add_finding("centrals", problem->code, "No central reports to this database.");
         } else {
@@ -173,10 +160,52 @@ class StateChecks {
         health::remove_accepted(health::accepted_names(state_), problems_);
         std::ranges::stable_sort(problems_, std::greater(), health::severity_of);
         problems_.resize(std::min(problems_.size(), max_listed));
-        report_.add_problems("fleet", problems_, "no device or pour needs attention");
+        const auto unchecked = health::unchecked_devices(state_);
+        if (problems_.empty() && !unchecked.empty()) {
+            report_.add(
+                {"fleet",
+                 Verdict::unknown,
+                 "no recent report covers every check of " + first_few(unchecked, 5),
+                 "On each, upgrade tapline-agent and run `sudo tapline-agent report`. Its `status` "
+                 "says what it can't check."}
+            );
+        } else {
+            report_.add_problems("fleet", problems_, "no device or pour needs attention");
+        }
     }
 
   private:
+    /// The service may be unable to check what the doctor, under sudo, can.
+    void explain_unchecked_centrals() {
+        const auto results = state_.checks.value_or(std::vector<health::CheckResult>());
+        for (const health::Central& central : health::running_centrals(state_)) {
+            if (std::ranges::find(results, central.name, &health::CheckResult::source) ==
+                results.end()) {
+                report_.add(
+                    {"centrals",
+                     Verdict::unknown,
+                     central.name + " has stored no results of its own checks",
+                     "Unless it has only just started, upgrade it and the database."}
+                );
+            }
+            for (const health::CheckResult& result : results) {
+                if (result.source == central.name && result.check.verdict == Verdict::unknown) {
+                    report_.add(
+                        {"centrals",
+                         Verdict::unknown,
+                         fmt::format(
+                             "{} can't check {}: {}",
+                             central.name,
+                             result.check.id,
+                             result.check.measured
+                         ),
+                         "Let the service's user and role read that."}
+                    );
+                }
+            }
+        }
+    }
+
     [[nodiscard]] std::vector<health::Problem> take(const auto& belongs) {
         std::vector<health::Problem> taken;
         std::ranges::copy_if(problems_, std::back_inserter(taken), belongs);
@@ -263,94 +292,6 @@ DatabaseFacts check_state(const Scope& scope, const pg::DatabaseUrl& url, Report
 }
 
 }  // namespace
-
-/// Asks each host by itself, because libpq passes over a dead one and a second primary in silence.
-void check_hosts(const pg::DatabaseUrl& url, Report& report) {
-    const std::string id = "database_hosts";
-    if (url.hosts.size() < 2) {
-        report.add({id, Verdict::skip, "the URL names one host"});
-        return;
-    }
-    std::vector<std::string> roles;
-    std::set<std::string> primaries;  // by their start, since two addresses may lead to one server
-    for (const auto& [host, port] : url.hosts) {
-        const std::string name = port.empty() ? host : fmt::format("{}:{}", host, port);
-        try {
-            pg::Session session =
-                health::connect_for_checks(pg::with_host(url.url, host, port), doctor_application);
-            const pg::Result primary =
-                session.run("SELECT pg_postmaster_start_time() WHERE NOT pg_is_in_recovery()");
-            roles.push_back(name + (primary.empty() ? " is a standby" : " is primary"));
-            if (!primary.empty()) {
-                primaries.emplace(primary[0].text(0));
-            }
-        } catch (const Error& error) {
-            report.add_finding(id, "database_host", fmt::format("{}: {}", name, error.what()));
-        }
-    }
-    if (primaries.size() == 1) {
-        report.add({id, Verdict::ok, joined(roles, "; ")});
-    } else if (!roles.empty()) {
-        const char* code = primaries.empty() ? "database_read_only" : "two_primaries";
-        report.add_finding(id, code, joined(roles, "; "));
-    }
-}
-
-void check_locale(pg::Session& session, Report& report) {
-    try {
-        const pg::Result found = session.run(locale_state_sql);
-        const std::string encoding(found[0].text(0));
-        const std::string changed(found[0].text(1));
-        if (!changed.empty()) {
-            report.add_finding(
-                "locale", "collation", "The system has another version of " + changed + "."
-            );
-        }
-        if (encoding != "UTF8") {
-            report.add_finding(
-                "locale", "encoding", "The database's encoding is " + encoding + "."
-            );
-        } else if (changed.empty()) {
-            report.add({"locale", Verdict::ok, "UTF8, and text sorts as when it was indexed"});
-        }
-    } catch (const Error& error) {
-        report.add_error("locale", error);
-    }
-}
-
-void check_indexes(pg::Session& session, Report& report) {
-    // Reading a smaller table whole costs less than the rest of a pour.
-    constexpr std::int64_t large_table_rows = 5'000;
-    std::vector<bar::MissingIndex> missing;
-    try {
-        const pg::Transaction rolled_back(session);
-        missing = bar::find_missing_indexes(session, *bar::choose_rules(session).rules);
-    } catch (const Error& error) {
-        report.add({"indexes", Verdict::unknown, error.what(), error.hint()});
-        return;
-    }
-    std::erase_if(missing, [](const bar::MissingIndex& index) {
-        return !index.slows_settling ||
-               (!index.is_unchecked && index.table_rows < large_table_rows);
-    });
-    for (const bar::MissingIndex& index : missing) {
-        if (index.is_unchecked) {
-            report.add(
-                {"indexes",
-                 Verdict::unknown,
-                 bar::missing_index_text(index),
-                 "Run the doctor as the owner of the bar's tables."}
-            );
-        } else {
-            report.add_finding("indexes", "missing_index", bar::missing_index_text(index));
-        }
-    }
-    if (missing.empty()) {
-        report.add(
-            {"indexes", Verdict::ok, "no large table lacks an index that the settling rules name"}
-        );
-    }
-}
 
 std::optional<DatabaseFacts> check_database(const Scope& scope, Report& report) {
     std::optional<pg::DatabaseUrl> url;

@@ -225,7 +225,9 @@ class MachineChecks {
         if (key && !is_complete) {
             const std::string lacks =
                 bundle ? first_few(bundle->missing, 5, "; ") : "all but the database";
-            report_.add_finding(id_, "backup_incomplete", manifest.id + " lacks: " + lacks);
+            report_.add_finding(
+                id_, "backup_incomplete", "The backup " + manifest.id + " lacks: " + lacks
+            );
         } else if (key && key->fingerprint() != bundle->sealed_to) {
             report_.add_finding(
                 id_,

@@ -42,7 +42,7 @@ void Report::attempt(const std::string& id, const std::function<void()>& check) 
                  "Run the doctor with sudo, and as the database's owner."}
             );
         } else {
-            add_finding(id, "check_error", "It could not run: " + why);
+            add_finding(id, "check_error", "The check " + id + " could not run: " + why);
         }
     };
     try {

@@ -89,6 +89,17 @@ void add_stored_problems(const State& state, std::vector<Problem>& problems) {
     }
 }
 
+std::vector<std::string> unchecked_devices(const State& state) {
+    std::vector<std::string> names;
+    for (const Device& device : state.devices) {
+        if (device.is_in_service() && device.status != "pending" && !device.has_fresh_findings &&
+            !device.is_off_until_opening(state.now)) {
+            names.push_back(device.name);
+        }
+    }
+    return names;
+}
+
 std::vector<std::string> find_unchecked(const State& state) {
     std::set<std::string> ids;
     const std::vector<CheckResult> results = current_results(state);
@@ -115,11 +126,7 @@ std::vector<std::string> find_unchecked(const State& state) {
     if (std::ranges::any_of(state.replication.standbys, lacks_lag)) {
         ids.insert("replication");
     }
-    const auto lacks_findings = [&state](const Device& device) {
-        return device.is_in_service() && device.status != "pending" && !device.has_fresh_findings &&
-               !device.is_off_until_opening(state.now);
-    };
-    if (std::ranges::any_of(state.devices, lacks_findings)) {
+    if (!unchecked_devices(state).empty()) {
         ids.insert("device_reports");
     }
     return {ids.begin(), ids.end()};

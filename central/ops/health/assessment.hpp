@@ -30,6 +30,9 @@ class DeviceRules {
     std::vector<std::string> accepted_;
 };
 
+/// The names of the devices that lack a fresh result of their own checks.
+[[nodiscard]] std::vector<std::string> unchecked_devices(const State& state);
+
 /// The checks that apply but have no fresh result, by their ids. They raise no alarm.
 [[nodiscard]] std::vector<std::string> find_unchecked(const State& state);
 

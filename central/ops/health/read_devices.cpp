@@ -21,21 +21,23 @@ namespace tapline::health {
 
 namespace {
 
-// {0} the heartbeat, {1} the bar, {2} the time of its findings, {3} of its return; $1 a name or
-// NULL, $2 limit, $3 the default heartbeat -> a row per epoch of each journal. The last report of a
-// card that was replaced says nothing about the device. Findings come at least hourly, and the
-// first ones after an absence take a while.
+// {0} the heartbeat, {1} the bar, {2} the time of its findings, {3} of its return, {4} whether its
+// link is metered, {5} whether its findings are complete; $1 a name or NULL, $2 limit, $3 the
+// default heartbeat -> a row per epoch of each journal. The last report of a card that was replaced
+// says nothing about the device. Findings come at least hourly, or every six hours on a metered
+// link, and the first after an absence take a while.
 constexpr std::string_view devices_sql = R"sql(
 SELECT c.name, {1}, c.status, CASE WHEN j.reported_at IS NULL THEN c.status_at END,
     CASE WHEN j.reported_at IS NOT NULL THEN greatest(c.last_seen, k.updated_at) END,
     CASE WHEN j.reported_at > c.last_seen - make_interval(secs => 600 + {0}) THEN j.free_bytes END,
     CASE WHEN {0} > $3 AND j.reported_at > c.last_seen - interval '1 minute' THEN {0} END,
     CASE WHEN j.reported_at > c.last_seen - make_interval(secs => 600 + {0}) THEN j.journal_id END,
-    {2}, ({2} > c.last_seen - interval '90 minutes') IS TRUE,
-    ({2} < c.last_seen - interval '3 hours' AND {3} < c.last_seen - interval '3 hours') IS TRUE
+    {2}, ({2} > due.at - interval '90 minutes' AND {5}) IS TRUE,
+    ({2} < due.at - interval '3 hours' AND {3} < due.at - interval '3 hours') IS TRUE
 FROM tapline.controller c
 LEFT JOIN tapline.journal j ON j.controller = c.name
-LEFT JOIN tapline.cursor k ON k.journal_id = j.journal_id
+LEFT JOIN tapline.cursor k ON k.journal_id = j.journal_id,
+LATERAL (SELECT c.last_seen - CASE WHEN {4} THEN interval '6 hours' ELSE interval '0' END AS at) due
 WHERE $1::text IS NULL OR c.name = $1 LIMIT $2
 )sql";
 
@@ -173,8 +175,8 @@ std::vector<Device> devices_of(
         device.status = row.status;
         device.status_changed = row.status_changed;
         device.examined = row.examined;
-        device.has_fresh_findings = row.has_fresh_findings;
-        device.findings_overdue = row.findings_overdue;
+        device.has_fresh_findings = device.has_fresh_findings || row.has_fresh_findings;
+        device.findings_overdue = !device.has_fresh_findings && row.findings_overdue;
         device.heartbeat_s = row.heartbeat_s.value_or(device.heartbeat_s);
         if (const auto closed = closed_bars.find(device.bar); closed != closed_bars.end()) {
             device.closed_since = closed->second;
@@ -205,7 +207,9 @@ pg::Result query_devices(
         heartbeat,
         has_page ? "c.bar" : "''",
         has_page ? "c.examined_at" : "NULL::timestamptz",
-        has_returns ? "coalesce(c.returned_at, '-infinity')" : "c.last_seen"
+        has_returns ? "coalesce(c.returned_at, '-infinity')" : "c.last_seen",
+        level::has(session, level::Feature::fleet_upkeep) ? "j.heartbeat_s IS NOT NULL" : "false",
+        has_returns ? "c.findings_complete" : "false"
     );
     pg::Result rows = session.query(sql, only, max_devices + 1, fleet::default_heartbeat_s);
     if (rows.rows() > max_devices) {

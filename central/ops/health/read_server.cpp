@@ -48,9 +48,9 @@ constexpr std::string_view centrals_sql = R"sql(
 SELECT name, first_seen_at, seen_at, version, clock_offset_ms, database_hosts, disk_path, disk_free_bytes,
     root_ids, issuer_id, coalesce(extract(epoch FROM certificate_ends_at), 0)::bigint,
     coalesce(extract(epoch FROM ca_ends_at), 0)::bigint, coalesce(later.report_s, $1), array_to_string(later.accepted_problems, ','),
-    coalesce(extract(epoch FROM later.page_certificate_ends_at), 0)::bigint, later.page_error
+    coalesce(extract(epoch FROM later.page_certificate_ends_at), 0)::bigint, later.page_error, later.ungranted_role
 FROM tapline.central c, jsonb_to_record(to_jsonb(c))
-    AS later (report_s integer, accepted_problems text[], page_certificate_ends_at timestamptz, page_error text)
+    AS later (report_s integer, accepted_problems text[], page_certificate_ends_at timestamptz, page_error text, ungranted_role text)
 WHERE name IN (SELECT name FROM tapline.central WHERE NOT stopped ORDER BY seen_at DESC LIMIT 100) ORDER BY name
 )sql";
 

@@ -30,7 +30,8 @@ ON CONFLICT (name) DO UPDATE SET seen_at = now(), stopped = $2, version = $3, cl
 
 constexpr std::string_view report_settings_sql = R"sql(
 UPDATE tapline.central SET report_s = $2, accepted_problems = string_to_array($3, ','),
-    page_certificate_ends_at = to_timestamp(nullif($4::bigint, 0)), page_error = nullif($5, '')
+    page_certificate_ends_at = to_timestamp(nullif($4::bigint, 0)), page_error = nullif($5, ''),
+    ungranted_role = CASE WHEN NOT has_table_privilege('tapline.check_result', 'INSERT') THEN current_user END
 WHERE name = $1
 )sql";
 
@@ -109,6 +110,7 @@ bool Reporter::store(bool stopped) {
         if (!level::has(session, level::Feature::centrals)) {
             return false;
         }
+        pg::Transaction transaction(session);
         session.query(
             report_central_sql,
             name_,
@@ -133,6 +135,7 @@ bool Reporter::store(bool stopped) {
                 page.error
             );
         }
+        transaction.commit();
         watch_histories(session);
         warned_ = false;
         return true;

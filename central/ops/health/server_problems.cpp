@@ -226,6 +226,9 @@ void add_server_problems(const State& state, std::vector<Problem>& problems) {
         add_disk_problem(central.name, central.fullest_disk, problems);
         add_clock_problem(central.name, central.clock_offset_ms, problems);
         add_page_problems(central.name, central.page, state.now, problems);
+        if (const std::string& role = central.ungranted_role; !role.empty()) {
+            problems.push_back({"missing_grants", role, {}, central.name, role});
+        }
     }
 }
 

@@ -66,8 +66,8 @@ struct Device {
     When status_changed;
     When closed_since;  ///< of its bar; unknown once that has been open for a few minutes
     When examined;      ///< when it last sent its findings
-    bool has_fresh_findings = false;
-    bool findings_overdue = false;  ///< it has been online for hours without sending them
+    bool has_fresh_findings = false;  ///< and they cover every check
+    bool findings_overdue = false;    ///< it has been online for hours without sending them
 
     [[nodiscard]] bool is_in_service() const { return compat::is_in_service(status); }
 

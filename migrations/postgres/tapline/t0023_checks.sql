@@ -47,7 +47,8 @@ COMMENT ON TABLE tapline.check_result IS 'the last result of each check that is 
 COMMENT ON COLUMN tapline.check_result.source IS 'the name of a central; empty if the result concerns them all';
 COMMENT ON COLUMN tapline.check_result.expires_at IS 'when the check is overdue; NULL: never';
 
-ALTER TABLE tapline.central ADD COLUMN report_s integer, ADD COLUMN accepted_problems text[];
+ALTER TABLE tapline.central ADD COLUMN report_s integer, ADD COLUMN accepted_problems text[], ADD COLUMN ungranted_role text;
+COMMENT ON COLUMN tapline.central.ungranted_role IS 'its role, if that may not store the results of checks';
 COMMENT ON COLUMN tapline.central.report_s IS 'seconds between its reports; NULL: 30';
 COMMENT ON COLUMN tapline.central.accepted_problems IS 'its setting alerts.ignore';
 ALTER TABLE tapline.central ADD COLUMN page_certificate_ends_at timestamptz, ADD COLUMN page_error text;
@@ -64,7 +65,8 @@ COMMENT ON COLUMN tapline.cursor.was_prunable_through IS 'the highest prunable_t
 ALTER TABLE tapline.alert ADD COLUMN severity text;
 COMMENT ON COLUMN tapline.alert.severity IS 'the highest that was announced';
 
-ALTER TABLE tapline.controller ADD COLUMN returned_at timestamptz;
+ALTER TABLE tapline.controller ADD COLUMN findings_complete boolean, ADD COLUMN returned_at timestamptz;
+COMMENT ON COLUMN tapline.controller.findings_complete IS 'every check of its last report had a result';
 COMMENT ON COLUMN tapline.controller.returned_at IS 'when it was heard again after a long absence, so its report is not due yet';
 -- A trigger does this, because the statements of a hello must work on every revision.
 CREATE FUNCTION tapline.note_return() RETURNS trigger
@@ -96,7 +98,7 @@ COMMENT ON COLUMN tapline.history_watch.stored_by IS 'the transaction that wrote
 DROP TABLE tapline.history_watch;
 DROP TRIGGER note_return ON tapline.controller;
 DROP FUNCTION tapline.note_return();
-ALTER TABLE tapline.controller DROP COLUMN returned_at;
+ALTER TABLE tapline.controller DROP COLUMN returned_at, DROP COLUMN findings_complete;
 ALTER TABLE tapline.alert DROP COLUMN severity;
 -- An undo by restore must still know how far devices may have pruned.
 -- tapline: allow slow_work_under_lock: the table has one row per journal and epoch
@@ -105,7 +107,7 @@ UPDATE tapline.cursor SET prunable_through = was_prunable_through WHERE was_prun
 ALTER TABLE tapline.cursor DROP COLUMN was_prunable_through;
 ALTER TABLE tapline.backup DROP COLUMN fault, DROP COLUMN directory, DROP COLUMN host;
 ALTER TABLE tapline.central DROP COLUMN page_error, DROP COLUMN page_certificate_ends_at;
-ALTER TABLE tapline.central DROP COLUMN accepted_problems, DROP COLUMN report_s;
+ALTER TABLE tapline.central DROP COLUMN ungranted_role, DROP COLUMN accepted_problems, DROP COLUMN report_s;
 DROP TABLE tapline.check_result;
 CREATE OR REPLACE FUNCTION tapline.flag_names(flags integer) RETURNS text[]
     LANGUAGE sql IMMUTABLE PARALLEL SAFE

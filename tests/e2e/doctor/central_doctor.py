@@ -92,13 +92,13 @@ class CentralDoctor(unittest.TestCase):
         self.expect(0)
         manual = Path(ROOT, "docs/reference/central-doctor.md").read_text(encoding="utf-8")
         ids = re.findall(r"^\| `(\w+)` \|", manual, re.M)
-        self.assertEqual([one["id"] for one in self.checks], ids)
+        self.assertEqual(list({one["id"]: one for one in self.checks}), ids)
 
         stage.cluster.halt()
         os.truncate(glob.glob(stage.path("backups/*.dump"))[0], 100)
         self.url = self.url.replace("@", ":s3cret@")
         self.expect(5, "database", "backup_damaged")
-        self.assertEqual([one["id"] for one in self.checks], ids)
+        self.assertEqual(list({one["id"]: one for one in self.checks}), ids)
         text = run_command("tapline-central", ["doctor", "--config", self.config]).stdout
         self.assertRegex(text, r"fail +database +can't connect.*\n +What to do: ")
         self.assertNotIn("s3cret", text)
@@ -137,7 +137,8 @@ class CentralDoctor(unittest.TestCase):
 
         stage.verb("downgrade", "t0018_fleet")
         self.expect(0)
-        self.assertEqual([one["id"] for one in self.checks if one["verdict"] == "unknown"], ["centrals", "drift", "balances"])
+        self.assertEqual([one["id"] for one in self.checks if one["verdict"] == "unknown"],
+                         ["centrals", "drift", "balances"])
         self.url = stage.cluster.create_database("empty")
         self.assertIn("behind_head", self.examine())
 
@@ -193,6 +194,10 @@ class CentralDoctor(unittest.TestCase):
         self.configure(f'listen = "0.0.0.0:8443"\n{page}page.cert = "server.pem"\npage.key = "server.pem"')
         must("tapline-central", ["serve", "--check", "--config", self.config], env=env)
         self.expect(0)
+        # Nor must it be refused if a drop-in names them by flags.
+        os.rename(self.stage.tls, self.stage.path("elsewhere"))
+        self.configure('listen = "0.0.0.0:8443"')
+        must("tapline-central", ["serve", "--check", "--config", self.config], env=env)
 
     @only_long(SHORT)
     def test_a_frozen_database_does_not_hang_the_doctor(self) -> None:

@@ -261,7 +261,7 @@ class Charges(PageCase):
     def test_the_older_pages_work_without_the_new_grants_and_revisions(self):
         self.tap.pour(card_uid="nobody", at=local_time("yesterday", 12))
         self.good("downgrade", "t0010_triggers")
-        anna = self.person(self.serve(), "anna", "settle")
+        anna = self.person(self.serve(top=self.ACCEPTED), "anna", "settle")
         anna.confirm(anna.submit("/pour?id=1", RESOLVE, card=CARD, reason="x"))
         for code, problems in (("behind_head", {"backup"}), ("missing_grants", {"backup", "unread"})):
             page = anna.get("/")

@@ -39,6 +39,7 @@ TEST_CASE("a busy fleet's idle taps are found again every five minutes, from new
         return devices.at(0).idle_since.utc_s;
     };
     CHECK(idle_since_s(0) == stopped_s);
+    finder.store(session, {now_s});
     session.run("DELETE FROM tapline.receipt");
     CHECK(idle_since_s(300) == stopped_s);
 
@@ -46,6 +47,15 @@ TEST_CASE("a busy fleet's idle taps are found again every five minutes, from new
         session.query(steady_pours_sql, "a", now_s + 290, now_s + 290);
         CHECK(idle_since_s(599) == stopped_s);
         CHECK(idle_since_s(600) == 0);
+    }
+    SECTION("a new reader takes the stored result until that expires") {
+        const auto read_anew = [&session] {
+            health::IdleTapFinder other;
+            return health::read_state(session, other).devices.at(0).idle_since.utc_s;
+        };
+        CHECK(read_anew() == stopped_s);
+        session.run("UPDATE tapline.check_result SET expires_at = now() - interval '2 s'");
+        CHECK(read_anew() == 0);
     }
     SECTION("old pours are forgotten") {
         CHECK(idle_since_s(19 * health::day_s) == stopped_s);

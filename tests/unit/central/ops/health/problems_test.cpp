@@ -38,7 +38,8 @@ TEST_CASE("Problems.LetAMeteredDeviceMissTwoOfItsHellos") {
 TEST_CASE("Problems.OfEveryKindHaveASummaryAndARemedy") {
     for (const Kind& kind : all_kinds()) {
         INFO(kind.name);
-        const Problem problem{.kind = std::string(kind.name), .advice = "the device's own"};
+        const Problem problem{
+            .kind = std::string(kind.name), .detail = "its", .advice = "the device's own"};
         CHECK_FALSE(summary_of(problem).empty());
         CHECK_FALSE(remedy_of(problem).empty());
     }
