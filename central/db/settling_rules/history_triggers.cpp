@@ -57,9 +57,11 @@ state AS (
     LEFT JOIN ({}) w (subject, definitions, versions, is_off, unrecorded_until, is_comparable) ON w.subject = h.subject)
 )sql";
 
+// pg_upgrade keeps the xmin of rows but creates the catalog anew, which that of a function reveals.
 constexpr std::string_view stored_watch_sql = R"sql(
 SELECT subject, definitions, versions, is_off, unrecorded_until,
-    xmin::text = stored_by AND last_log_id = (SELECT coalesce(max(log_id), 0) FROM tapline.revision_log)
+    xmin::text || ' ' || (SELECT xmin::text FROM pg_proc WHERE oid = to_regprocedure('tapline.note_return()')) = stored_by
+    AND last_log_id = (SELECT coalesce(max(log_id), 0) FROM tapline.revision_log)
 FROM tapline.history_watch
 )sql";
 constexpr std::string_view no_stored_watch_sql =
@@ -77,7 +79,8 @@ INSERT INTO tapline.history_watch AS w (subject, definitions, versions, is_off, 
 SELECT s.subject, (SELECT string_agg(pg_get_triggerdef(f.oid) || ';', ' ' ORDER BY f.oid) FROM found f
         WHERE f.prefix = s.prefix AND f.tgparentid = 0),
     s.versions, s.repair IS NOT NULL, CASE WHEN s.repair IS NOT NULL OR s.was_interrupted THEN clock_timestamp() END,
-    pg_current_xact_id()::xid::text, (SELECT coalesce(max(log_id), 0) FROM tapline.revision_log)
+    pg_current_xact_id()::xid::text || ' ' || (SELECT xmin::text FROM pg_proc WHERE oid = to_regprocedure('tapline.note_return()')),
+    (SELECT coalesce(max(log_id), 0) FROM tapline.revision_log)
 FROM state s
 WHERE (s.versions IS NOT NULL OR s.repair IS NOT NULL)
     AND (s.versions, s.repair IS NOT NULL, true) IS DISTINCT FROM (s.stored_versions, s.was_off, s.is_comparable)

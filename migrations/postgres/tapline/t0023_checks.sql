@@ -91,7 +91,7 @@ CREATE TABLE tapline.history_watch (
 COMMENT ON TABLE tapline.history_watch IS 'what serve last saw of the triggers that record the history of cards, kegs and prices';
 COMMENT ON COLUMN tapline.history_watch.versions IS 'the xmin of each trigger in pg_trigger';
 COMMENT ON COLUMN tapline.history_watch.unrecorded_until IS 'changes before this time may be missing from the history';
-COMMENT ON COLUMN tapline.history_watch.stored_by IS 'the transaction that wrote this row; a restored row has another xmin';
+COMMENT ON COLUMN tapline.history_watch.stored_by IS 'the xmin of this row and of note_return(), which a restore or pg_upgrade changes';
 
 -- tapline: downgrade
 

@@ -57,6 +57,7 @@ class MajorUpgrade(AtTerminal):
                 as_superuser = f"PGHOST={stage.cluster.directory} PGUSER={Cluster.USER}"
                 self.at_terminal(command.replace("sudo -u postgres", as_superuser))
         wait_until(lambda: stage.settled() == 20, 120, "the pours of the downtime are settled")
+        self.assertEqual(stage.cluster.one("SELECT count(*) FROM tapline.quarantine"), 0)
         self.good("change", "undo", "--restore", "--confirm", WORD, "--spread", "0")
         self.assertEqual(self.heads(), ["0001_m1_baseline"])
         self.assertTrue(stage.compare()["ok"])
