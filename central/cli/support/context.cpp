@@ -277,6 +277,15 @@ alerts::Settings Context::alert_settings() const {
     std::vector<Error> mistakes;
     ConfigFile file = ConfigFile::read_around(config_file(), false, mistakes);
     alerts::Settings read = alerts::read_settings(file, webhook::read_receivers(file, "change"));
+    // A URL without https:// would send its secret in the clear.
+    std::erase_if(read.receivers, [](const webhook::Receiver& receiver) {
+        try {
+            webhook::check_receivers({receiver}, "alerts");
+            return false;
+        } catch (const Error&) {
+            return true;
+        }
+    });
     read.state_directory = environment("STATE_DIRECTORY").value_or("");
     return read;
 }

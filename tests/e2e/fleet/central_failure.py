@@ -87,6 +87,10 @@ class CentralFailure(unittest.TestCase):
         self.sql(f"ALTER ROLE {Stage.GATEWAY_ROLE} LOGIN")
         self.configure("this is no TOML")
         self.fails_with(2, "central.toml:6")
+        url, self.url = self.url, self.url.removeprefix("http://")
+        self.configure()
+        self.fails_with(2)  # A webhook that is refused gets no message.
+        self.url = url
         self.configure()
         with socket.create_server(("127.0.0.1", self.central.port)):
             self.fails_with(4, str(self.central.port))
