@@ -36,6 +36,8 @@ dir = "{directory}/backups"
 dir = "{directory}/changes"
 contacts = ["whoever runs the demo"]
 one_person = true
+[alerts]
+ignore = ["no_copy_command", "no_recovery_key"]
 """
 GIT_SETTINGS = """\
 [user]
