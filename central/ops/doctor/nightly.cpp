@@ -20,6 +20,12 @@ namespace {
 constexpr std::size_t nightly_digests = 3;
 constexpr std::size_t max_searched_changes = 5;
 
+// Verifying an earlier backup doesn't show that backups work again.
+constexpr std::string_view unrepaired_failure_sql = R"sql(
+SELECT 1 FROM tapline.check_result WHERE source = '' AND check_id = $1 AND verdict <> 'ok'
+AND NOT EXISTS (SELECT FROM tapline.backup WHERE verified_at IS NOT NULL AND begun_at > measured_at)
+)sql";
+
 bool can_store(pg::Session& session) {
     return fleet::records_backups(session) && level::has(session, level::Feature::stored_checks);
 }
@@ -135,7 +141,9 @@ bool store_backup_outcome(
     if (!can_store(session)) {
         return false;
     }
-    health::store_checks(session, "", report.checks(), std::nullopt);
+    if (failure || session.query(unrepaired_failure_sql, health::backup_job_check).empty()) {
+        health::store_checks(session, "", report.checks(), std::nullopt);
+    }
     return true;
 }
 

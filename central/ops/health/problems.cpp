@@ -295,9 +295,11 @@ bool is_backup_overdue(const State& state) {
 
 void add_backup_faults(const std::vector<VerifiedBackup>& backups, std::vector<Problem>& problems) {
     for (const VerifiedBackup& backup : backups) {
-        // Older backups go missing when they expire.
-        if (backup.fault == damaged_backup ||
-            (backup.fault == missing_backup && backup == backups.front())) {
+        // Older backups go missing when they expire, and a damaged one may be on a replaced disk.
+        const VerifiedBackup& newest = backups.front();
+        const bool is_in_use = backup.host == newest.host && backup.directory == newest.directory;
+        if ((backup.fault == damaged_backup && is_in_use) ||
+            (backup.fault == missing_backup && backup == newest)) {
             problems.push_back(
                 {"backup_" + backup.fault,
                  backup.id,

@@ -58,7 +58,8 @@ class Breakages(WatchedBar):
         return wait_until(agree, WAIT_S, lambda: f"{wanted} everywhere, not {seen}", 1)[0]
 
     def wait_for_message(self, event, kind):
-        wait_until(lambda: kind in self.announced(event), WAIT_S, lambda: f"{event} {kind} in {self.webhook.messages}", 0.5)
+        wait_until(lambda: kind in self.announced(event), WAIT_S,
+                   lambda: f"{event} {kind} in {self.webhook.messages}", 0.5)
 
     def wait_until_all_is_well(self):
         self.wait_for_agreement(set())
@@ -79,8 +80,8 @@ class Breakages(WatchedBar):
         with contextlib.suppress(StopIteration):
             steps.send(problem)
         self.wait_until_all_is_well()
-        wait_until(lambda: not self.sql("SELECT 1 FROM tapline.alert WHERE state = 'firing' AND code = %s", (problem["kind"],)),
-                   WAIT_S, "the alert ends")
+        firing = "SELECT 1 FROM tapline.alert WHERE state = 'firing' AND code = %s"
+        wait_until(lambda: not self.sql(firing, (problem["kind"],)), WAIT_S, "the alert ends")
 
     def play_outage(self, row, kind):
         """Without `serve` or its database there are no page and no metrics."""
@@ -263,7 +264,8 @@ def a_card_with_waiting_pours_is_replaced(bar):
     last_hello = hello(old.journal, depth=7)
     last_hello["journal"]["max_seq"] = 7
     old.send("/v1/hello", last_hello)
-    bar.sql("UPDATE tapline.journal SET reported_at = now() - interval '4 minutes' WHERE journal_id = %s", (old.journal,))
+    bar.sql("UPDATE tapline.journal SET reported_at = now() - interval '4 minutes' WHERE journal_id = %s",
+            (old.journal,))
     problem = yield
     bar.assertEqual(bar.ask_central("status")["devices"]["waiting"], 7)
     bar.assertEqual(sum(one["waiting"] for one in bar.ask_central("devices")["fleet"]), 7)
@@ -440,6 +442,9 @@ def tonights_backup_fails(bar):
     bar.assertNotEqual(bar.run_central("backup", "take", "--scratch-url", nowhere, check=False).returncode, 0)
     problem = yield
     bar.assertIn("nowhere", problem["summary"])
+    os.remove(Path(bar.newest_dump()).with_suffix(".json"))
+    bar.run_central("backup", "verify", Path(min(glob.glob(f"{bar.backups}/*.dump"), key=os.path.getmtime)).stem)
+    bar.wait_for_agreement({("backup_failed", "warning")})
     bar.follow(problem)
 
 

@@ -166,11 +166,13 @@ TEST_CASE_METHOD(ProvenBar, "An open transaction is blamed only while pours wait
 }
 
 TEST_CASE_METHOD(ProvenBar, "An expired backup is no problem, unless it was the newest") {
-    state.backups = {{"new"}, {"old", "server", "/b", missing_backup}};
+    state.backups = {{"new", "server", "/b"}, {"old", "server", "/b", missing_backup}};
     CHECK(verdict() == "|");
     state.backups[0].fault = missing_backup;
     state.backups[1].fault = damaged_backup;
     CHECK(verdict() == "backup_missing backup_damaged|");
+    state.backups.insert(state.backups.begin(), {"newer", "server", "/new-disk"});
+    CHECK(verdict() == "|");
 }
 
 }  // namespace
