@@ -101,6 +101,9 @@ LATERAL (SELECT (date_trunc('week', now() AT TIME ZONE time_zone)
 GROUP BY name
 )sql";
 
+constexpr std::string_view can_read_bars_sql =
+    "SELECT has_table_privilege(to_regclass('tapline.bar'), 'SELECT') IS TRUE";
+
 struct DeviceRow {
     std::string_view name;
     std::string_view bar;
@@ -151,7 +154,8 @@ pg::ArrayBuilder repeated_names(const std::vector<DeviceRow>& rows) {
 
 std::map<std::string, When> read_closed_bars(pg::Session& session) {
     std::map<std::string, When> closed;
-    if (level::has(session, level::Feature::bars)) {
+    // With the grants of an older release, every bar counts as open.
+    if (session.run(can_read_bars_sql)[0].boolean(0)) {
         for (const pg::Row row : session.run(closed_bars_sql)) {
             closed.emplace(row.text(0), when_of(row.text(1)));
         }

@@ -338,6 +338,8 @@ class People(PageCase):
         self.assertEqual(anna.get("/devices").rows()[0]["Bar"], "'><script>")
         self.assertEqual(anna.get("/enrol").tree.find(".//option").get("value"), "'><script>")
         self.assertEqual(self.recorded()[0], ("anna@example.org", "/enrol", "done"))
+        self.assertEqual(anna.get("/device?name=bar-3").needs(), [])
+        self.sql("UPDATE tapline.controller SET status_at = now() - interval '31 minutes' WHERE name = 'bar-3'")
         self.assertEqual([kind for kind, _ in anna.get("/device?name=bar-3").needs()], ["unheard"])
 
         port = self.serve(f'cert = "{tls}/server.pem"\nkey = "{tls}/server.pem"').port
