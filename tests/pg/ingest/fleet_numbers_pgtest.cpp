@@ -29,7 +29,10 @@ TEST_CASE("the fleet's numbers are those of journals, controllers, quarantine an
     session.run(
         "UPDATE tapline.journal SET depth = 7, max_seq = 7, reported_at = now() - interval '11 "
         "minutes' "
-        "WHERE controller = 'tap-2'"
+        "WHERE controller = 'tap-2';"
+        "UPDATE tapline.controller SET last_seen = now() - interval '4 minutes' WHERE name = "
+        "'tap-2';"
+        "UPDATE tapline.cursor SET updated_at = now() - interval '4 minutes'"
     );
     settle::Settler settler(options_for(database.url()));
     wait_ready(settler);
