@@ -113,6 +113,7 @@ TEST_CASE("Metrics: every line is one that Prometheus reads, every family is nam
     metrics.request("hello", 403, 4ms);
     Moment moment;
     moment.fleet.reached = true;
+    moment.fleet.silent_journals = 0;
     moment.fleet.quarantine["settle_error/23514"] = 2;
     moment.fleet.quarantine["odd \"code\"\\\n"] = 1;
     moment.fleet.controllers["enrolled"] = 3;
