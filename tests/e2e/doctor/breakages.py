@@ -442,8 +442,7 @@ def tonights_backup_fails(bar):
     bar.assertNotEqual(bar.run_central("backup", "take", "--scratch-url", nowhere, check=False).returncode, 0)
     problem = yield
     bar.assertIn("nowhere", problem["summary"])
-    os.remove(Path(bar.newest_dump()).with_suffix(".json"))
-    bar.run_central("backup", "verify", Path(min(glob.glob(f"{bar.backups}/*.dump"), key=os.path.getmtime)).stem)
+    bar.run_central("backup", "verify", Path(bar.newest_dump()).stem)
     bar.wait_for_agreement({("backup_failed", "warning")})
     bar.follow(problem)
 
