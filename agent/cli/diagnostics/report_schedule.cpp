@@ -13,7 +13,7 @@ namespace tapline::cli {
 
 namespace {
 
-/// Central hides findings after an hour, and routine reports are up to 12 minutes apart.
+/// Central counts a device as not checked once these are long overdue, so change both together.
 constexpr std::chrono::minutes repeat_findings_after{45};
 constexpr std::chrono::hours repeat_empty_report_after{6};
 
