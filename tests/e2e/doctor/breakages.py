@@ -330,7 +330,7 @@ def the_schema_drifts(bar):
     bar.follow(problem)
 
 
-@breakage("no_rules", "critical", unseen_by=("doctor", "devices"))
+@breakage("no_rules", "critical")
 def drift_breaks_the_settling_rules_of_a_closed_bar(bar):
     bar.run_central("devices", "bar", "Harbour", bar.name)
     bar.run_central("bars", "set", "Harbour", "--time-zone", "UTC", "--hours", "closed")
