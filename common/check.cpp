@@ -77,9 +77,9 @@ std::string report_text(std::vector<Check> checks, bool shows_passed) {
         text += skipped.empty() ? "" : wrapped(joined(skipped), "Skipped: ");
         text += counted(count(Verdict::ok), "check") + " passed; --verbose lists all.\n";
     }
-    const bool is_unsure = exit_code_of(checks) == 0 && count(Verdict::ok) < std::ssize(checks);
-    return (is_unsure ? "No problem was found, but not every check could run.\n"
-                      : verdict_line(count(Verdict::fail), count(Verdict::warn))) +
+    const auto failed = count(Verdict::fail);
+    const auto warned = count(Verdict::warn);
+    return verdict_line(failed, warned, std::ssize(checks) - count(Verdict::ok) - failed - warned) +
            terminal_text(text) + unchecked_text(checks);
 }
 

@@ -169,10 +169,10 @@ std::string status_problems_text(const StatusReport& report, std::size_t most) {
 
 std::string status_text(const StatusReport& report, const StatusOptions& options) {
     const page::DashboardData& data = report.data;
-    std::string text = headline_text(
+    std::string text = verdict_line(
         report.count(ProblemSeverity::critical),
         report.count(ProblemSeverity::warning),
-        report.findings.unchecked
+        std::ssize(report.findings.unchecked)
     );
     const auto add = [&](const char* title, const char* part, const std::string& value) {
         text += wrapped(

@@ -22,22 +22,21 @@ std::string coloured(Colour colour, std::string_view text) {
                        : std::string(text);
 }
 
-std::string verdict_line(std::int64_t critical, std::int64_t warnings) {
+std::string verdict_line(std::int64_t critical, std::int64_t warnings, std::int64_t unchecked) {
     const std::string lesser = counted(warnings, "warning");
+    const std::string rest =
+        unchecked > 0 ? " " + counted(unchecked, "check has", "checks have") + " no result.\n"
+                      : "\n";
     if (critical > 0) {
-        return coloured(
-                   Colour::red,
-                   fmt::format(
-                       "{}{}.",
-                       counted(critical, "critical problem"),
-                       warnings > 0 ? " and " + lesser : ""
-                   )
-               ) +
-               '\n';
+        const std::string problems = counted(critical, "critical problem");
+        return coloured(Colour::red, problems + (warnings > 0 ? " and " + lesser : "") + ".") +
+               rest;
     }
-    return (warnings > 0 ? coloured(Colour::yellow, lesser + ", nothing critical.")
-                         : coloured(Colour::green, "All is well.")) +
-           '\n';
+    if (warnings > 0) {
+        return coloured(Colour::yellow, lesser + ", nothing critical.") + rest;
+    }
+    return (unchecked > 0 ? "No problem was found." : coloured(Colour::green, "All is well.")) +
+           rest;
 }
 
 std::string wrapped(std::string_view text, const std::string& lead) {

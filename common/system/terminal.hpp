@@ -16,8 +16,11 @@ enum class Colour { red = 31, green = 32, yellow = 33 };
 /// Leaves the text as it is unless stdout is a terminal with colours, and NO_COLOR is unset.
 [[nodiscard]] std::string coloured(Colour colour, std::string_view text);
 
-/// The first line of a report: "All is well.", or the number of problems.
-[[nodiscard]] std::string verdict_line(std::int64_t critical, std::int64_t warnings);
+/// The first line of a report: "All is well.", or the number of problems and of the checks that
+/// have no result.
+[[nodiscard]] std::string verdict_line(
+    std::int64_t critical, std::int64_t warnings, std::int64_t unchecked
+);
 
 /// Returns whole lines that fit the screen. The first begins with `lead`, and the others with as
 /// many spaces. A command in backticks stays on one line if it fits on one.

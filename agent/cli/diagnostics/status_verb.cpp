@@ -307,15 +307,7 @@ void print_verdict(const doctor::Report& problems, const doctor::Report& uncheck
         std::ranges::count(problems, ProblemSeverity::critical, doctor::severity_of);
     const auto warnings =
         std::ranges::count(problems, ProblemSeverity::warning, doctor::severity_of);
-    std::string line = verdict_line(critical, warnings);
-    if (!unchecked.empty()) {
-        line = fmt::format(
-            "{} {} couldn't be made.\n",
-            critical + warnings > 0 ? trimmed(line, "\n") : "No problem was found.",
-            counted(std::ssize(unchecked), "check")
-        );
-    }
-    fmt::print("{}", line);
+    fmt::print("{}", verdict_line(critical, warnings, std::ssize(unchecked)));
 }
 
 /// Lists the checks that have no result, with the reason.

@@ -296,7 +296,7 @@ std::string devices_headline(const std::vector<health::Problem>& problems) {
     const auto warnings =
         std::ranges::count(problems, ProblemSeverity::warning, health::severity_of);
     return critical + warnings > 0
-               ? verdict_line(critical, warnings)
+               ? verdict_line(critical, warnings, 0)
                : "No problem was found here; `tapline-central status` checks more.\n";
 }
 

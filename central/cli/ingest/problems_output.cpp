@@ -68,16 +68,4 @@ std::string time_with_age(health::When time, health::When now) {
                         : "never";
 }
 
-std::string headline_text(
-    std::int64_t critical, std::int64_t warnings, const std::vector<std::string>& unchecked
-) {
-    if (critical + warnings > 0 || unchecked.empty()) {
-        return verdict_line(critical, warnings);
-    }
-    return fmt::format(
-        "No problem was found, but {} no result.\n",
-        counted(unchecked.size(), "check has", "checks have")
-    );
-}
-
 }  // namespace tapline::cli

@@ -18,9 +18,4 @@ namespace tapline::cli {
 /// "2026-11-20 18:03 (41 min ago)" in the zone in which it was read, or "never".
 [[nodiscard]] std::string time_with_age(health::When time, health::When now);
 
-/// The first line of a report.
-[[nodiscard]] std::string headline_text(
-    std::int64_t critical, std::int64_t warnings, const std::vector<std::string>& unchecked
-);
-
 }  // namespace tapline::cli

@@ -162,7 +162,7 @@ class StatusProblems(DoctorCase):
         self.start()
         write(self.root, "usr/bin/systemctl", "#!/bin/sh\necho 'Failed to connect to bus' >&2\nexit 1\n", 0o755)
         self.assertEqual(self.verdicts("service_state"),
-                         ("No problem was found. 1 check couldn't be made.", 0, "unknown", 0, None))
+                         ("No problem was found. 1 check has no result.", 0, "unknown", 0, None))
         self.assertEqual([check["code"] for check in self.ask("status")["not_checked"]], ["service_state"])
 
     def test_quarantine_is_shown_across_restarts_and_test_pours_until_it_is_empty(self):
