@@ -529,7 +529,8 @@ constexpr auto rows = std::to_array<ProblemType>({
      "tapline-central backup take"},
     {"drift",
      warning,
-     "`tapline-central check --sql` prints the SQL that undoes this. To keep a difference, use "
+     "`tapline-central check --sql` drafts the repair, with each DROP commented out. To keep a "
+     "difference, use "
      "`tapline-central change apply --accept 'OBJECT=WHY'`. Then run:",
      "tapline-central doctor --full"},
     {"unbalanced",
