@@ -1,6 +1,7 @@
 // `POST /v1/findings`: what `status` and `doctor` find wrong on a device, for central's page.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <string>
 #include <string_view>
@@ -9,6 +10,11 @@
 namespace tapline::wire {
 
 inline constexpr std::size_t max_findings = 20;
+
+/// A device repeats an unchanged report after this time. On a metered link, a report without
+/// findings is repeated less often. Central judges by these whether a report is overdue.
+inline constexpr std::chrono::minutes repeat_findings_after{45};
+inline constexpr std::chrono::hours repeat_empty_report_after{6};
 
 struct Finding {
     std::string check;    ///< an id of docs/doctor.md, or "status"

@@ -8,16 +8,9 @@
 #include "common/parse_integer.hpp"
 #include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
+#include "common/wire/wire_findings.hpp"
 
 namespace tapline::cli {
-
-namespace {
-
-/// Central counts a device as not checked once these are long overdue, so change both together.
-constexpr std::chrono::minutes repeat_findings_after{45};
-constexpr std::chrono::hours repeat_empty_report_after{6};
-
-}  // namespace
 
 std::int64_t report_uptime_s() {
     const auto uptime = std::chrono::steady_clock::now().time_since_epoch();
@@ -67,17 +60,18 @@ bool ReportSchedule::is_due() const {
     }
     const std::int64_t due_s = parse_integer(last.substr(0, line_end)).value_or(0);
     const std::int64_t now_s = report_uptime_s();
-    const std::int64_t latest_s = now_s + std::chrono::seconds(repeat_empty_report_after).count();
+    const std::int64_t latest_s =
+        now_s + std::chrono::seconds(wire::repeat_empty_report_after).count();
     return due_s <= now_s || due_s > latest_s;
 }
 
 void ReportSchedule::note_attempt() const {
-    repeat_after(repeat_findings_after);
+    repeat_after(wire::repeat_findings_after);
 }
 
 void ReportSchedule::note_stored() const {
     if (failing_checks_.empty()) {
-        repeat_after(repeat_empty_report_after);
+        repeat_after(wire::repeat_empty_report_after);
     }
 }
 

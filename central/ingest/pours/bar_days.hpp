@@ -21,6 +21,18 @@ coalesce((to_jsonb(b) ->> 'day_start_minute')::int,
     (SELECT greatest(0, max(upper(h) - (lower(h) / 1440 + 1) * 1440)) FROM unnest(b.opening_hours) h))
 )sql";
 
+/// Selects (bar, opens, closes): the opening periods of this week and the two before it, as
+/// tapline.bar_is_open() reads them. A bar that never opens has rows without times. A bar whose
+/// hours or time zone are unknown has no row.
+inline constexpr std::string_view recent_openings_sql = R"sql(
+WITH known AS MATERIALIZED (SELECT name, time_zone, opening_hours FROM tapline.bar
+    WHERE tapline.bar_is_open(name, now()) IS NOT NULL)
+SELECT b.name AS bar, (monday + make_interval(mins => lower(p.minutes))) AT TIME ZONE b.time_zone AS opens,
+    (monday + make_interval(mins => upper(p.minutes))) AT TIME ZONE b.time_zone AS closes
+FROM known b LEFT JOIN unnest(b.opening_hours) AS p (minutes) ON true, generate_series(0, 14, 7) AS days_ago,
+    date_trunc('week', (now() AT TIME ZONE b.time_zone) - make_interval(days => days_ago)) AS monday
+)sql";
+
 /// The expression of the indexes receipt_time_idx and receipt_untimed_idx.
 inline constexpr std::string_view indexed_time_sql =
     "coalesce(r.corrected_at, r.settled_at, r.recorded_at, to_timestamp(0))";

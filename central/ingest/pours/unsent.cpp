@@ -10,14 +10,6 @@ namespace tapline::pours {
 
 namespace {
 
-// The opening periods of this week and the two before it, as tapline.bar_is_open() reads them.
-constexpr std::string_view recent_openings_sql = R"sql(
-SELECT b.name, (monday + make_interval(mins => lower(p.minutes))) AT TIME ZONE b.time_zone,
-    (monday + make_interval(mins => upper(p.minutes))) AT TIME ZONE b.time_zone
-FROM tapline.bar b LEFT JOIN unnest(b.opening_hours) AS p (minutes) ON true, generate_series(0, 14, 7) AS days_ago,
-    date_trunc('week', (now() AT TIME ZONE b.time_zone) - make_interval(days => days_ago)) AS monday
-WHERE b.opening_hours IS NOT NULL
-)sql";
 constexpr std::string_view no_openings_sql = "SELECT ''::text, now(), now() WHERE false";
 
 // $1 the default heartbeat, $2 missed hellos, $3 seconds of grace

@@ -13,9 +13,11 @@
 #include "central/ingest/fleet/findings.hpp"
 #include "central/ingest/fleet/forks.hpp"
 #include "central/ingest/fleet/overview.hpp"
+#include "central/ingest/pours/bar_days.hpp"
 #include "central/ops/health/columns.hpp"
 #include "central/ops/health/read.hpp"
 #include "common/error.hpp"
+#include "common/wire/wire_findings.hpp"
 
 namespace tapline::health {
 
@@ -23,21 +25,21 @@ namespace {
 
 // {0} the heartbeat, {1} the bar, {2} the time of its findings, {3} of its return, {4} whether its
 // link is metered, {5} whether its findings are complete; $1 a name or NULL, $2 limit, $3 the
-// default heartbeat -> a row per epoch of each journal. The last report of a card that was replaced
-// says nothing about the device. Findings come at least hourly, or every six hours on a metered
-// link, and the first after an absence take a while.
+// default heartbeat, $4 and $5 the minutes between reports on an ordinary and a metered link -> a
+// row per epoch of each journal. The last report of a card that was replaced says nothing about the
+// device. The first findings after an absence take a while.
 constexpr std::string_view devices_sql = R"sql(
 SELECT c.name, {1}, c.status, CASE WHEN j.reported_at IS NULL THEN c.status_at END,
     CASE WHEN j.reported_at IS NOT NULL THEN greatest(c.last_seen, k.updated_at) END,
     CASE WHEN j.reported_at > c.last_seen - make_interval(secs => 600 + {0}) THEN j.free_bytes END,
     CASE WHEN {0} > $3 AND j.reported_at > c.last_seen - interval '1 minute' THEN {0} END,
     CASE WHEN j.reported_at > c.last_seen - make_interval(secs => 600 + {0}) THEN j.journal_id END,
-    {2}, ({2} > due.at - interval '90 minutes' AND {5}) IS TRUE,
-    ({2} < due.at - interval '3 hours' AND {3} < due.at - interval '3 hours') IS TRUE
+    {2}, ({2} > due.at - make_interval(mins => 2 * $4) AND {5}) IS TRUE,
+    ({2} < due.at - make_interval(mins => 4 * $4) AND {3} < due.at - make_interval(mins => 4 * $4)) IS TRUE
 FROM tapline.controller c
 LEFT JOIN tapline.journal j ON j.controller = c.name
 LEFT JOIN tapline.cursor k ON k.journal_id = j.journal_id,
-LATERAL (SELECT c.last_seen - CASE WHEN {4} THEN interval '6 hours' ELSE interval '0' END AS at) due
+LATERAL (SELECT c.last_seen - make_interval(mins => CASE WHEN {4} THEN $5 ELSE 0 END) AS at) due
 WHERE $1::text IS NULL OR c.name = $1 LIMIT $2
 )sql";
 
@@ -87,18 +89,11 @@ AND j.reported_at > (SELECT last_seen FROM tapline.controller WHERE name = j.con
 AND j.controller = ANY ($1::text[])
 )sql";
 
-// -> each closed bar's last closing time, or 1970 if it never opens. Devices that are switched on
-// at opening time need a few minutes. The first query leaves out unknown time zones, on which the
-// second would fail.
+// {} the opening periods -> each closed bar's last closing time, or 1970 if it never opens. Devices
+// that are switched on at opening time need a few minutes.
 constexpr std::string_view closed_bars_sql = R"sql(
-WITH closed AS MATERIALIZED (
-    SELECT name, time_zone, opening_hours FROM tapline.bar
-    WHERE NOT (tapline.bar_is_open(name, now()) AND tapline.bar_is_open(name, now() - interval '5 minutes')))
-SELECT name, coalesce(max(closes) FILTER (WHERE closes <= now()), to_timestamp(1))
-FROM closed LEFT JOIN unnest(opening_hours) AS minutes ON true, generate_series(0, 2) AS weeks_ago,
-LATERAL (SELECT (date_trunc('week', now() AT TIME ZONE time_zone)
-    + make_interval(weeks => -weeks_ago, mins => upper(minutes))) AT TIME ZONE time_zone AS closes) period
-GROUP BY name
+SELECT bar, coalesce(max(closes) FILTER (WHERE closes <= now()), to_timestamp(1)) FROM ({}) opening GROUP BY bar
+HAVING NOT (tapline.bar_is_open(bar, now()) AND tapline.bar_is_open(bar, now() - interval '5 minutes'))
 )sql";
 
 constexpr std::string_view can_read_bars_sql =
@@ -156,7 +151,8 @@ std::map<std::string, When> read_closed_bars(pg::Session& session) {
     std::map<std::string, When> closed;
     // With the grants of an older release, every bar counts as open.
     if (session.run(can_read_bars_sql)[0].boolean(0)) {
-        for (const pg::Row row : session.run(closed_bars_sql)) {
+        for (const pg::Row row :
+             session.run(fmt::format(closed_bars_sql, pours::recent_openings_sql))) {
             closed.emplace(row.text(0), when_of(row.text(1)));
         }
     }
@@ -215,7 +211,14 @@ pg::Result query_devices(
         level::has(session, level::Feature::fleet_upkeep) ? "j.heartbeat_s IS NOT NULL" : "false",
         has_returns ? "c.findings_complete" : "false"
     );
-    pg::Result rows = session.query(sql, only, max_devices + 1, fleet::default_heartbeat_s);
+    pg::Result rows = session.query(
+        sql,
+        only,
+        max_devices + 1,
+        fleet::default_heartbeat_s,
+        wire::repeat_findings_after.count(),
+        std::chrono::minutes(wire::repeat_empty_report_after).count()
+    );
     if (rows.rows() > max_devices) {
         throw Error(
             ErrorKind::data,
