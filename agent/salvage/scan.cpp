@@ -34,6 +34,15 @@ std::optional<std::vector<Value>> values_at(
     return cell ? decode_record(cell->payload) : std::nullopt;
 }
 
+/// A page of pours whose first byte is damaged may claim to be an index, but doesn't read as one.
+bool is_intact_index(Pages& pages, Bytes page, PageNumber number) {
+    const PageKind kind = kind_of(page, number);
+    return (kind == PageKind::index_leaf || kind == PageKind::index_interior) &&
+           std::ranges::all_of(cells_of(page, number, kind), [&](const CellPlace& place) {
+               return !place.counted || values_at(pages, page, kind, place.at, Overflow::ignore);
+           });
+}
+
 class Scanner {
   public:
     Scanner(Pages& pages, const PourLayout& layout, Trees trees)
@@ -164,7 +173,8 @@ void Scanner::read_table(PageNumber number, Origin origin) {
     // Also in the tree of pours: a -wal of another file puts its pages where it had them.
     const bool own =
         !decodes && origin != Origin::guessed && read_own(pages_, page_, number, loose_);
-    const bool pours = origin == Origin::tree ? !own : decodes && origin == Origin::loose;
+    const bool foreign = own || (!decodes && is_intact_index(pages_, page_, number));
+    const bool pours = origin == Origin::tree ? !foreign : decodes && origin == Origin::loose;
     const auto useless = [&](const FoundRow& row) {
         // A broken frame's page stands elsewhere too, maybe whole.
         const bool copy = number > pages_.last_real();

@@ -109,11 +109,16 @@ TEST_CASE("what an older -wal put in the place of pours isn't taken for doubtful
     make_known_journal(file, usual);
     const auto map = map_pages(file);
     const auto page = nth(pages_of(map.rows), 3);
-    const auto table = GENERATE("tapline_revision", "tapline_journal", "tapline_hash");
-    const auto root =
-        Plain(file).one(fmt::format("SELECT rootpage FROM sqlite_schema WHERE name = '{}'", table));
-    const auto own =
-        all_of(file).substr((std::stoul(root) - 1) * 4096, static_cast<std::size_t>(map.page_size));
+    const std::string table = GENERATE("tapline_revision", "tapline_journal", "tapline_hash", "");
+    const auto root_sql =
+        fmt::format("SELECT rootpage FROM sqlite_schema WHERE name = '{}'", table);
+    // The last case takes a leaf of the index.
+    const std::int64_t source =
+        table.empty() ? nth(pages_of(map.entries), 1) : std::stoll(Plain(file).one(root_sql));
+    const auto own = all_of(file).substr(
+        static_cast<std::size_t>((source - 1) * map.page_size),
+        static_cast<std::size_t>(map.page_size)
+    );
     {
         std::fstream stream(file, std::ios::binary | std::ios::in | std::ios::out);
         stream.seekp((page - 1) * map.page_size);
