@@ -408,5 +408,5 @@ ctest_end() {
             "$ctest_bad" >&2
 }
 
-# All of it has been shown while it ran.
-ctest_failed() { :; }
+# A CI service may show only the end of the log, so the failed cases are named there again.
+ctest_failed() { grep -aE '^(FAIL|ERROR): |^[A-Za-z_.]*(Error|TimedOut): |: FAILED:$' | tail -8 | cut -c1-400 || true; }
