@@ -5,6 +5,7 @@
 #include "common/error.hpp"
 #include "common/revision/file.hpp"
 #include "common/revision/resolve.hpp"
+#include "common/revision/retirement.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::revision {
@@ -147,7 +148,9 @@ std::vector<std::string> parents_for(
 ) {
     std::vector<std::string> parents;
     for (const std::string& target : targets) {
-        for (const std::string& id : resolve(lineage, target)) {
+        const std::vector<std::string> named = resolve(lineage, target);
+        for (const std::string& id :
+             is_keyword(parse_name(target).symbol) ? main_heads(lineage, named) : named) {
             const std::string& file = lineage.at(id).file;
             if (has_item(parents, id)) {
                 throw Error(
@@ -157,8 +160,12 @@ std::vector<std::string> parents_for(
                     "name each head once; `tapline-central heads` lists them"
                 );
             }
-            if (!splice && !lineage.children(id).empty()) {
-                const std::string& child = lineage.children(id).front();
+            std::vector<std::string> children = lineage.children(id);
+            std::erase_if(children, [&lineage](const std::string& child) {
+                return is_side_contract(lineage, child);
+            });
+            if (!splice && !children.empty()) {
+                const std::string& child = children.front();
                 throw Error(
                     ErrorKind::usage,
                     "not_a_head",

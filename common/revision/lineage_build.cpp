@@ -7,6 +7,7 @@
 
 #include "common/error.hpp"
 #include "common/revision/lineage.hpp"
+#include "common/revision/retirement.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::revision {
@@ -150,21 +151,27 @@ void Lineage::fail_cycle(const std::map<std::string_view, std::size_t>& waiting)
 /// order of files.
 void Lineage::sort() {
     std::map<std::string_view, std::size_t> waiting;
-    std::set<std::string_view> ready;
+    // A side contract runs first in a new database, so no later revision can rely on its column.
+    std::set<std::pair<bool, std::string_view>> ready;
+    const auto add_ready = [&](const std::string& id) {
+        const Node& each = nodes_.find(id)->second;
+        const Revision& file = revisions_[each.position];
+        ready.emplace(!each.dependents.empty() || retired_column(file).empty(), id);
+    };
     for (const auto& [id, each] : nodes_) {
         waiting[id] = each.needs.size();
         if (each.needs.empty()) {
-            ready.insert(id);
+            add_ready(id);
         }
     }
     std::vector<Revision> sorted;
     sorted.reserve(revisions_.size());
     while (!ready.empty()) {
-        Node& next = nodes_.find(*ready.begin())->second;
+        Node& next = nodes_.find(ready.begin()->second)->second;
         ready.erase(ready.begin());
         for (const std::string& dependent : next.dependents) {
             if (--waiting[dependent] == 0) {
-                ready.insert(nodes_.find(dependent)->first);
+                add_ready(nodes_.find(dependent)->first);
             }
         }
         sorted.push_back(std::move(revisions_[next.position]));

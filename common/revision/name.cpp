@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/revision/retirement.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::revision {
@@ -191,14 +192,17 @@ Ids lookup(const Lineage& lineage, const Name& name) {
         return lineage.real_heads();
     }
     Ids heads = name.label ? on_branch(lineage, lineage.heads(), *name.label) : lineage.heads();
-    if (name.symbol == "head" && heads.size() > 1) {
-        fail_multiple_heads(lineage, name.text, heads);
+    if (const Ids main = main_heads(lineage, heads); name.symbol == "head" && main.size() > 1) {
+        fail_multiple_heads(lineage, name.text, main);
     }
     return heads;
 }
 
 std::optional<std::string> lookup_one(const Lineage& lineage, const Name& name) {
-    const Ids found = lookup(lineage, name);
+    Ids found = lookup(lineage, name);
+    if (found.size() > 1) {
+        found = main_heads(lineage, found);
+    }
     if (found.size() > 1) {
         fail_multiple_heads(lineage, name.text, found);
     }
@@ -231,8 +235,9 @@ void fail_multiple_heads(const Lineage& lineage, std::string_view text, const Id
         ),
         fmt::format(
             "join them with `tapline-central merge {}`, name one of them, or write 'heads' for all",
-            heads == lineage.real_heads() || heads.size() > most_listed ? "heads"
-                                                                        : joined(heads, " ")
+            heads == main_heads(lineage, lineage.real_heads()) || heads.size() > most_listed
+                ? "heads"
+                : joined(heads, " ")
         )
     );
 }

@@ -7,6 +7,7 @@
 
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/revision/retirement.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::revision {
@@ -110,7 +111,16 @@ Ids applied_on_branch(
 /// Where steps without a symbol begin.
 Place applied_start(const Lineage& lineage, const Ids& applied, const Name& name) {
     const bool up = *name.steps > 0;
-    const Ids start = name.label ? applied_on_branch(lineage, applied, *name.label, up) : applied;
+    Ids start = name.label ? applied_on_branch(lineage, applied, *name.label, up) : applied;
+    while (start.size() > 1) {
+        const auto side = std::ranges::find_if(start, [&lineage](const std::string& id) {
+            return is_side_contract(lineage, id);
+        });
+        if (side == start.end()) {
+            break;
+        }
+        start.erase(side);
+    }
     if (start.size() > 1) {
         fail_fork(lineage, name, start, "could count from several applied revisions");
     }

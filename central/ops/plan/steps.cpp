@@ -1,5 +1,7 @@
 #include "central/ops/plan/steps.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/db/access/grants.hpp"
@@ -10,10 +12,30 @@
 #include "central/schema/revision/own_tables.hpp"
 #include "central/schema/revision/user_sql.hpp"
 #include "common/error.hpp"
+#include "common/revision/retirement.hpp"
 
 namespace tapline::change {
 
 namespace {
+
+/// A target for each branch that has grown since `before`. A plain one would also revert the side
+/// contracts of its revision, and miss those of earlier ones.
+std::vector<std::string> branches_above(
+    const revision::Lineage& lineage,
+    const std::vector<std::string>& before,
+    const std::vector<std::string>& applied
+) {
+    const revision::IdSet kept = lineage.with_ancestors(before);
+    std::vector<std::string> targets;
+    for (const std::string& id : lineage.with_ancestors(applied)) {
+        const std::vector<std::string>& parents = lineage.at(id).revises;
+        const auto is_kept = [&kept](const std::string& each) { return kept.contains(each); };
+        if (!is_kept(id) && std::ranges::all_of(parents, is_kept)) {
+            targets.push_back(id + "@" + (parents.empty() ? "base" : parents.front()));
+        }
+    }
+    return targets;
+}
 
 /// act: with the runner of each lineage that is further than it was before, and where it goes.
 void for_each_lineage_to_downgrade(
@@ -31,6 +53,15 @@ void for_each_lineage_to_downgrade(
         }
         only.only = all[i].name;
         const revision::LineageSet set = revision::load_lineages(only);
+        revision::Runner runner(set, options);
+        const revision::Lineage& lineage = set.front().lineage;
+        const std::vector<std::string> applied = runner.applied().front();
+        if (revision::main_heads(lineage, applied) != applied) {
+            for (const std::string& target : branches_above(lineage, before[i], applied)) {
+                act(runner, set, target);
+            }
+            continue;
+        }
         if (before[i].size() > 1) {
             throw Error(
                 ErrorKind::refused,
@@ -42,12 +73,13 @@ void for_each_lineage_to_downgrade(
                 "roll back with `tapline-central change recover --restore`"
             );
         }
-        revision::Runner runner(set, options);
-        if (runner.applied().front() != before[i]) {
+        if (applied != before[i]) {
             act(runner, set, before[i].empty() ? "base" : before[i].front());
         }
     }
 }
+
+}  // namespace
 
 bool has_edited_files(
     pg::Session& session, const revision::LineageSet& set, const revision::AppliedHeads& heads
@@ -65,8 +97,6 @@ bool has_edited_files(
     }
     return false;
 }
-
-}  // namespace
 
 void downgrade_to(
     const Plan& plan, const revision::AppliedHeads& before, const revision::RunOptions& options

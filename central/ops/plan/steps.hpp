@@ -13,6 +13,11 @@ void write_stamp(
     const Plan& plan, const revision::LineageSet& set, const revision::RunOptions& options
 );
 
+/// Whether a file of an applied revision isn't the one that was applied.
+[[nodiscard]] bool has_edited_files(
+    pg::Session& session, const revision::LineageSet& set, const revision::AppliedHeads& heads
+);
+
 /// Where a restored copy, or the database itself, goes back to. Throws as Runner; `why` of a way
 /// back that isn't there.
 void downgrade_to(

@@ -65,7 +65,7 @@ void Trial::run(const DraftFile& file, revision::Direction direction) {
         runner_->upgrade(headers.id);
     } else {
         runner_->downgrade(
-            headers.revises.empty() ? headers.id + "@base" : headers.revises.front()
+            headers.id + "@" + (headers.revises.empty() ? "base" : headers.revises.front())
         );
     }
 }

@@ -14,6 +14,7 @@
 #include "central/schema/revision/user_sql.hpp"
 #include "common/error.hpp"
 #include "common/revision/errors.hpp"
+#include "common/revision/retirement.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::draft {
@@ -112,7 +113,7 @@ Wanted read_wanted_database(
     const pg::Result rows = runner.session().run(wanted_database_sql);
     const std::string description =
         fmt::format("database {} on {}", rows[0].text(0), rows[0].text(1));
-    if (applied != parents) {
+    if (applied != parents && revision::main_heads(destination.lineage, applied) != parents) {
         throw Error(
             ErrorKind::refused,
             "not_at_head",
@@ -131,6 +132,7 @@ Wanted read_wanted_database(
     Wanted wanted =
         read_wanted(runner.session(), destination.name, description, rows[0].boolean(2));
     add_accepted(runner.session(), wanted);
+    wanted.heads = applied;
     return wanted;
 }
 

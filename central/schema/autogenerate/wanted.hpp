@@ -20,6 +20,8 @@ struct Wanted {
     std::optional<catalog::Owners> owners;
     catalog::AcceptedDifferences accepted;
     std::vector<std::string> notes;
+    /// What the draft starts from: its parents, and the side contracts that the schema has had.
+    std::vector<std::string> heads{};
 };
 
 /// Throws Error{refused, "not_at_head"} unless the database is at `parents`.

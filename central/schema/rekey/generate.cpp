@@ -95,8 +95,8 @@ void require_at_head(pg::Session& session, const revision::Lineage& lineage) {
                 joined(lineage.heads())
             ),
             "nothing was written; the files must have a single head, and the database must be "
-            "at it. Run `upgrade` or `stamp`, or delete the unapplied files of an earlier "
-            "`rekey write`"
+            "at it. Run `upgrade` or `stamp`, join heads with `merge ID ID`, or delete the "
+            "unapplied files of an earlier `rekey write`"
         );
     }
 }

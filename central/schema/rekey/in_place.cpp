@@ -10,6 +10,7 @@
 #include "central/schema/rekey/in_place_steps.hpp"
 #include "common/error.hpp"
 #include "common/revision/errors.hpp"
+#include "common/revision/retirement.hpp"
 #include "common/system/clock.hpp"
 
 namespace tapline::rekey {
@@ -82,7 +83,7 @@ revision::NewRevision in_place_headers(const revision::Lineage& lineage) {
         headers.id = fmt::format("bigint{}", number);
     }
     headers.message = "widen keys to bigint";
-    headers.revises = lineage.heads();
+    headers.revises = revision::main_heads(lineage, lineage.heads());
     headers.create_date = format_utc(system_clock().now_utc()).substr(0, 10);
     return headers;
 }
