@@ -208,11 +208,12 @@ void revoke_controller(const Context& context, const ControllerFlags& flags) {
     );
 }
 
-void retire_journal(const Context& context, const ControllerFlags& flags) {
+void retire_journal(const Context& context, ControllerFlags flags) {
+    pg::Session session(context.connect_options());
+    flags.journal = fleet::complete_journal_id(session, flags.journal);
     if (!confirm_removal(context, flags, "Migrations would no longer wait for this journal.")) {
         return;
     }
-    pg::Session session(context.connect_options());
     fleet::retire_journal(session, flags.name, flags.journal, flags.reason, revision::who());
     print(
         context,

@@ -15,6 +15,7 @@
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/fleet/devices/retire.hpp"
 #include "central/ingest/pours/input.hpp"
 #include "central/ingest/pours/names.hpp"
 #include "central/ingest/reconcile/accept.hpp"
@@ -92,7 +93,8 @@ void check(const ReconcileOptions& options) {
         usage("--bar requires --day, and can't be combined with --zone");
     }
     for (const auto* id : {&options.guest, &options.keg, &options.journal}) {
-        if (!id->empty() && *id != "all" && !is_uuid(*id)) {
+        if (!id->empty() && *id != "all" && !is_uuid(*id) &&
+            (id != &options.journal || !fleet::is_journal_id_start(*id))) {
             usage(fmt::format("'{:.40}' isn't a UUID in lower case", *id));
         }
     }
@@ -303,6 +305,9 @@ void reconcile_all(Context& context, ReconcileOptions options) {
     }
     pg::Session session(context.connect_options());
     auto request = to_request(options);
+    if (request.scope == Scope::journals && request.id) {
+        request.id = fleet::complete_journal_id(session, *request.id);
+    }
     if (request.scope == Scope::day) {
         choose_days(context, session, options, request);
         if (const auto date = pours::parse_day_name(request.day).date) {

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -67,6 +68,8 @@ const char* rollout_reason_text(rollout::Reason reason) {
             return "skipped; `tapline-central rollout extend --device NAME` includes one again";
         case Reason::not_in_stage:
             return "not in this stage";
+        case Reason::replaced:
+            return "replaced by another journal; it catches up if its card returns";
     }
     return "unknown";
 }
@@ -99,9 +102,10 @@ std::string rollout_next_step(const rollout::Overview& overview, const JournalsB
             "  repair the device, then retry:  tapline-central rollout resume\n"
             "  go on without it:               tapline-central rollout resume --skip {}\n{}",
             failed->second.front()->device,
-            is_rollback ? ""
-                        : "  correct the revision:           tapline-central rollout rollback "
-                          "--wait, then start again\n"
+            is_rollback
+                ? ""
+                : "  undo the deployment:            tapline-central deploy --undo\n"
+                  "  or only the journals' revision: tapline-central rollout rollback --wait\n"
         );
     }
     if (overview.pause) {
@@ -175,6 +179,13 @@ std::string rollout_text(const rollout::Overview& overview) {
         }
         if (shown < journals.size()) {
             text += fmt::format("  and {} more; --json lists all\n", journals.size() - shown);
+        }
+    }
+    // Only a rollback waits for such a journal.
+    if (!overview.plan.rollouts.empty() && overview.plan.rollouts.front().is_rollback) {
+        for (const rollout::JournalState* journal : groups[rollout::Reason::replaced]) {
+            text += "If its card is gone for good: " +
+                    compat::retire_journal_command(journal->device, journal->journal_id) + "\n";
         }
     }
     return text + rollout_next_step(overview, groups);

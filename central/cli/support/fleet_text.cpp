@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "common/json_mapping.hpp"
 
 namespace tapline::cli {
@@ -20,6 +21,11 @@ std::string blockers_text(const std::vector<compat::Blocker>& blockers) {
             compat::why(one),
             one.since
         );
+        if (one.is_replaced) {
+            text +=
+                "    That is a replaced card. Put it back, or if it is gone for good, run:\n    " +
+                compat::retire_journal_command(one.controller, one.journal_id) + "\n";
+        }
     }
     return text;
 }

@@ -8,6 +8,8 @@
 #include "central/db/pg/texts.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/revision/retirement.hpp"
+#include "common/revision/user_revisions.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::compat {
@@ -62,7 +64,7 @@ WITH side AS ({}), shared AS (
     WHERE @in_use(report)
 )
 )sql";
-// $1 a built-in revision. The last column is a Reason, here and in user_blockers_sql.
+// $1 a built-in revision. The last column but one is a Reason, here and in user_blockers_sql.
 constexpr std::string_view blockers_sql = R"sql(
 SELECT c.name, c.status, coalesce(c.agent_version, ''),
     to_char(s.reported_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
@@ -74,7 +76,8 @@ SELECT c.name, c.status, coalesce(c.agent_version, ''),
         WHEN s.now_place IS NULL THEN 3
         WHEN s.now_place < w.place THEN 1
         WHEN s.old_place IS NULL THEN 3
-        ELSE 2 END
+        ELSE 2 END,
+    EXISTS (SELECT FROM tapline.journal j WHERE j.journal_id = s.journal_id AND @replaced(j))
 FROM tapline.controller c
 JOIN tapline.journal_revision w ON w.revision = $1
 LEFT JOIN stream s ON s.controller = c.name
@@ -111,13 +114,14 @@ constexpr std::string_view user_reports_sql = R"sql(
 )
 )sql";
 
-// $1 a published user revision
+// $1 a published user revision, $2 the column that it retires or "", $3 how many pours must lack it
 constexpr std::string_view user_blockers_sql = R"sql(
 SELECT r.name, r.status, coalesce(r.agent_version, ''),
     to_char(r.reported_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), coalesce(r.journal_id::text, ''),
     CASE WHEN r.supported THEN coalesce(nullif(r.head, ''), 'j0001') ELSE '' END,
     CASE WHEN r.supported THEN coalesce(nullif(r.oldest_unacked, ''), 'j0001') ELSE '' END,
-    coalesce(least(r.depth, r.behind), 0), to_char(r.since AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), b.reason
+    coalesce(least(r.depth, r.behind), 0), to_char(r.since AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), b.reason,
+    EXISTS (SELECT FROM tapline.journal j WHERE j.journal_id = r.journal_id AND @replaced(j))
 FROM report r JOIN tapline.user_revision w ON w.revision = $1,
 LATERAL (SELECT CASE WHEN r.journal_id IS NULL THEN 0
     WHEN NOT r.supported THEN 4
@@ -126,8 +130,25 @@ LATERAL (SELECT CASE WHEN r.journal_id IS NULL THEN 0
     WHEN r.head_ordinal < w.ordinal THEN 1
     WHEN r.behind > 0 AND r.oldest_ordinal < w.ordinal THEN 2
     WHEN r.ordered_ordinal < w.ordinal OR EXISTS (SELECT FROM in_force f WHERE f.is_rollback AND f.ordinal < w.ordinal) THEN 7
-    WHEN r.attempt_state = 'running' THEN 8 END AS reason) b
+    WHEN r.attempt_state = 'running' THEN 8
+    WHEN $2 = '' THEN NULL
+    WHEN EXISTS (SELECT FROM (SELECT pour_id FROM tapline.receipt WHERE journal_id = r.journal_id AND volume_ml > 0
+        ORDER BY epoch DESC, seq DESC LIMIT $3) p JOIN tapline.pour_value v ON v.pour_id = p.pour_id::text WHERE v.added ? $2) THEN 9
+    WHEN least(r.depth, r.behind) > 0 AND EXISTS (SELECT FROM tapline.journal j
+        WHERE j.journal_id = r.journal_id AND (@silent(j) OR @replaced(j))) THEN 10 END AS reason) b
 WHERE b.reason IS NOT NULL ORDER BY r.name, r.journal_id
+)sql";
+
+/// An agent waits for as many before it drops a column.
+constexpr std::int64_t pours_until_unused = 20;
+
+constexpr std::string_view retiring_body_sql =
+    "SELECT body FROM tapline.user_revision WHERE revision = $1 AND body LIKE '%Retired Column%'";
+
+constexpr std::string_view taps_updated_sql = R"sql(
+SELECT NOT EXISTS (SELECT FROM tapline.controller c WHERE @in_service(c)) OR EXISTS (
+    SELECT FROM tapline.rollout_event e WHERE e.action = 'taps_updated' AND e.revision = $1
+    AND NOT EXISTS (SELECT FROM tapline.rollout_event r WHERE r.action = 'rollback' AND r.at > e.at))
 )sql";
 
 // $1 PostgreSQL revisions
@@ -149,7 +170,7 @@ std::string streams(pg::Session& session) {
 }
 
 std::string with_user_reports(pg::Session& session, std::string_view select) {
-    return fmt::format("{}{}{}", streams(session), fleet_sql(user_reports_sql), select);
+    return fmt::format("{}{}{}", streams(session), fleet_sql(user_reports_sql), fleet_sql(select));
 }
 
 }  // namespace
@@ -174,6 +195,10 @@ const char* to_string(Reason reason) noexcept {
             return "rolling_back";
         case Reason::migrating:
             return "migrating";
+        case Reason::writes_retired:
+            return "writes_retired";
+        case Reason::may_hold_retired:
+            return "may_hold_retired";
     }
     return "unknown";
 }
@@ -214,6 +239,15 @@ std::string why(const Blocker& blocker) {
             return fmt::format("is at {}, which is being rolled back", blocker.revision);
         case Reason::migrating:
             return "is still migrating, and may return to its previous revision";
+        case Reason::writes_retired:
+            return fmt::format(
+                "wrote the retired column in one of its last {} pours", pours_until_unused
+            );
+        case Reason::may_hold_retired:
+            return fmt::format(
+                "went silent while {} in its journal",
+                counted(blocker.rows, "pour waited", "pours waited")
+            );
     }
     return {};
 }
@@ -270,12 +304,33 @@ std::string why(const Dependent& dependent) {
     );
 }
 
+std::string published_retirement(pg::Session& session, const std::string& id) {
+    if (!has_item(published_revisions(session), id)) {
+        return {};
+    }
+    const pg::Result body = session.query(retiring_body_sql, id);
+    return body.empty()
+               ? ""
+               : revision::retired_column(
+                     revision::parse_user_revision({id + ".sql", std::string(body[0].text(0))})
+                 );
+}
+
+bool are_taps_updated(pg::Session& session, const std::string& id) {
+    return session.query(fleet_sql(taps_updated_sql), id)[0].boolean(0);
+}
+
 std::vector<Blocker> blockers(pg::Session& session, const std::string& required) {
     std::vector<Blocker> found;
-    const std::string sql = has_item(published_revisions(session), required)
-                                ? with_user_reports(session, user_blockers_sql)
-                                : streams(session) + fleet_sql(blockers_sql);
-    const pg::Result rows = session.query(sql, required);
+    const pg::Result rows =
+        has_item(published_revisions(session), required)
+            ? session.query(
+                  with_user_reports(session, user_blockers_sql),
+                  required,
+                  published_retirement(session, required),
+                  pours_until_unused
+              )
+            : session.query(streams(session) + fleet_sql(blockers_sql), required);
     for (const pg::Row row : rows) {
         Blocker& blocker = found.emplace_back();
         std::int64_t reason = 0;
@@ -290,7 +345,8 @@ std::vector<Blocker> blockers(pg::Session& session, const std::string& required)
             blocker.oldest_unacked,
             blocker.rows,
             blocker.since,
-            reason
+            reason,
+            blocker.is_replaced
         );
         blocker.reason = static_cast<Reason>(reason);
     }

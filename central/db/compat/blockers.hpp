@@ -27,6 +27,8 @@ enum class Reason {
     other_chain = 6,
     rolling_back = 7,
     migrating = 8,
+    writes_retired = 9,     ///< one of its last pours has a value of the retired column
+    may_hold_retired = 10,  ///< it went silent while pours waited
 };
 
 [[nodiscard]] const char* to_string(Reason reason) noexcept;
@@ -43,6 +45,7 @@ struct Blocker {
     std::int64_t rows = 0;       ///< un-acked ones, as far as central knows
     std::string since;           ///< it reports these two, or was enrolled, since then
     Reason reason = Reason::unknown;
+    bool is_replaced = false;  ///< its device has gone on with another journal
 };
 
 /// "writes j0001, 12 pours wait".
@@ -68,6 +71,13 @@ struct Dependent {
     pg::Session& session, const std::vector<std::string>& removed
 );
 [[nodiscard]] std::string why(const Dependent& dependent);
+
+/// The column that a published revision retires, or "".
+[[nodiscard]] std::string published_retirement(pg::Session& session, const std::string& id);
+
+/// Whether somebody has said, since the last rollback, that no tap's program uses the column that
+/// this journal revision retires. Without devices, nobody needs to.
+[[nodiscard]] bool are_taps_updated(pg::Session& session, const std::string& id);
 
 /// required: a revision of tapline.journal_revision, or a published one. Reads only; the answer
 /// holds for as long as the caller has the lock of lock.hpp.

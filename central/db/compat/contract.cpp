@@ -97,7 +97,8 @@ void refuse_unpublished(pg::Session& session, const Contract& contract) {
                 "{} requires journals at {}, which isn't published", contract.id, contract.journal
             ),
             fmt::format(
-                "nothing was changed; upgrade only to the revision before {}, then run "
+                "nothing was changed; run `tapline-central deploy`. Or upgrade only to the "
+                "revision before {}, then run "
                 "`tapline-central rollout start {} --dir DIR --all`",
                 contract.id,
                 contract.journal
@@ -110,6 +111,16 @@ void ask(pg::Session& session, const Contract& contract) {
     refuse_unknown(session, contract);
     if (auto found = blockers(session, contract.journal); !found.empty()) {
         throw Blocked(contract, std::move(found));
+    }
+    if (const std::string column = published_retirement(session, contract.journal);
+        !column.empty() && !are_taps_updated(session, contract.journal)) {
+        throw Error(
+            ErrorKind::refused,
+            "taps_not_updated",
+            fmt::format("{} drops {}, which a tap's program may still write", contract.id, column),
+            "nothing was changed; update the program on every tap, and run `tapline-central deploy "
+            "--taps-updated`"
+        );
     }
 }
 
@@ -210,7 +221,8 @@ void refuse_removal(pg::Session& session, const std::vector<std::string>& remove
             "required_by_journal",
             why(*dependent),
             fmt::format(
-                "nothing was changed; run `tapline-central rollout rollback {} --wait` first, and "
+                "nothing was changed; undo a deployment with `tapline-central deploy --undo`. "
+                "Otherwise run `tapline-central rollout rollback {} --wait` first, and "
                 "retire the controllers that won't return",
                 dependent->parent
             )

@@ -5,6 +5,7 @@
 //   refused/"fleet_behind"         controllers write, or keep, pours of an older shape (Blocked)
 //   refused/"journal_unknown"      it requires a journal revision that this database can't settle
 //   refused/"fleet_unknown"        controllers are registered, and t0006 or t0016 isn't applied yet
+//   refused/"taps_not_updated"     nobody has said that the taps gave up the column that it retires
 //   refused/"required_by_journal"  a user revision in use requires what a downgrade would remove
 #pragma once
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::compat {
 
@@ -23,6 +24,13 @@ constexpr FleetTerm fleet_terms[] = {
 (coalesce({0}.reported_at, {0}.created_at) < now() - interval '{1} seconds'
     - coalesce((to_jsonb({0}) ->> 'heartbeat_s')::int, 0) * interval '{2} seconds')
 )sql"},
+    {"@replaced(", R"sql(
+EXISTS (SELECT FROM tapline.journal later WHERE later.controller = {0}.controller AND later.reported_at > {0}.reported_at
+    AND (later.created_at > {0}.reported_at AND (later.fingerprint <> {0}.fingerprint OR {0}.reported_at <
+            (SELECT (to_jsonb(owner) ->> 'status_at')::timestamptz FROM tapline.controller owner WHERE owner.name = {0}.controller))
+        OR later.reported_at > {0}.reported_at + interval '{3} seconds'
+            + greatest((to_jsonb({0}) ->> 'heartbeat_s')::int, {4}) * interval '{2} seconds'))
+)sql"},
     {"@waiting(", R"sql(
 least(coalesce({0}.depth, 0), greatest(0, coalesce({0}.max_seq, 0) - coalesce(
     (SELECT cursor FROM tapline.cursor WHERE journal_id = {0}.journal_id ORDER BY epoch DESC LIMIT 1), 0)))
@@ -38,7 +46,14 @@ void expand_term(std::string& text, const FleetTerm& term) {
         text.replace(
             at,
             close + 1 - at,
-            fmt::format(fmt::runtime(term.sql), alias, long_grace_s, missed_hellos)
+            fmt::format(
+                fmt::runtime(term.sql),
+                alias,
+                long_grace_s,
+                missed_hellos,
+                short_grace_s,
+                default_heartbeat_s
+            )
         );
     }
 }
@@ -51,6 +66,14 @@ std::string fleet_sql(std::string_view sql) {
         expand_term(text, term);
     }
     return text;
+}
+
+std::string retire_journal_command(const std::string& device, const std::string& journal_id) {
+    return fmt::format(
+        "tapline-central devices retire {} --journal {} --reason 'card lost'",
+        in_shell_quotes(device),
+        journal_id
+    );
 }
 
 }  // namespace tapline::compat

@@ -29,7 +29,14 @@ inline constexpr std::int64_t long_grace_s = 600;
 ///   @in_service(c)  The device is neither revoked nor retired.
 ///   @in_use(j)      The journal isn't retired, or has reported since.
 ///   @silent(j)      It has sent no hello for long_grace_s, plus missed_hellos on a metered link.
+///   @replaced(j)    Its device has gone on with another journal: on another Pi, after a new
+///                   enrolment, or for as long as it takes to be silent. A report ends this.
 ///   @waiting(j)     The backlog of its last hello, less the pours that have arrived since.
 [[nodiscard]] std::string fleet_sql(std::string_view sql);
+
+/// The whole command, which leaves the device and its other journals in service.
+[[nodiscard]] std::string retire_journal_command(
+    const std::string& device, const std::string& journal_id
+);
 
 }  // namespace tapline::compat

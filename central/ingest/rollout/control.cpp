@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/blockers.hpp"
 #include "central/db/compat/lock.hpp"
 #include "central/ingest/rollout/removals.hpp"
 #include "central/ingest/rollout/store.hpp"
@@ -304,7 +305,25 @@ void refuse_removals(
     }
 }
 
+void record_retirements(
+    pg::Session& session, const Plan& plan, std::size_t target, const std::string& who
+) {
+    for (std::size_t i = 0; i < target; ++i) {
+        if (!compat::published_retirement(session, plan.chain[i].id).empty()) {
+            record_taps_updated(session, plan.chain[i].id, who);
+        }
+    }
+}
+
 }  // namespace
+
+void record_taps_updated(
+    pg::Session& session, const std::string& revision_id, const std::string& who
+) {
+    if (!compat::are_taps_updated(session, revision_id)) {
+        log_event(session, "taps_updated", revision_id, who, "");
+    }
+}
 
 void start(
     pg::Session& session, const Publication& publication, const Stage& stage, const std::string& who
@@ -317,7 +336,9 @@ void start(
     const Plan plan = read_plan(session);
     refuse_after_failure(plan);
     end_superseded(session, plan, publication.count, stage);
-    if (!stage.taps_updated) {
+    if (stage.taps_updated) {
+        record_retirements(session, plan, publication.count, who);
+    } else {
         refuse_removals(session, plan, publication.count, revision::Direction::upgrade);
     }
     const std::string target = plan.id_at(publication.count);
@@ -344,10 +365,12 @@ void extend(pg::Session& session, const Stage& stage, const std::string& who) {
             "see why with `tapline-central rollout status`, then run `rollout resume`"
         );
     }
+    const std::size_t target = plan.ordinal_of(rollout.target).value_or(0);
     if (rollout.is_rollback) {
         refuse_extended_rollback(rollout, stage);
-    } else if (!stage.taps_updated) {
-        const std::size_t target = plan.ordinal_of(rollout.target).value_or(0);
+    } else if (stage.taps_updated) {
+        record_retirements(session, plan, target, who);
+    } else {
         refuse_removals(session, plan, target, revision::Direction::upgrade);
     }
     session.query(

@@ -25,6 +25,11 @@ void start(
     pg::Session& session, const Publication& publication, const Stage& stage, const std::string& who
 );
 
+/// Notes the operator's word that no tap's program uses the column that this revision retires.
+void record_taps_updated(
+    pg::Session& session, const std::string& revision_id, const std::string& who
+);
+
 /// Adds devices to the newest rollout. A skipped device takes part again only if it is named.
 void extend(pg::Session& session, const Stage& stage, const std::string& who);
 

@@ -141,12 +141,17 @@ const char* to_string(Reason reason) noexcept {
             return "skipped";
         case Reason::not_in_stage:
             return "not_in_stage";
+        case Reason::replaced:
+            return "replaced";
     }
     return "unknown";
 }
 
 Decision decide(const Plan& plan, const JournalState& journal) {
     const Decision decision = decide_by_report(plan, journal);
+    if (journal.is_replaced && decision.reason != Reason::at_target) {
+        return {Reason::replaced};
+    }
     if (!decision.move && decision.reason != Reason::at_target && !plan.rollouts.empty() &&
         plan.rollouts.front().skipped.contains(journal.device)) {
         return {Reason::skipped};

@@ -29,6 +29,7 @@ enum class Reason {
     ahead,           ///< it is at a published revision above the target
     skipped,
     not_in_stage,
+    replaced,  ///< only a contract and a rollback wait for it
 };
 
 [[nodiscard]] const char* to_string(Reason reason) noexcept;

@@ -22,7 +22,7 @@ std::vector<RevisionCount> count_devices(
     using SortedHead = std::pair<std::size_t, std::string>;
     std::map<std::string, SortedHead> lowest_by_device;
     for (const JournalState& journal : journals) {
-        if (!journal.journal_id.empty()) {
+        if (!journal.journal_id.empty() && !journal.is_replaced) {
             const SortedHead head{
                 plan.ordinal_of(journal.head).value_or(plan.chain.size() + 1), journal.head};
             SortedHead& lowest = lowest_by_device.try_emplace(journal.device, head).first->second;
@@ -50,7 +50,8 @@ bool is_outstanding(const Plan& plan, const JournalStatus& status) {
         return status.reason == Reason::other_chain ||
                may_be_above(plan, status.journal, plan.ordinal_of(rollout.target).value_or(0));
     }
-    return status.reason != Reason::at_target && status.reason != Reason::ahead;
+    return status.reason != Reason::at_target && status.reason != Reason::ahead &&
+           status.reason != Reason::replaced;
 }
 
 Progress progress_of(const Overview& overview) {
@@ -122,6 +123,19 @@ std::optional<Overview> read_overview(pg::Session& session) {
     // In this order, a failure is never seen without the pause that it caused.
     auto journals = read_journals(session);
     return summarize(read_plan(session), std::move(journals));
+}
+
+Overview read_snapshot(pg::Session& session) {
+    const pg::Transaction snapshot(session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
+    return read_overview(session).value_or(Overview{});
+}
+
+bool Overview::has(Reason reason) const {
+    return std::ranges::count(journals, reason, &JournalStatus::reason) > 0;
+}
+
+bool Overview::is_advancing() const {
+    return progress == Progress::running || (progress == Progress::waiting && has(Reason::waiting));
 }
 
 }  // namespace tapline::rollout

@@ -40,6 +40,10 @@ struct Overview {
     std::optional<Pause> pause{};  ///< of the newest paused rollout
     std::vector<RevisionCount> counts{};    ///< oldest first, then unpublished ones; none is 0
     std::vector<JournalStatus> journals{};  ///< by device; without retired and revoked ones
+
+    [[nodiscard]] bool has(Reason reason) const;
+    /// Whether a device may still get further by itself.
+    [[nodiscard]] bool is_advancing() const;
 };
 
 [[nodiscard]] Overview summarize(Plan plan, std::vector<JournalState> journals);
@@ -47,5 +51,8 @@ struct Overview {
 /// Only reads, and opens no transaction. nullopt if the tables are missing or this role can't use
 /// them, or if nothing is published and no journal has a user revision.
 [[nodiscard]] std::optional<Overview> read_overview(pg::Session& session);
+
+/// The same in a transaction of its own, and empty instead of nullopt.
+[[nodiscard]] Overview read_snapshot(pg::Session& session);
 
 }  // namespace tapline::rollout

@@ -7,14 +7,20 @@
 #include <fmt/format.h>
 
 #include "common/revision/tokens.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::rollout {
 
 namespace {
 
+struct NameChange {
+    std::string removed{};
+    std::string added_to_pours{};
+};
+
 /// Central has no SQLite, but SQLite's DROP and ALTER TABLE have only one action, which their first
-/// tokens give. Returns "" if the statement removes nothing.
-std::string name_removed_by(std::string_view sql) {
+/// tokens give.
+NameChange name_change_of(std::string_view sql) {
     auto tokens = revision::tokenize(sql, revision::Dialect::sqlite);
     std::erase_if(tokens, [](const revision::Token& token) { return token.is_trivia(); });
     std::size_t next = 0;
@@ -33,20 +39,25 @@ std::string name_removed_by(std::string_view sql) {
         if (take_word("IF")) {
             take_word("EXISTS");
         }
-        return take_name();
+        return {take_name()};
     }
     if (!take_word("ALTER") || !take_word("TABLE")) {
         return {};
     }
     std::string table = take_name();
+    if (take_word("ADD")) {
+        take_word("COLUMN");
+        const bool is_pours = lower_case(trimmed(table, "\"`[]")) == "pours";
+        return {"", is_pours ? std::string(trimmed(take_name(), "\"`[]")) : ""};
+    }
     if (!take_word("DROP") && !take_word("RENAME")) {
         return {};
     }
     if (take_word("TO")) {
-        return table;
+        return {table};
     }
     take_word("COLUMN");
-    return fmt::format("{}.{}", table, take_name());
+    return {fmt::format("{}.{}", table, take_name())};
 }
 
 }  // namespace
@@ -54,13 +65,23 @@ std::string name_removed_by(std::string_view sql) {
 std::vector<std::string> removed_names(const revision::Section& section) {
     std::vector<std::string> names;
     for (const revision::Statement& statement : section.statements) {
-        if (std::string name = name_removed_by(statement.text); !name.empty()) {
+        if (std::string name = name_change_of(statement.text).removed; !name.empty()) {
             names.push_back(std::move(name));
         }
     }
     for (const revision::Rebuild& rebuild : section.rebuilds) {
         for (const std::string& column : rebuild.drops) {
             names.push_back(fmt::format("{}.{}", rebuild.table, column));
+        }
+    }
+    return names;
+}
+
+std::vector<std::string> added_columns(const revision::Section& section) {
+    std::vector<std::string> names;
+    for (const revision::Statement& statement : section.statements) {
+        if (std::string name = name_change_of(statement.text).added_to_pours; !name.empty()) {
+            names.push_back(std::move(name));
         }
     }
     return names;

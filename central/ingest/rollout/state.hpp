@@ -92,6 +92,7 @@ struct JournalState {
     std::string head{};
     std::string chain_digest{};
     Attempt attempt{};
+    bool is_replaced = false;  ///< its device has gone on with another journal
 };
 
 /// nullopt if the journal's revisions aren't the published ones.

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
 #include "common/strings.hpp"
 
@@ -52,11 +53,11 @@ SELECT c.name, c.bar, j.journal_id,
     r.supported, r.accepts_remote IS NOT FALSE, r.head, r.chain_digest,
     coalesce(r.attempt, 0), coalesce(r.attempt_rollout, 0), r.attempt_target, r.attempt_is_downgrade IS TRUE,
     r.attempt_state, r.attempt_code, r.attempt_message,
-    (r.attempt_changed_at < (SELECT max(o.resumed_at) FROM tapline.rollout o)) IS TRUE
+    (r.attempt_changed_at < (SELECT max(o.resumed_at) FROM tapline.rollout o)) IS TRUE, @replaced(j)
 )sql";
 
 constexpr std::string_view migrating_filter_sql = R"sql(
-AND r.attempt_state = 'running' AND r.attempt_rollout = $1
+AND r.attempt_state = 'running' AND r.attempt_rollout = $1 AND NOT @replaced(j)
 AND c.name NOT IN (SELECT unnest(o.skipped) FROM tapline.rollout o WHERE o.rollout_id = $1)
 )sql";
 
@@ -125,7 +126,8 @@ JournalState decode_journal(const pg::Row& row) {
         state,
         attempt.code,
         attempt.message,
-        attempt.resumed_since
+        attempt.resumed_since,
+        journal.is_replaced
     );
     attempt.state = wire::parse_attempt_state(state);
     return journal;
@@ -150,7 +152,7 @@ std::vector<JournalState> read_journals(pg::Session& session) {
         "{}{}ORDER BY c.name, j.journal_id, r.epoch", journal_columns_sql, current_journals_sql
     );
     std::vector<JournalState> journals;
-    for (const pg::Row row : session.query(sql)) {
+    for (const pg::Row row : session.query(compat::fleet_sql(sql))) {
         journals.push_back(decode_journal(row));
     }
     return journals;
@@ -159,16 +161,17 @@ std::vector<JournalState> read_journals(pg::Session& session) {
 std::optional<JournalState> read_journal(
     pg::Session& session, const std::string& journal_id, std::int64_t epoch
 ) {
-    static const std::string sql = fmt::format(
+    static const std::string sql = compat::fleet_sql(fmt::format(
         "{}{}AND r.journal_id = $1 AND r.epoch = $2", journal_columns_sql, current_journals_sql
-    );
+    ));
     const pg::Result rows = session.exec({"rollout_journal", sql}, journal_id, epoch);
     return rows.empty() ? std::nullopt : std::optional(decode_journal(rows[0]));
 }
 
 std::int64_t count_migrating(pg::Session& session, std::int64_t rollout_id) {
-    static const std::string sql =
-        fmt::format("SELECT count(*){}{}", current_journals_sql, migrating_filter_sql);
+    static const std::string sql = compat::fleet_sql(
+        fmt::format("SELECT count(*){}{}", current_journals_sql, migrating_filter_sql)
+    );
     return session.exec({"rollout_migrating", sql}, rollout_id)[0].integer(0);
 }
 

@@ -43,12 +43,12 @@ LATERAL (SELECT c.last_seen - make_interval(mins => CASE WHEN {4} THEN $5 ELSE 0
 WHERE $1::text IS NULL OR c.name = $1 LIMIT $2
 )sql";
 
-// {0} the heartbeat; $1 a name or NULL, $2 and $3 the limits of silence -> the journals that had
-// pours waiting. A depth is what a device says, up to the largest number there is.
+// $1 a name or NULL -> the journals that had pours waiting. A depth is what a device says, up to
+// the largest number there is.
 constexpr std::string_view backlogs_sql = R"sql(
 SELECT j.controller, j.journal_id, least(@waiting(j), 1e12)::bigint, j.reported_at, least(j.depth, 1e12)::bigint,
     CASE WHEN k.moved < j.reported_at - interval '10 minutes' THEN k.moved END,
-    (j.reported_at < c.last_seen - make_interval(secs => $2::bigint * {0} + $3::bigint)) IS TRUE
+    @replaced(j)
 FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller,
 LATERAL (SELECT coalesce(max(updated_at), j.created_at) AS moved FROM tapline.cursor WHERE journal_id = j.journal_id) k
 WHERE j.depth > 0 AND @in_use(j) AND ($1::text IS NULL OR c.name = $1)
@@ -246,12 +246,7 @@ std::vector<Device> read_devices(pg::Session& session, const std::optional<std::
         const auto found = std::ranges::lower_bound(devices, name, {}, &Device::name);
         return found != devices.end() && found->name == name ? *found : not_listed;
     };
-    const pg::Result backlogs = session.query(
-        compat::fleet_sql(fmt::format(backlogs_sql, heartbeat)),
-        only,
-        compat::missed_hellos,
-        compat::short_grace_s
-    );
+    const pg::Result backlogs = session.query(compat::fleet_sql(backlogs_sql), only);
     for (const BacklogRow& row : pg::decode_all<BacklogRow>(backlogs)) {
         add_backlog(row, named(row.device));
     }

@@ -6,6 +6,7 @@
 #include "central/ingest/fleet/devices/controller_rows.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::fleet {
 
@@ -66,6 +67,37 @@ void retire_journal(
         insert_event.sql, name, "retired", who, fmt::format("journal {}: {}", journal_id, why)
     );
     transaction.commit();
+}
+
+std::string complete_journal_id(pg::Session& session, const std::string& text) {
+    if (!is_journal_id_start(text)) {
+        return text;
+    }
+    const pg::Result ids = session.query(
+        "SELECT journal_id FROM tapline.journal WHERE starts_with(journal_id::text, lower($1)) "
+        "LIMIT 2",
+        text
+    );
+    if (ids.rows() != 1) {
+        throw Error(
+            ErrorKind::usage,
+            "unknown_journal",
+            fmt::format(
+                "{} with {}",
+                ids.empty() ? "no journal's id begins" : "several journals' ids begin",
+                text
+            ),
+            "`tapline-central devices --json` has the whole ids"
+        );
+    }
+    return std::string(ids[0].text(0));
+}
+
+bool is_journal_id_start(const std::string& text) {
+    constexpr std::size_t printed_bytes = 8;
+    constexpr std::size_t whole_bytes = 36;
+    return text.size() >= printed_bytes && text.size() < whole_bytes &&
+           lower_case(text).find_first_not_of("0123456789abcdef-") == std::string::npos;
 }
 
 }  // namespace tapline::fleet

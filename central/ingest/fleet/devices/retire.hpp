@@ -28,4 +28,10 @@ void retire_journal(
     const std::string& who
 );
 
+[[nodiscard]] bool is_journal_id_start(const std::string& text);
+
+/// Completes the start of a journal's id, which lists print. Other text is returned as it is.
+/// Throws Error{usage, "unknown_journal"} unless exactly one journal begins so.
+[[nodiscard]] std::string complete_journal_id(pg::Session& session, const std::string& text);
+
 }  // namespace tapline::fleet
