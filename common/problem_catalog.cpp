@@ -334,6 +334,17 @@ constexpr auto rows = std::to_array<ProblemType>({
      critical,
      "Late pours wait in quarantine, because their guest, keg or price is in doubt. Run this with "
      "the database URL of the table's owner:"},
+    {"value_misfit",
+     warning,
+     "The pours are charged, and their values are kept. Correct the tap's program; a day later "
+     "this "
+     "is only a notice. Or give the column a type or rule that takes them, in a revision, and run:",
+     "tapline-central deploy"},
+    {"value_without_rule",
+     notice,
+     "The values are kept until you archive them. To get them into a column, run `tapline-central "
+     "revision --add-column NAME:TYPE` and then:",
+     "tapline-central deploy"},
     {"altered", warning, "To list them, run on the server:", "tapline-central reconcile"},
     {"keg_empty", warning, "Change the keg, and enter the new one in the bar's program."},
     {"keg_low", notice, "Have the next keg ready."},
@@ -359,6 +370,12 @@ constexpr auto rows = std::to_array<ProblemType>({
      warning,
      "To see the cause and the ways to go on, run on the server:",
      "tapline-central rollout status"},
+    {"rollout_stuck",
+     warning,
+     "It goes on after 20 pours without that column. If the tap's new program can't record any, "
+     "bring the folder `journal` to the Pi, "
+     "stop that program and the agent, run this, and start both again:",
+     "tapline-agent journal upgrade FILE --dir DIR --writer-stopped"},
     {"rollout_paused",
      notice,
      "The taps keep pouring. To continue, run on the server:",

@@ -13,6 +13,7 @@
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/fleet/devices/retire.hpp"
 #include "central/ingest/pours/input.hpp"
 #include "central/ingest/pours/names.hpp"
 #include "central/schema/revision/own_tables.hpp"
@@ -48,6 +49,7 @@ struct QuarantineOptions : Confirmation {
     std::string guest;
     std::optional<std::string> price;
     std::optional<std::int64_t> candidate;
+    std::vector<std::string> values;
 };
 
 settle::OperatorWord word_of(const Context& context, const QuarantineOptions& options) {
@@ -69,7 +71,7 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
     pg::Session session = connect(context);
     settle::QuarantineFilter filter;
     filter.code = options.code;
-    filter.journal_id = options.journal_id;
+    filter.journal_id = fleet::complete_journal_id(session, options.journal_id);
     filter.dismissed = options.dismissed;
     filter.newest_first = !context.json;  // scripts rely on the order by id
     filter.limit = options.limit;
@@ -182,6 +184,15 @@ settle::Override override_of(
             "--keg isn't a UUID in lower case",
             "use a keg_id from the kegs table"
         );
+    }
+    for (const std::string& text : options.values) {
+        const std::size_t equals = text.find('=');
+        if (equals == 0 || equals == std::string::npos || !is_valid_utf8(text)) {
+            throw Error(
+                ErrorKind::usage, "usage", "--value takes NAME=VALUE", "write --value foam_ml=12"
+            );
+        }
+        instead.values.push_back({text.substr(0, equals), Text{text.substr(equals + 1)}});
     }
     if (!options.guest.empty()) {
         instead.given.guest_id = payer_key(session, options.guest);
@@ -373,6 +384,9 @@ void add_resolve_command(Command& family, Context& context) {
         ->excludes("--guest")
         ->excludes("--keg")
         ->excludes("--price");
+    verb->add_option("--value", options->values, "the value for an added column; may be repeated")
+        ->type_name("NAME=VALUE")
+        ->one_value_per_use();
     verb->add_flag(
         "--separate",
         options->instead.separate,

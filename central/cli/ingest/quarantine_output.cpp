@@ -48,6 +48,12 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
     {"unknown_tap", "add the tap and `retry`, or use `resolve --tap N`"},
     {"history_missing",
      "use `resolve --guest GUEST --keg KEY --price MONEY` with the price of that time"},
+    {"settle_error/22",
+     "remove the cause and `retry`, or `resolve` or `write-off` the pour. If an added column still "
+     "refuses its value, give another with `resolve --value NAME=VALUE`"},
+    {"settle_error/23502",
+     "remove the cause and `retry`, or `write-off` the pour. If an added column lacks its value, "
+     "give one with `resolve --value NAME=VALUE`"},
     {"closed_period", "`write-off` the pour if it was paid; otherwise `resolve` it"},
 };
 

@@ -34,6 +34,7 @@ constexpr const char* since_t0018 = "tapline.alert";
 constexpr const char* since_t0019 = "tapline.central";
 constexpr const char* since_t0021 = "tapline.former_bar";
 constexpr const char* since_t0023 = "tapline.check_result";
+constexpr const char* since_t0024 = "tapline.value_problem";
 
 constexpr Right rights[] = {
     {"tapline.alembic_version", "SELECT"},
@@ -88,6 +89,7 @@ constexpr Right rights[] = {
     {"tapline.backup", "UPDATE (host, directory, fault)", since_t0023},
     {"tapline.backup_cursor", "SELECT", since_t0023},
     {"tapline.history_watch", "SELECT, INSERT, UPDATE", since_t0023},
+    {"tapline.value_problem", "SELECT, INSERT, UPDATE", since_t0024},
 };
 
 /// What the page reads, and what the verbs behind its forms write. It can't create an account, or
@@ -131,6 +133,7 @@ constexpr Right page_rights[] = {
     {"tapline.planned_window", "DELETE", since_t0021},
     {"tapline.check_result", "SELECT", since_t0023},
     {"tapline.history_watch", "SELECT", since_t0023},
+    {"tapline.value_problem", "SELECT, INSERT, UPDATE", since_t0024},
 };
 
 constexpr std::string_view columns_read_sql = R"sql(

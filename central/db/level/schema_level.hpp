@@ -29,6 +29,7 @@ enum class Feature {
     bar_days,
     bookings,
     stored_checks,
+    value_problems,
     // The runner creates these when it needs them, so they may come before their revision.
     stored_rules,
     pour_values,

@@ -1,6 +1,7 @@
 #include "central/db/settling_rules/choose.hpp"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <map>
 #include <mutex>
@@ -13,6 +14,7 @@
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/pipeline.hpp"
+#include "central/db/settling_rules/added_columns.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/fit.hpp"
 #include "central/db/settling_rules/history_triggers.hpp"
@@ -31,7 +33,8 @@ namespace {
 constexpr std::string_view columns_sql = R"sql(
 SELECT schema.prefix || c.relname || '.' || a.attname, a.attnotnull AND NOT a.atthasdef AND a.attidentity = '',
     has_column_privilege(c.oid, a.attnum, 'SELECT') IS TRUE, has_column_privilege(c.oid, a.attnum, 'INSERT') IS TRUE,
-    has_column_privilege(c.oid, a.attnum, 'UPDATE') IS TRUE
+    has_column_privilege(c.oid, a.attnum, 'UPDATE') IS TRUE, a.attnotnull,
+    coalesce(array_position('{bool, int2, int4, int8, float4, float8, numeric, timestamptz}'::regtype[], a.atttypid::regtype), 0)
 FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
 JOIN pg_namespace n ON n.oid = c.relnamespace AND n.nspname NOT IN ('pg_catalog', 'information_schema')
 CROSS JOIN LATERAL (
@@ -45,7 +48,19 @@ struct ColumnAccess {
     bool may_select = false;
     bool may_insert = false;
     bool may_update = false;
+    bool is_required = false;
+    std::int64_t type = 0;  ///< its place in the array of columns_sql
+
+    [[nodiscard]] ColumnType::Kind kind() const {
+        using enum ColumnType::Kind;
+        constexpr std::array kinds{
+            other, boolean, smallint, integer, bigint, number, number, number, time};
+        return kinds.at(static_cast<std::size_t>(type));
+    }
 };
+
+constexpr std::string_view writes_value_problems_sql =
+    "SELECT has_table_privilege(to_regclass('tapline.value_problem'), 'UPDATE') IS TRUE";
 
 // $1 table, $2 privilege, $3 column, '' for the whole table
 constexpr std::string_view missing_rights_sql = R"sql(
@@ -91,12 +106,11 @@ SELECT ({}
         OR has_table_privilege(to_regclass('tapline.pour_value'), 'INSERT'))) IS TRUE
 )sql";
 constexpr std::string_view stored_sql =
-    "SELECT name, body FROM tapline.settling_rules ORDER BY place LIMIT 100";
+    "SELECT name, body FROM tapline.settling_rules ORDER BY place LIMIT $1";
+constexpr std::int64_t max_stored_rules = 1'000;
 
 /// A few databases at a time; a program that goes through many starts again.
 constexpr std::size_t max_cached_databases = 64;
-/// Rules may be corrected without an ALTER of the bar's tables.
-constexpr std::chrono::seconds cache_lifetime{10};
 constexpr std::chrono::seconds renewal_age{6};
 constexpr const char* last_mark_memo = "schema mark";
 
@@ -177,7 +191,15 @@ RuleCandidates read_candidates(pg::Session& session) {
     std::vector<StoredRules> stored;
     std::map<std::string, std::string> added_columns;
     if (ours[0].boolean(1)) {
-        stored = pg::decode_all<StoredRules>(session.run(stored_sql));
+        stored = pg::decode_all<StoredRules>(session.query(stored_sql, max_stored_rules + 1));
+        if (std::ssize(stored) > max_stored_rules) {
+            throw Error(
+                ErrorKind::data,
+                "bad_rules",
+                fmt::format("tapline.settling_rules has more than {} rows", max_stored_rules),
+                "delete those that no rules in use are based on, in a revision"
+            );
+        }
         added_columns = take_column_rules(stored);
         for (const Rules& rules : stored_rules(stored, built_in)) {
             newest_first.insert(newest_first.begin(), &rules);
@@ -205,6 +227,7 @@ Schema read_schema(pg::Session& session, const RuleCandidates& candidates) {
     Schema schema;
     for (const auto& column : pg::decode_all<ColumnAccess>(session.run(columns_sql))) {
         schema.columns.emplace(column.name, column.needs_value);
+        schema.types.emplace(column.name, ColumnType{column.kind(), column.is_required});
         for (const auto& [privilege, granted] :
              {std::pair{"SELECT ", column.may_select},
               {"INSERT ", column.may_insert},
@@ -316,6 +339,8 @@ const Rules* adapt_to_database(
         }
     }
     add_columns(rules, columns);
+    rules.read_values = values_read_by(rules);
+    rules.has_value_problems = session.run(writes_value_problems_sql)[0].boolean(0);
     if (!rules.rounds_price.empty()) {
         const pg::Result answer = ask_once(session, candidates, rules, rules.rounds_price);
         if (answer.rows() != 1 || answer.columns() != 1) {
@@ -330,7 +355,8 @@ const Rules* adapt_to_database(
     rules.charge_records_denied =
         !rules.has_charge_records && level::has(session, level::Feature::periods);
     std::string variant = fmt::format(
-        "{};{};{};{};{};{};{};{};{};{};{};{}",
+        "{};{};{};{};{};{};{};{};{};{};{};{};{}",
+        rules.has_value_problems,
         rules.copy_added.name,
         joined(rules.missing_columns),
         rules.keeps_utc,
@@ -344,6 +370,16 @@ const Rules* adapt_to_database(
         joined(rules.denied_sections),
         joined(rules.denied_operator_sections)
     );
+    const std::string prefix = pour_insert(rules).table.text() + ".";
+    for (const auto& [name, type] : schema.types) {
+        std::string_view column = name;
+        if (take_prefix(column, prefix) && (rules.added_columns.contains(std::string(column)) ||
+                                            rules.read_values.contains(column))) {
+            rules.pour_columns.emplace(column, type);
+            variant +=
+                fmt::format(";{} {} {}", column, static_cast<int>(type.kind), type.is_required);
+        }
+    }
     for (const SqlStatement* section : optional_sections(rules)) {
         variant += fmt::format(";{}", section->section);
     }

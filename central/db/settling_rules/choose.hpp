@@ -2,6 +2,7 @@
 // while `serve` runs, without taking any of our locks.
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <string>
 #include <vector>
@@ -10,6 +11,9 @@
 #include "central/db/settling_rules/rules.hpp"
 
 namespace tapline::bar {
+
+/// Rules may be corrected without an ALTER of the bar's tables, so they are cached only this long.
+inline constexpr std::chrono::seconds cache_lifetime{10};
 
 /// The tables as they are, and the rules that may fit them, the newest first. The first rules whose
 /// needs are met are adapted to this database and role (fit.hpp).

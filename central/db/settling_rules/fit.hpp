@@ -20,6 +20,7 @@ struct Schema {
     std::set<std::string, std::less<>> unfit;
     /// "SELECT pours.keg_id": column privileges that the session's role lacks.
     std::set<std::string, std::less<>> denied{};
+    std::map<std::string, ColumnType, std::less<>> types{};
 };
 
 /// The newest rules whose needs are met, or a sentence that names what is in the way: columns that

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -31,6 +32,14 @@ struct SqlStatement {
     operator pg::Statement() const noexcept { return {name, sql}; }
 
     [[nodiscard]] bool empty() const noexcept { return sql.empty(); }
+};
+
+/// A column of the bar's tables, as far as an added value must fit it.
+struct ColumnType {
+    enum class Kind { other, boolean, smallint, integer, bigint, number, time };
+
+    Kind kind = Kind::other;
+    bool is_required = false;  ///< NOT NULL
 };
 
 /// Texts that a schema has no use for are empty. Parameters and columns stand in the files, at the
@@ -66,7 +75,7 @@ struct Rules {
 
     /// The `Added Column` lines: for each column of the pours, the SQL of its value.
     std::map<std::string, std::string> added_columns;
-    SqlStatement copy_added;  ///< made from them; $1 client_tx_id, $2 added values
+    SqlStatement copy_added;  ///< made from them; see copy_columns_sql() in added_columns.hpp
 
     SqlStatement accounts;  ///< for `reconcile`, as those below: balances and kegs
     SqlStatement pours;     ///< rows of pours, whoever wrote them
@@ -106,14 +115,17 @@ struct Rules {
     bool keeps_utc = false;  ///< instead of the database's settings (settings.hpp)
     /// "pours.kind": NOT NULL columns that `book` leaves out, so only pending rows can be filled.
     std::vector<std::string> unfilled_columns;
-    std::vector<std::string> missing_columns;  ///< that a column rule names
-    std::vector<std::string> denied_sections;  ///< switched off only for lack of a privilege
+    std::vector<std::string> missing_columns;                     ///< that a column rule names
+    std::map<std::string, ColumnType, std::less<>> pour_columns;  ///< that take added values
+    std::set<std::string, std::less<>> read_values;  ///< see values_read_by() in added_columns.hpp
+    std::vector<std::string> denied_sections;        ///< switched off only for lack of a privilege
     std::vector<std::string> denied_operator_sections;  ///< the same, of those that people use
     std::vector<Right> operator_rights;  ///< what the page's role needs in addition to `rights`
     bool has_price_history = true;       ///< false before t0008
     bool has_charge_records = false;     ///< see has_charge_records() in choose.hpp
     bool charge_records_denied = false;  ///< they are off only for lack of privileges
     bool has_rollout_tables = false;     ///< see has_rollout_tables() in choose.hpp
+    bool has_value_problems = false;     ///< this role may write to tapline.value_problem
     bool has_stored_lapses = false;      ///< see history_triggers.hpp
 };
 

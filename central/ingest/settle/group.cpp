@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/settle/booking/added_values.hpp"
 #include "central/ingest/settle/core/ladder.hpp"
 #include "central/ingest/settle/core/problems.hpp"
 #include "central/ingest/settle/parts.hpp"
@@ -185,8 +186,7 @@ std::int64_t settle_alone(
             throw;
         }
         refuse_new_schema(session, context.chosen.rules);
-        const auto& name = error.sqlstate().empty() ? error.code() : error.sqlstate();
-        rows[0].decision = Rejection{fmt::format("settle_error/{}", name), one_line(error.what())};
+        rows[0].decision = rejection_for(error, *context.chosen.rules, rows[0]);
     }
     return quarantine_rejected(session, rows, context);
 }

@@ -390,7 +390,7 @@ void queue_rows(
     }
     claim_bookings(session, *rules, rows, facts);
     charge_rows(session, *rules, rows);
-    settle_added_values(session, *rules, rows);
+    settle_added_values(session, *rules, rows, options.operator_decided);
     release_visits(session, *rules, rows, review);
     release_reclaimed_rows(session, rows, reclaimed);
 }

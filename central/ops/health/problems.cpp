@@ -154,11 +154,7 @@ void add_pour_problems(const State& state, std::vector<Problem>& problems) {
 
 void describe_replaced_journal(const ReplacedJournal& journal, Problem& problem) {
     problem.key = journal.id;
-    problem.command = fmt::format(
-        "tapline-central devices retire {} --journal {} --reason 'card lost'",
-        in_shell_quotes(problem.device),
-        journal.id
-    );
+    problem.command = compat::retire_journal_command(problem.device, journal.id);
 }
 
 /// Only the first reason why its pours don't arrive, since the others follow from it.
@@ -289,6 +285,42 @@ std::optional<Problem> rollout_problem(const std::optional<RolloutStatus>& statu
     return failed;
 }
 
+void add_stuck_devices(const rollout::Overview& overview, std::vector<Problem>& problems) {
+    for (const auto& [journal, reason] : overview.journals) {
+        const rollout::Attempt& attempt = journal.attempt;
+        if (reason == rollout::Reason::waiting && attempt.code == "column_in_use" &&
+            !attempt.is_downgrade &&
+            overview.plan.ordinal_of(attempt.target) >
+                overview.plan.ordinal_of(journal.head).value_or(0) + 1) {
+            Problem& stuck = problems.emplace_back(Problem{
+                "rollout_stuck",
+                journal.journal_id,
+                {},
+                journal.device,
+                attempt.message,
+                journal.bar});
+            stuck.device = journal.device;
+        }
+    }
+}
+
+Problem value_problem(const pours::ValueProblem& found, When now) {
+    constexpr std::int64_t day_s = 86'400;
+    Problem problem{
+        found.is_misfit ? "value_misfit" : "value_without_rule",
+        found.name,
+        {found.first_s, now.offset_s},
+        found.name};
+    if (found.is_misfit) {
+        problem.detail = counted(found.pours, "pour") +
+                         (found.example.empty() ? "" : ", such as " + found.example);
+        // A day without another one shows that the tap's program was corrected.
+        problem.severity =
+            now.utc_s - found.last_s < day_s ? ProblemSeverity::warning : ProblemSeverity::notice;
+    }
+    return problem;
+}
+
 bool is_backup_overdue(const State& state) {
     return state.now.utc_s - state.backup.utc_s > state.policy.nightly_limit_s();
 }
@@ -342,7 +374,13 @@ std::vector<Problem> find_problems(const State& state) {
     if (const auto stopped = rollout_problem(state.rollout)) {
         problems.push_back(*stopped);
     }
+    if (state.rollout) {
+        add_stuck_devices(state.rollout->overview, problems);
+    }
     add_pour_problems(state, problems);
+    for (const pours::ValueProblem& found : state.value_problems) {
+        problems.push_back(value_problem(found, state.now));
+    }
     return problems;
 }
 

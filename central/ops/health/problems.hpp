@@ -48,6 +48,11 @@ void add_backup_faults(const std::vector<VerifiedBackup>& backups, std::vector<P
 /// Returns the problem of a rollout that a failure has stopped or an operator has paused.
 [[nodiscard]] std::optional<Problem> rollout_problem(const std::optional<RolloutStatus>& status);
 
+/// Adds the devices on which a revision that drops a column holds later revisions back.
+void add_stuck_devices(const rollout::Overview& overview, std::vector<Problem>& problems);
+
+[[nodiscard]] Problem value_problem(const pours::ValueProblem& found, When now);
+
 /// False if the part of the state that would show this kind of problem couldn't be read.
 [[nodiscard]] bool was_checked(const State& state, std::string_view kind);
 

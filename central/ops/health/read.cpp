@@ -119,6 +119,8 @@ void read_rules_fit(pg::Session& session, State& state) {
     } else {
         state.stopped_histories =
             read_stopped_histories(session, *std::get<const bar::Rules*>(fit));
+        state.value_problems =
+            pours::read_value_problems(session, *std::get<const bar::Rules*>(fit));
     }
 }
 

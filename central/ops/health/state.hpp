@@ -11,6 +11,7 @@
 #include "central/db/compat/fleet_terms.hpp"
 #include "central/db/settling_rules/history_triggers.hpp"
 #include "central/ingest/fleet/silence.hpp"
+#include "central/ingest/pours/stored_values.hpp"
 #include "central/ingest/rollout/overview.hpp"
 #include "central/ops/health/policy.hpp"
 #include "central/ops/health/server_state.hpp"
@@ -133,6 +134,7 @@ struct State {
     std::string no_rules;         ///< why no settling rules fit
     std::vector<Device> devices;  ///< sorted by name
     std::vector<bar::HistoryLapse> stopped_histories;
+    std::vector<pours::ValueProblem> value_problems;
     std::vector<QuarantineKind> quarantine;
     std::vector<UnseenFlag> flags;
     std::vector<UnseenGap> gaps;

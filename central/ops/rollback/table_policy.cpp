@@ -76,6 +76,7 @@ constexpr TablePolicy all_table_policies[] = {
     {"tapline.central", OnRestore::replace},
     {"tapline.history_watch", OnRestore::replace},
     {"tapline.check_result", OnRestore::replace},
+    {"tapline.value_problem", OnRestore::replace},
     {"tapline.alert", OnRestore::replace},
     {"tapline.alert_outbox", OnRestore::replace},
     {"tapline.user_revision", OnRestore::replace},

@@ -1,64 +1,12 @@
 // Central stores the values of added columns, and copies those that the rules name.
 #include <string>
-#include <tuple>
-#include <vector>
 
 #include <catch2/catch.hpp>
-#include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
-#include "central/ingest/settle/group.hpp"
-#include "central/ingest/settle/quarantine/quarantine.hpp"
-#include "common/system/clock.hpp"
-#include "tests/pg/ingest/bar.hpp"
-#include "tests/support/pg_cluster.hpp"
+#include "tests/pg/ingest/values_fixture.hpp"
 
 namespace tapline::test {
-
-namespace {
-
-struct ValuesFixture {
-    TestDatabase database;
-    pg::Session session = database.connect();
-    Bar bar{session};
-    FakeJournal journal{1};
-
-    ValuesFixture() {
-        session.run("SET search_path = public");
-        furnish(bar);
-        journal.hello(session);
-    }
-
-    void add(const std::string& id, std::vector<Column> values, std::int64_t volume_ml = 100) {
-        RawPour row = pour(static_cast<Seq>(journal.rows().size()) + 1, id, volume_ml);
-        row.more = std::move(values);
-        journal.add(std::move(row));
-    }
-
-    settle::Prepared batch() {
-        const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
-        return std::get<settle::Prepared>(settle::prepare("tap-1", journal.all(), now.count()));
-    }
-
-    void deliver() {
-        const settle::Prepared prepared = batch();
-        std::ignore = ack(settle::settle_group(session, {&prepared}, {}).at(0));
-    }
-
-    void add_rules(const std::string& name, const std::string& base, const std::string& lines) {
-        session.query(
-            "INSERT INTO tapline.settling_rules (name, body) VALUES ($1, $2)",
-            name,
-            fmt::format("-- Rules: {}\n-- Based On: {}\n{}\n", name, base, lines)
-        );
-    }
-
-    std::string stored() {
-        return bar.text("SELECT string_agg(added::text, ' ') FROM tapline.pour_value");
-    }
-};
-
-}  // namespace
 
 TEST_CASE_METHOD(ValuesFixture, "Pours without added values don't touch their table", "[values]") {
     pg::Session other = database.connect();
@@ -99,18 +47,6 @@ SELECT string_agg(concat_ws(' ', glass, "Size", cold), ', ' ORDER BY client_tx_i
     deliver();
     CHECK(bar.text("SELECT cold FROM pours WHERE client_tx_id = 'c'") == "f");
     CHECK_THAT(stored(), Catch::Contains("late"));
-}
-
-TEST_CASE_METHOD(ValuesFixture, "A value that its column refuses waits with its pour", "[values]") {
-    session.run("ALTER TABLE pours ADD glass int");
-    add_rules("one", "bar_0001", "-- Added Column: glass");
-    add("a", {{"glass", Text{"pint"}}});
-    std::ignore = ack(settle::settle_one_by_one(session, batch(), {}));
-    CHECK(bar.quarantined_code() == "settle_error/22P02");
-    session.run("ALTER TABLE pours ALTER glass TYPE text");
-    settle::retry_all(session, {}, {"tester", "again"}, [](const settle::MoveResult&) {});
-    CHECK(bar.text("SELECT glass FROM pours") == "pint");
-    CHECK(stored() == R"({"glass": "pint"})");
 }
 
 TEST_CASE_METHOD(ValuesFixture, "Values are stored as soon as their table exists", "[values]") {

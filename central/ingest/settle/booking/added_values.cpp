@@ -1,16 +1,19 @@
 #include "central/ingest/settle/booking/added_values.hpp"
 
 #include <atomic>
-#include <cmath>
 #include <map>
 #include <string_view>
 #include <variant>
 
+#include <fmt/format.h>
+
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/settle/booking/column_value.hpp"
+#include "central/ingest/settle/booking/copy_values.hpp"
 #include "central/ingest/settle/core/facts.hpp"
 #include "central/ingest/settle/core/prepare.hpp"
+#include "common/one_line.hpp"
 #include "common/spdlog.hpp"
-#include "common/wire/wire_value.hpp"
 
 namespace tapline::settle {
 
@@ -33,41 +36,21 @@ SELECT r.seq, r.pour_id FROM tapline.receipt r
 WHERE r.journal_id = $1::uuid AND r.epoch = $2::bigint AND r.seq BETWEEN $3::bigint AND $4::bigint
 )sql"};
 
-using ValuesByName = std::map<std::string_view, const Value*>;
+// $1 names, $2 kinds, $3 pours, $4 examples, $5 the most rows. Values that no rule copies may come
+// with every pour, so their row is locked only once a minute.
+constexpr pg::Statement note_value_problems{"settle_value_problems", R"sql(
+INSERT INTO tapline.value_problem AS v (name, kind, pours, example_pour_id)
+SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[], $4::text[]) AS i(name, kind, pours, example)
+WHERE i.kind = 'misfit' OR coalesce(
+    (SELECT k.last_at < now() - interval '1 minute' FROM tapline.value_problem k WHERE (k.name, k.kind) = (i.name, i.kind)),
+    (SELECT count(*) < $5 FROM tapline.value_problem))
+ON CONFLICT (name, kind) DO UPDATE SET pours = v.pours + excluded.pours, example_pour_id = excluded.example_pour_id, last_at = now()
+)sql"};
+/// Devices choose the names.
+constexpr std::int64_t max_value_problems = 200;
+
 /// The order of the keys is also the order in which concurrent transactions lock the rows.
 using ValuesByPour = std::map<std::string, ValuesByName>;
-
-void collect_values(ValuesByName& values, const RawPour& row) {
-    for (const Column& column : row.more) {
-        values.emplace(column.name, &column.value);
-    }
-}
-
-bool fits_plain_json(const Value& value) {
-    if (const auto* text = std::get_if<Text>(&value)) {
-        return is_valid_utf8(text->bytes) && text->bytes.find('\0') == std::string::npos;
-    }
-    const auto* real = std::get_if<double>(&value);
-    return real != nullptr && std::isfinite(*real);
-}
-
-/// Unlike the wire, jsonb holds every integer exactly, so integers stay numbers.
-std::string values_json(const ValuesByName& values, bool lossless) {
-    std::string json = "{";
-    for (const auto& [name, value] : values) {
-        json += json.size() > 1 ? "," : "";
-        wire::append_quoted(json, name);
-        json += ':';
-        if (const auto* integer = std::get_if<std::int64_t>(value)) {
-            json += std::to_string(*integer);
-        } else if (lossless || fits_plain_json(*value)) {
-            wire::append_value(json, *value);
-        } else {
-            json += "null";
-        }
-    }
-    return json + '}';
-}
 
 std::int64_t store_values(
     pg::Session& session, const bar::Rules& rules, const ValuesByPour& values
@@ -89,44 +72,112 @@ std::int64_t store_values(
     pg::ArrayBuilder pour_ids, objects;
     for (const auto& [pour_id, by_name] : values) {
         pour_ids.text(pour_id);
-        objects.text(values_json(by_name, true));
+        objects.text(stored_values_json(by_name));
     }
     return session.exec(upsert_pour_values, pour_ids, objects).affected();
 }
 
-}  // namespace
-
-std::string added_values_for_rules(const RawPour& row) {
-    ValuesByName values;
-    collect_values(values, row);
-    return values_json(values, false);
+void record_value_problems(
+    pg::Session& session,
+    const bar::Rules& rules,
+    const std::vector<PourValues>& booked,
+    const CopyResult& copied
+) {
+    pg::ArrayBuilder names, kinds, counts, examples;
+    const auto add = [&](const std::string& name,
+                         std::string_view kind,
+                         std::int64_t pours,
+                         const std::string& example) {
+        names.text(name);
+        kinds.text(kind);
+        counts.integer(pours);
+        examples.text(example);
+    };
+    for (const auto& [column, pour_ids] : copied.misfits) {
+        add(column, "misfit", std::ssize(pour_ids), pour_ids.back());
+    }
+    std::map<std::string, std::string> without_rule;
+    for (const PourValues& pour : booked) {
+        for (const Column& value : pour.values) {
+            if (!rules.read_values.contains(value.name)) {
+                without_rule[value.name] = pour.pour_id;
+            }
+        }
+    }
+    for (const auto& [name, pour_id] : without_rule) {
+        add(name, "no_rule", 0, pour_id);
+    }
+    if (rules.has_value_problems && !names.empty()) {
+        session.exec(note_value_problems, names, kinds, counts, examples, max_value_problems);
+    }
 }
 
+void refuse_required_misfits(const bar::Rules& rules, const CopyResult& copied) {
+    for (const auto& [column, pour_ids] : copied.misfits) {
+        const auto type = rules.pour_columns.find(column);
+        if (type != rules.pour_columns.end() && type->second.is_required) {
+            throw Error(
+                ErrorKind::pg,
+                "statement_failed",
+                fmt::format(
+                    "the column {} is NOT NULL, and the pour's value doesn't fit it", column
+                ),
+                "`tapline-central quarantine resolve` leaves the column at its default",
+                "22P02"  // invalid_text_representation
+            );
+        }
+    }
+}
+
+}  // namespace
+
 void settle_added_values(
-    pg::Session& session, const bar::Rules& rules, const std::vector<SettleRow>& rows
+    pg::Session& session,
+    const bar::Rules& rules,
+    const std::vector<SettleRow>& rows,
+    bool operator_decided
 ) {
     ValuesByPour values;
-    pg::ArrayBuilder ids, objects;
+    std::vector<PourValues> booked;
     for (const SettleRow& row : rows) {
+        const auto* duplicate = std::get_if<Duplicate>(&*row.decision);
+        const bool is_booked = std::holds_alternative<Charge>(*row.decision) || row.claims_booking;
+        if (is_booked && !row.added_values().empty()) {
+            booked.push_back(
+                {std::get<CleanPour>(*row.pour).client_tx_id, row.pour_id, row.added_values()}
+            );
+        }
         if (row.raw->more.empty()) {
             continue;
         }
-        const auto* duplicate = std::get_if<Duplicate>(&*row.decision);
-        if (std::holds_alternative<Charge>(*row.decision) || row.claims_booking) {
-            collect_values(values[row.pour_id], *row.raw);
-            if (!rules.copy_added.empty()) {
-                ids.text(std::get<CleanPour>(*row.pour).client_tx_id);
-                objects.text(added_values_for_rules(*row.raw));
-            }
+        if (is_booked) {
+            collect_values(values[row.pour_id], row.raw->more);
         } else if (duplicate != nullptr && !duplicate->pour_id.empty()) {
             // The bar may have edited its row since, so a duplicate isn't copied into it.
-            collect_values(values[duplicate->pour_id], *row.raw);
+            collect_values(values[duplicate->pour_id], row.raw->more);
         }
     }
     store_values(session, rules, values);
-    if (!ids.empty()) {
-        session.exec(rules.copy_added, ids, objects);
+    const CopyResult copied = copy_values(session, rules, booked);
+    if (!operator_decided) {
+        refuse_required_misfits(rules, copied);
     }
+    record_value_problems(session, rules, booked, copied);
+}
+
+Rejection rejection_for(const Error& error, const bar::Rules& rules, const SettleRow& row) {
+    const std::string& name = error.sqlstate().empty() ? error.code() : error.sqlstate();
+    std::string detail = one_line(error.what());
+    // PostgreSQL's message about a failed cast names no column.
+    for (const Column& given : row.added_values()) {
+        const auto type = rules.pour_columns.find(given.name);
+        if (name.starts_with("22") && type != rules.pour_columns.end() &&
+            (type->second.is_required || !rules.added_columns.contains(given.name)) &&
+            !convert_value(given.value, type->second.kind)) {
+            detail = fmt::format("{} doesn't fit: {}", added_values_for_rules({given}), detail);
+        }
+    }
+    return {"settle_error/" + name, detail};
 }
 
 std::int64_t store_missing_values(pg::Session& session, const wire::Batch& batch, Seq cursor) {
@@ -144,7 +195,7 @@ std::int64_t store_missing_values(pg::Session& session, const wire::Batch& batch
             continue;
         }
         if (const auto receipt = receipts.find(row.seq); receipt != receipts.end()) {
-            collect_values(values[receipt->second], row);
+            collect_values(values[receipt->second], row.more);
         } else {
             ids.emplace_back(without_receipt.emplace(storable_id(row), &row).first->first);
         }
@@ -155,7 +206,7 @@ std::int64_t store_missing_values(pg::Session& session, const wire::Batch& batch
             const RawPour& row = *without_receipt.at(std::string(id));
             const auto pour = readable_part(row);
             if (pour && std::holds_alternative<Duplicate>(compare_existing(*pour, existing))) {
-                collect_values(values[existing.pour_id], row);
+                collect_values(values[existing.pour_id], row.more);
             }
         }
     }

@@ -10,11 +10,12 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/pipeline.hpp"
+#include "central/db/settling_rules/added_columns.hpp"
 #include "central/db/settling_rules/analysis.hpp"
-#include "central/ingest/settle/booking/added_values.hpp"
 #include "central/ingest/settle/booking/booked_pours.hpp"
 #include "central/ingest/settle/booking/bookings.hpp"
 #include "central/ingest/settle/booking/claims.hpp"
+#include "central/ingest/settle/booking/column_value.hpp"
 #include "central/ingest/settle/booking/pour_ids.hpp"
 #include "central/ingest/settle/core/facts.hpp"
 #include "central/ingest/settle/core/statements.hpp"
@@ -67,7 +68,7 @@ pg::Pending write_pours(
     pg::ArrayBuilder pour_ids, ids, guests, cards, taps, kegs, volumes, amounts, prices, times;
     pg::ArrayBuilder visits, short_ids, durations, added;
     // PostgreSQL takes no parameter that a text doesn't name.
-    const bool names_added = bar::analysis_of(text).parameter_count >= 14;
+    const bool names_added = bar::analysis_of(text).parameter_count >= bar::added_values_parameter;
     for (const auto* row : charged) {
         const auto& pour = pour_of(*row);
         const auto& charge = charge_of(*row);
@@ -85,7 +86,7 @@ pg::Pending write_pours(
         has_short_ids ? short_ids.text(short_id_of(pour)) : short_ids.null();
         durations.integer(duration_ms_of(pour));
         if (names_added) {
-            added.text(added_values_for_rules(*row->raw));
+            added.text(added_values_for_rules(row->added_values()));
         }
     }
     pg::Params params;

@@ -33,6 +33,9 @@ struct SettleRow {
     bool was_acknowledged = false;  ///< the agent says that a central has acknowledged it before
     std::optional<Rejection> hold_back{};  ///< it waits for this reason instead of being charged
 
+    /// In place of raw->more, after an operator has corrected some. Those stored stay the tap's.
+    const std::vector<Column>* given_values = nullptr;
+
     /// Out: what became of it. A Charge has been settled under `pour_id`; a Rejection has left no
     /// trace, keep_rows writes it down.
     std::optional<Decision> decision;
@@ -50,6 +53,10 @@ struct SettleRow {
     /// Stands in for the pour's time if the tap's clock can't be trusted.
     std::optional<std::int64_t> authorised_us{};
     std::optional<PourTime> narrowed{};  ///< set if the bar's records say more than `time`
+
+    [[nodiscard]] const std::vector<Column>& added_values() const {
+        return given_values != nullptr ? *given_values : raw->more;
+    }
 
     [[nodiscard]] const PourTime& best_time() const { return narrowed ? *narrowed : *time; }
 };

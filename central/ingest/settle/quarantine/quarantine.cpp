@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/ingest/settle/booking/added_values.hpp"
 #include "central/ingest/settle/core/closed_period.hpp"
 #include "central/ingest/settle/core/journal_shapes.hpp"
 #include "central/ingest/settle/core/ladder.hpp"
@@ -90,6 +91,11 @@ SettlingAttempt settle_item(
     const PourTime time = time_for(item, pour);
     std::vector<SettleRow> rows{settle_row_of(item, pour, time)};
     apply_override(session, rows[0], instead, options);
+    std::vector<Column> values = instead.values;
+    std::ranges::copy_if(rows[0].raw->more, std::back_inserter(values), [&](const Column& value) {
+        return std::ranges::count(instead.values, value.name, &Column::name) == 0;
+    });
+    rows[0].given_values = &values;
     try {
         pg::Savepoint savepoint(session);
         settle_rows(session, rows, options);
@@ -98,8 +104,7 @@ SettlingAttempt settle_item(
         if (classify(error) != Fault::row) {
             throw;
         }
-        const auto& name = error.sqlstate().empty() ? error.code() : error.sqlstate();
-        return {Rejection{fmt::format("settle_error/{}", name), one_line(error.what())}};
+        return {rejection_for(error, *bar::choose_rules(session).rules, rows[0])};
     }
     // To the operator, a booking that stands is a pour that was paid already.
     return {
@@ -110,8 +115,9 @@ SettlingAttempt settle_item(
 /// and some codes tell the next decision how to read the row.
 bool may_replace_code(const WaitingRow& item, const Override& instead) {
     return instead.card_uid.empty() && !instead.tap_id && !instead.volume_ml &&
-           instead.keg_id.empty() && instead.given.empty() && item.code != "conflict" &&
-           item.code != "row_too_large" && item.code != booking_ambiguous_code;
+           instead.keg_id.empty() && instead.given.empty() && instead.values.empty() &&
+           item.code != "conflict" && item.code != "row_too_large" &&
+           item.code != booking_ambiguous_code;
 }
 
 MoveResult conclude(

@@ -10,6 +10,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/ingest/settle/core/assignment.hpp"
+#include "common/pour.hpp"
 
 namespace tapline::settle {
 
@@ -80,6 +81,7 @@ struct Override {
     /// The payer, whoever held the card. A candidate's assignment() fits here too. `keg_id` above
     /// takes precedence over the keg in it.
     Assignment given{};
+    std::vector<Column> values{};  ///< of added columns
 };
 
 /// The charges that a waiting pour could get, oldest first; several if it is in doubt. Empty if it
