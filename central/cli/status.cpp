@@ -8,6 +8,7 @@
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/problems_output.hpp"
 #include "central/cli/ingest/rollout_output.hpp"
+#include "central/cli/support/pending_journals.hpp"
 #include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/level/schema_level.hpp"
@@ -96,7 +97,9 @@ std::string schema_summary(pg::Session& session, const std::string& directory) {
             joined(heads) + (is_known && pending > 0 ? fmt::format(" ({} pending)", pending) : "")
         );
     }
-    return joined(parts) + unknown;
+    const std::string journals =
+        unknown.empty() ? read_pending_journals(session, directory).text : "";
+    return joined(parts) + unknown + (journals.empty() ? "" : "; " + journals);
 }
 
 StatusReport read_status(

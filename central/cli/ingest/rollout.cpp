@@ -20,7 +20,9 @@
 #include "central/db/access/environment.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/rollout/control.hpp"
+#include "central/ingest/rollout/overview.hpp"
 #include "central/ingest/rollout/store.hpp"
+#include "central/ops/deploy/store.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/lineages/lineage_set.hpp"
 #include "common/error.hpp"
@@ -78,7 +80,7 @@ void start_rollout(pg::Session& session, const RolloutOptions& options) {
     require_rollout_stage(options.stage);
     JournalCheck check = check_journal_revisions(options.directory, options.writer_sql);
     const auto ids = revision::ids_of(check.revisions);
-    auto publication = publication_of(options.directory, std::move(check.revisions));
+    auto publication = deploy::publication_of(options.directory, std::move(check.revisions));
     if (!ids.empty()) {
         publication.count = revision::resolve_user_target(
             ids, 0, options.revision.empty() ? "head" : options.revision
@@ -132,14 +134,6 @@ void roll_back_rollout(pg::Session& session, const RolloutOptions& options) {
     rollout::roll_back(session, target, revision::who(), options.stage.taps_updated);
 }
 
-bool has_journal_with(const rollout::Overview& overview, rollout::Reason reason) {
-    return std::any_of(
-        overview.journals.begin(),
-        overview.journals.end(),
-        [reason](const rollout::JournalStatus& status) { return status.reason == reason; }
-    );
-}
-
 /// Polls until no device can get further by itself, or until the timeout.
 rollout::Overview wait_for_rollout(pg::Session& session, std::chrono::seconds timeout) {
     using std::chrono::steady_clock;
@@ -147,8 +141,8 @@ rollout::Overview wait_for_rollout(pg::Session& session, std::chrono::seconds ti
     std::chrono::milliseconds interval(100);
     std::string shown;
     while (true) {
-        auto overview = read_rollout(session);
-        if (!is_advancing(overview) || steady_clock::now() >= deadline) {
+        auto overview = rollout::read_snapshot(session);
+        if (!overview.is_advancing() || steady_clock::now() >= deadline) {
             return overview;
         }
         if (std::string line = rollout_progress_line(overview); line != shown) {
@@ -176,7 +170,7 @@ void run_rollout_command(Context& context, const RolloutOptions& options, Rollou
         const bool done = overview.progress == rollout::Progress::done ||
                           overview.progress == rollout::Progress::stage_done;
         context.exit_code = done ? 0 : 1;
-    } else if (action == nullptr && has_journal_with(overview, rollout::Reason::failed)) {
+    } else if (action == nullptr && overview.has(rollout::Reason::failed)) {
         context.exit_code = 1;
     }
 }
@@ -219,31 +213,6 @@ constexpr const char* rollout_examples = R"(Examples:
 See docs/rollouts.md.)";
 
 }  // namespace
-
-rollout::Publication publication_of(
-    const std::string& directory, revision::UserRevisions revisions
-) {
-    const std::size_t count = revisions.files.size();
-    rollout::Publication publication{std::move(revisions), count};
-    publication.tap_statements = revision::read_tap_statements(directory);
-    for (auto& loaded :
-         revision::load_lineages({.directory = directory, .only = {}, .both = true})) {
-        const bool is_app = loaded.name == revision::LineageName::app;
-        (is_app ? publication.app : publication.tapline) = std::move(loaded.lineage);
-    }
-    return publication;
-}
-
-rollout::Overview read_rollout(pg::Session& session) {
-    const pg::Transaction snapshot(session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
-    return rollout::read_overview(session).value_or(rollout::Overview{});
-}
-
-bool is_advancing(const rollout::Overview& overview) {
-    return overview.progress == rollout::Progress::running ||
-           (overview.progress == rollout::Progress::waiting &&
-            has_journal_with(overview, rollout::Reason::waiting));
-}
 
 void add_rollout_commands(Command& app, Context& context) {
     const auto options = std::make_shared<RolloutOptions>();

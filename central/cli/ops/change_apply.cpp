@@ -7,6 +7,7 @@
 
 #include "central/cli/ops/change_plan.hpp"
 #include "central/cli/ops/change_run.hpp"
+#include "central/cli/support/pending_journals.hpp"
 #include "central/ops/change/apply.hpp"
 #include "common/error.hpp"
 
@@ -40,8 +41,9 @@ std::string advice_after_failure(const change::Change& failed) {
         return "tapline-central change status " + failed.id;
     }
     return fmt::format(
-        "`tapline-central change undo` rolls it back. If the cause isn't in the revisions, you can "
+        "`tapline-central {}` rolls it back. If the cause isn't in the revisions, you can "
         "also fix it and repeat this command{}",
+        change::is_undone_by_deploy(failed) ? "deploy --undo" : "change undo",
         failed.failure.code == change::FailureCode::post_checks
             ? " (--despite 'STATEMENT' skips a failing smoke check)"
             : ""
@@ -50,27 +52,34 @@ std::string advice_after_failure(const change::Change& failed) {
 
 ApplyReport describe_result(const change::ApplyResult& result, const change::ChangeContext& site) {
     const change::Change& found = result.change;
+    // Earlier steps of a deployment may have changed something.
+    const std::string unchanged =
+        found.planned().by_deploy ? found.id + " has changed nothing" : "nothing was changed";
     switch (result.outcome) {
         case change::ApplyOutcome::closed:
             break;
+        case change::ApplyOutcome::split:
+            return {"split", 0, found.id + " is approved as a whole, and now runs step by step\n"};
         case change::ApplyOutcome::gate_failed:
             return {
                 "gate_failed",
                 3,
                 fmt::format(
-                    "{}{} can't run yet; nothing was changed. Fix this and repeat the command\n",
+                    "{}{} can't run yet; {}. Fix this and repeat the command\n",
                     change::gates_text(result.failed_gates),
-                    found.id
+                    found.id,
+                    unchanged
                 )};
         case change::ApplyOutcome::rehearsal_failed:
             return {
                 "rehearsal_failed",
                 1,
                 fmt::format(
-                    "the rehearsal of {} FAILED: {}\nnothing was changed; fix the revision or the "
+                    "the rehearsal of {} FAILED: {}\n{}; fix the revision or the "
                     "data, and repeat this command\n",
                     found.id,
-                    found.rehearsal_failure
+                    found.rehearsal_failure,
+                    unchanged
                 )};
         case change::ApplyOutcome::needs_approval:
             return {"needs_approval", 3, approvals_text(result, site.settings)};
@@ -100,6 +109,7 @@ void run_apply(Context& context, const ApplyOptions& options) {
             )
         );
     }
+    note_pending_journals(context, options.plan.files);
 }
 
 }  // namespace

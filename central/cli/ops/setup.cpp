@@ -53,6 +53,7 @@ void throw_unless_closed(const change::ApplyResult& result) {
     const std::string& id = result.change.id;
     switch (result.outcome) {
         case change::ApplyOutcome::closed:
+        case change::ApplyOutcome::split:
             return;
         case change::ApplyOutcome::gate_failed:
             throw Error(

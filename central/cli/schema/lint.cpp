@@ -14,6 +14,7 @@
 #include "central/cli/support/journal_check.hpp"
 #include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/ops/deploy/store.hpp"
 #include "central/schema/preflight/hazards.hpp"
 #include "central/schema/preflight/lint_targets.hpp"
 #include "common/command_line.hpp"
@@ -120,7 +121,11 @@ void run_lint(Context& context, LintArguments options) {
         const JournalCheck check =
             verify_journal_revisions(*result.journal_directory, options.writer_sql);
         body["journal"] = journal_check_json(check);
-        text += check.summary;
+        const std::string warnings = deploy::removal_warnings(
+            deploy::publication_of(*result.journal_directory, check.revisions), {}
+        );
+        body["journal"]["warnings"] = warnings;
+        text += check.summary + warnings;
         blocks = blocks || check.failure.has_value();
     }
     print(context, body, text);

@@ -7,6 +7,7 @@
 
 #include "central/cli/schema/revision_entries.hpp"
 #include "central/cli/schema/revision_text.hpp"
+#include "central/cli/support/pending_journals.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/migration/version_mismatch.hpp"
 #include "central/schema/revision/half_done.hpp"
@@ -202,6 +203,11 @@ void add_current_verb(Command& app, Context& context) {
                 const auto heads = revision::Ledger(session).heads(revision::LineageName::app);
                 json["alembic"] = heads;
                 text += fmt::format("the bar's own Alembic is at {}\n", printable(joined(heads)));
+            }
+            if (options->lineage.empty()) {
+                const PendingJournals pending = read_pending_journals(session, options->directory);
+                json["pending_journal_revisions"] = pending.messages;
+                text += pending.text.empty() ? "" : pending.text + '\n';
             }
         }
         print(context, json, text);

@@ -12,6 +12,7 @@
 
 #include "central/cli/schema/revision_text.hpp"
 #include "central/cli/support/interrupt.hpp"
+#include "central/cli/support/pending_journals.hpp"
 #include "central/cli/support/production_hints.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/access/environment.hpp"
@@ -161,7 +162,13 @@ void add_migrate_verb(Command& app, Context& context, Direction direction) {
              "  tapline-central downgrade visits@base --show-steps\n"
              "  tapline-central downgrade base"
     );
-    verb->callback([&context, options, direction] { migrate(context, *options, direction); });
+    verb->callback([&context, options, direction] {
+        migrate(context, *options, direction);
+        if (direction == Direction::upgrade && options->lineage.empty() && !options->sql &&
+            !options->show_steps) {
+            note_pending_journals(context, options->directory);
+        }
+    });
 }
 
 /// With the whole list, which an Error can't carry.
@@ -268,8 +275,8 @@ void add_ensure_version_verb(Command& app, Context& context) {
     verb->callback([&context, options] { ensure_version(context, *options); });
 }
 
-}  // namespace
-
+/// Grants what new settling rules need. The revisions are already committed, so a failure is only a
+/// warning.
 void update_settling_roles(const Context& context, pg::Session& used, bool migrated) {
     try {
         // A revision may have changed the database's search_path, which only a new session sees.
@@ -287,13 +294,16 @@ void update_settling_roles(const Context& context, pg::Session& used, bool migra
     }
 }
 
+}  // namespace
+
 void migrate(Context& context, const RevisionOptions& options, Direction direction) {
     check_current(options);
     if (options.sql || options.show_steps || options.dry_run) {
         preview_migration(context, options, direction);
         return;
     }
-    const migration::Request request{direction, options.targets.front(), options.discard_rows};
+    const migration::Request request{
+        direction, options.targets.front(), options.discard_rows, options.is_rehearsed};
     // Connecting takes about as long as reading a thousand files.
     auto connecting = std::async(std::launch::async, [&] {
         revision::RunOptions run = run_options(context);
@@ -313,7 +323,8 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
     const auto needs_grants = [](const revision::StepDone& step) {
         return step.id == "t0014_periods" || step.id == "t0017_pour_values" ||
                step.id == "t0018_fleet" || step.id == "t0019_server" ||
-               step.id == "t0021_bar_days" || step.id == "t0023_checks";
+               step.id == "t0021_bar_days" || step.id == "t0023_checks" ||
+               step.id == "t0024_values";
     };
     if (direction == Direction::upgrade && std::ranges::any_of(report.steps, needs_grants)) {
         warn_of_outdated_roles(job->session());

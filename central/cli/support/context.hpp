@@ -77,6 +77,7 @@ struct Context {
     std::string config_path;    ///< empty: default_config_path, which need not exist
     std::string typed_command;  ///< the first argument, which may be an alias
     bool json = false;
+    bool text_to_stderr = false;  ///< it is a step of a command whose stdout is JSON
     int exit_code = 0;
     Environment environment = process_environment();
 

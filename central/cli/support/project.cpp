@@ -117,17 +117,22 @@ void note_revisions_nearby() {
 
 }  // namespace
 
-std::string project_directory(Revisions wanted) {
+std::string find_project_directory() {
     for (const fs::path& folder : enclosing_folders()) {
         if (has_trusted_project(folder)) {
-            const std::string directory = read_project(folder);
-            const bool fits =
-                wanted == Revisions::any || !revision::selects_only_journal({"", directory});
-            return fits ? directory : "";
+            return read_project(folder);
         }
     }
-    note_revisions_nearby();
     return "";
+}
+
+std::string project_directory(Revisions wanted) {
+    const std::string directory = find_project_directory();
+    if (directory.empty()) {
+        note_revisions_nearby();
+    }
+    const bool fits = wanted == Revisions::any || !revision::selects_only_journal({"", directory});
+    return fits ? directory : "";
 }
 
 bool is_project_directory(const std::string& directory) {

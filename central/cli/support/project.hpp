@@ -15,6 +15,9 @@ enum class Revisions { postgres, any };
 /// "config"}.
 [[nodiscard]] std::string project_directory(Revisions wanted);
 
+/// The same with Revisions::any, but without the note.
+[[nodiscard]] std::string find_project_directory();
+
 /// Whether commands that run here find this directory by themselves.
 [[nodiscard]] bool is_project_directory(const std::string& directory);
 

@@ -130,16 +130,27 @@ revision::AppliedHeads applied_heads(
 revision::RunOptions run_options(const Context& context) {
     revision::RunOptions options;
     options.connect = context.connect_options();
-    std::ostream& out = context.json ? std::cerr : std::cout;
+    std::ostream& out = context.json || context.text_to_stderr ? std::cerr : std::cout;
     options.say = [&out](const std::string& line) { out << line << std::endl; };
     return options;
+}
+
+std::optional<pg::Session> connect_if_possible(const Context& context, const char* unknown) {
+    try {
+        if (context.find_database(context.settings()) || context.stored_database()) {
+            return pg::Session(context.connect_options());
+        }
+    } catch (const Error& error) {
+        std::cerr << fmt::format("warning: {} wasn't checked: {}\n", unknown, error.what());
+    }
+    return std::nullopt;
 }
 
 void print(const Context& context, const nlohmann::ordered_json& json, const std::string& text) {
     if (context.json) {
         std::cout << json_text(json) << '\n';
     } else {
-        std::cout << text;
+        (context.text_to_stderr ? std::cerr : std::cout) << text;
     }
 }
 

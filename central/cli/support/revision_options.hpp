@@ -25,6 +25,7 @@ struct RevisionOptions : revision::LineageSelection {
     bool purge = false;
     bool verbose = false;
     bool discard_rows = false;
+    bool is_rehearsed = false;        ///< as in migration::Request
     std::vector<std::string> accept;  ///< "OBJECT=REASON"
 
     [[nodiscard]] revision::LineageSet load() const;
@@ -68,6 +69,11 @@ void add_current_option(Command& verb, RevisionOptions& options);
 
 /// Progress goes to stdout, with --json to stderr so that stdout stays one document.
 [[nodiscard]] revision::RunOptions run_options(const Context& context);
+
+/// The named or stored database. If it is away, a warning says that `unknown` wasn't checked.
+[[nodiscard]] std::optional<pg::Session> connect_if_possible(
+    const Context& context, const char* unknown
+);
 
 void print(const Context& context, const nlohmann::ordered_json& json, const std::string& text);
 

@@ -59,7 +59,7 @@ ORDER BY 1
 )sql";
 
 std::string make_id(pg::Session& session, const TakeOptions& options, const Sources& sources) {
-    if (fleet::records_backups(session)) {
+    if (!options.is_trial && fleet::records_backups(session)) {
         // Before the dump, so that a restored database requires copies too.
         if (!sources.copy.command.empty()) {
             fleet::set_copy_required(session, true);
@@ -268,7 +268,9 @@ Manifest take(const Store& store, const Work& work, const TakeOptions& options) 
         work.find_sources(sources);
     }
     manifest.id = make_id(session, options, sources);
-    store_bundle(store, manifest.id, session, sources);
+    if (!options.is_trial) {
+        store_bundle(store, manifest.id, session, sources);
+    }
     const Snapshot snapshot(session, work);
     catalog::write_snapshot(store.catalog(manifest.id), {"", {}, snapshot.schema()});
     fs::permissions(store.catalog(manifest.id), fs::perms::owner_read | fs::perms::owner_write);

@@ -13,6 +13,7 @@ struct TakeOptions {
     std::string who;
     std::string change;  ///< taken inside this change; empty: by itself
     std::string note;
+    bool is_trial = false;  ///< a dump for a rehearsal, which the database doesn't record
 };
 
 /// The bar goes on meanwhile; DDL waits for the end. The cursors of all journals are written down

@@ -7,6 +7,7 @@
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/approve.hpp"
 #include "central/ops/change/impact/money_unit.hpp"
+#include "central/ops/change/notices/notice.hpp"
 #include "central/ops/change/review.hpp"
 #include "central/ops/change/status_text.hpp"
 #include "central/ops/plan/author.hpp"
@@ -52,6 +53,9 @@ class ApplySequence {
 
     ApplyResult run() {
         refuse_unconverted_history(fold(record_));
+        for (const std::string& id : request_.plan.approved_in) {
+            inherit_approvals(record_, fold(Record(context_.settings.directory, id, {who_, ""})));
+        }
         check_gates();
         // A backup can take an hour, so obstacles that it can't remove are reported first. A change
         // is rehearsed and approved before its window opens.
@@ -81,6 +85,14 @@ class ApplySequence {
         const DatabaseLock database_lock(context_.connect);
         request_.confirm(fold(record_), summary());
         approve_vacant_roles();
+        if (request_.plan.is_whole_deployment) {
+            record_.add(
+                EventKind::abandoned,
+                {{"reason", "it is approved, and runs in steps"}, {"split", true}}
+            );
+            announce(context_.connect, record_);
+            return {ApplyOutcome::split, fold(record_), {}};
+        }
         request_.on_stage("running " + record_.id());
         const bool closed = run_confirmed(context_, request_.run, record_, set_, lock_).closed;
         return {closed ? ApplyOutcome::closed : ApplyOutcome::run_failed, fold(record_), {}};
@@ -111,7 +123,9 @@ class ApplySequence {
         for (const Gate& gate : failed_) {
             warnings_ += gate.open && gate.is_warning ? "warning: " + gate.measured + "\n" : "";
         }
-        std::erase_if(failed_, [](const Gate& gate) { return gate.open; });
+        std::erase_if(failed_, [this](const Gate& gate) {
+            return gate.open || (gate.name == "fleet" && request_.plan.is_whole_deployment);
+        });
     }
 
     [[nodiscard]] bool has_failed(const std::string& gate) const {

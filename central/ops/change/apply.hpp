@@ -18,7 +18,14 @@ struct ApplyRequest {
     std::function<void(const Error& error)> on_lock_lost{};  ///< see LockRequest::on_lost
 };
 
-enum class ApplyOutcome { closed, gate_failed, rehearsal_failed, needs_approval, run_failed };
+enum class ApplyOutcome {
+    closed,
+    split,
+    gate_failed,
+    rehearsal_failed,
+    needs_approval,
+    run_failed
+};
 
 struct [[nodiscard]] ApplyResult {
     ApplyOutcome outcome = ApplyOutcome::closed;

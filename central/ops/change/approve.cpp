@@ -1,5 +1,7 @@
 #include "central/ops/change/approve.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/ops/change/notices/notice.hpp"
@@ -77,6 +79,25 @@ void check_approval(
 
 void approve(Record& record, const Change& change, const std::string& role) {
     record.add(EventKind::approved, {{"as", role}, {"plan", change.planned().digest}});
+}
+
+void inherit_approvals(Record& record, const Change& whole) {
+    const Change change = fold(record);
+    const Plan& plan = change.planned();
+    const auto is_approved = [&whole](const PlannedStep& step) {
+        return has_item(whole.planned().steps, step);
+    };
+    if (change.state >= State::running || change.missing_roles().empty() ||
+        whole.state != State::split || plan.settings != whole.planned().settings ||
+        !std::ranges::all_of(plan.steps, is_approved)) {
+        return;
+    }
+    for (const auto& [role, person] : whole.people) {
+        record.add(
+            EventKind::approved,
+            {{"as", role}, {"plan", plan.digest}, {"by", person.who}, {"in", whole.id}}
+        );
+    }
 }
 
 void reject(pg::Session& session, Record& record, const std::string& comment) {

@@ -20,6 +20,10 @@ void check_approval(
 /// Records that the author of `record` takes the role. Call it with the Lock, after check_approval.
 void approve(Record& record, const Change& change, const std::string& role);
 
+/// Gives a change the people of `whole`, if that was approved with all its steps and its settings.
+/// Call it with the Lock.
+void inherit_approvals(Record& record, const Change& whole);
+
 /// Ends a change that hasn't started, and withdraws its announced window. Call it with the Lock.
 /// Throws Error{usage, "bad_comment"} or Error{refused, "wrong_state"}.
 void reject(pg::Session& session, Record& record, const std::string& comment);

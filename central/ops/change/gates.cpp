@@ -134,6 +134,8 @@ class GateEvaluator {
             vacuum()};
     }
 
+    [[nodiscard]] std::vector<Gate> of_revisions() { return {rehearsal(), lint(), drift()}; }
+
   private:
     /// The plan was made for what the database was then.
     Gate environment() {
@@ -654,6 +656,10 @@ std::vector<Gate> evaluate_gates(const GateInput& input) {
         gate.how = gate.open ? "" : gate.how;
     }
     return gates;
+}
+
+std::vector<Gate> evaluate_revision_gates(const GateInput& input) {
+    return GateEvaluator(input).of_revisions();
 }
 
 Json gates_json(const std::vector<Gate>& gates) {

@@ -32,6 +32,9 @@ struct GateInput {
 /// All of them, in order. Asks the database; changes nothing. Throws as pg::Session.
 [[nodiscard]] std::vector<Gate> evaluate_gates(const GateInput& input);
 
+/// Those that judge the revisions and the schema, and not the people or the moment.
+[[nodiscard]] std::vector<Gate> evaluate_revision_gates(const GateInput& input);
+
 [[nodiscard]] Json gates_json(const std::vector<Gate>& gates);
 [[nodiscard]] std::string gates_text(const std::vector<Gate>& gates);
 

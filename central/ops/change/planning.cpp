@@ -18,6 +18,7 @@
 #include "central/ops/change/impact/long_steps.hpp"
 #include "central/ops/change/kinds/phases.hpp"
 #include "central/ops/plan/checkout.hpp"
+#include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/carrier.hpp"
 #include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/catalog/finding_json.hpp"
@@ -178,7 +179,9 @@ LineageSet load_files(
         return set;
     }
     const auto heads = revision::Ledger(session).heads(revision::LineageName::app);
-    if (revision::heads_with_files(set.front().lineage, heads) == heads) {
+    // A baseline of the standard tables has the id of the built-in revision.
+    if (revision::heads_with_files(set.front().lineage, heads) == heads &&
+        !has_edited_files(session, {set.front()}, {heads})) {
         return set;
     }
     request.files = plan.files = recorded_files_at(directory, plan, heads);
@@ -384,7 +387,12 @@ std::string plan_sql(const LineageSet& set, const std::vector<revision::PartStep
     return text;
 }
 
-std::string default_title(const LineageSet& set, const std::vector<revision::PartStep>& steps) {
+std::string default_title(
+    const LineageSet& set, const std::vector<revision::PartStep>& steps, const Plan& plan
+) {
+    if (steps.empty() && !plan.journals.empty()) {
+        return "migrate the journals to " + plan.journals.back().id;
+    }
     std::vector<std::string> messages;
     for (const auto& step : steps) {
         const auto& file = set[step.part].lineage.at(step.step.id);
@@ -448,6 +456,8 @@ Planned make_plan(
     }
     plan.target = request.target;
     plan.both_lineages = true;
+    plan.by_deploy = request.by_deploy;
+    plan.journals = request.journals;
     pg::Session session(connect);
     plan.own_tables = revision::has_own_tables(session);
     plan.keeps_alembic = !plan.own_tables && will_keep_alembic(session, request);
@@ -465,7 +475,7 @@ Planned make_plan(
     plan.begins_at = stamped(set, connect, request, plan.rows_before);
     const auto steps = steps_to_target(plan, set, plan.begins_at);
     const bool changes_mode = plan.keeps_alembic != revision::keeps_alembic(session);
-    if (steps.empty() && request.stamp.empty() && !changes_mode) {
+    if (steps.empty() && request.stamp.empty() && !changes_mode && !request.is_whole_deployment) {
         throw Error(
             ErrorKind::refused,
             "nothing_to_do",
@@ -477,7 +487,7 @@ Planned make_plan(
             "nothing was planned"
         );
     }
-    plan.title = printable(request.title.empty() ? default_title(set, steps) : request.title);
+    plan.title = printable(request.title.empty() ? default_title(set, steps, plan) : request.title);
     refuse_templates(set, steps);
     refuse_excluded_objects(session, set, steps);
     preflight::refuse_without_rules(session, set, plan.begins_at, steps);
@@ -491,7 +501,9 @@ Planned make_plan(
             set[step.part].lineage.at(step.step.id), settings.lock_limit_ms, plan
         );
     }
-    plan.blockers = preflight::blockers_of(session, set, steps);
+    if (!request.is_whole_deployment) {
+        plan.blockers = preflight::blockers_of(session, set, steps);
+    }
     plan.database_bytes = session.run("SELECT pg_database_size(current_database())")[0].integer(0);
     check_roles(session, settings);
     check_carry(session, settings.carry);
@@ -508,6 +520,10 @@ Planned make_plan(
     plan.heads_text = backup::heads_of(session);
     plan.digest = digest_of(plan);
     made.sql = plan_sql(set, steps);
+    for (const PlannedJournal& journal : plan.journals) {
+        made.sql +=
+            fmt::format("-- {} (SQLite, in the taps' journals)\n{}\n", journal.id, journal.sql);
+    }
     return made;
 }
 

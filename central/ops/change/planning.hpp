@@ -20,6 +20,13 @@ struct PlanRequest {
     std::string until;
     bool keep_alembic = false;  ///< from now on, leave the bar's tables to its own Alembic
     std::string replaces;       ///< an open change that the caller abandons in favour of this one
+
+    // Only `deploy` sets these.
+    bool by_deploy = false;
+    std::vector<PlannedJournal> journals{};
+    /// The change ends as State::split instead of running, so the fleet needn't be ready for it.
+    bool is_whole_deployment = false;
+    std::vector<std::string> approved_in{};  ///< split changes whose approvals may count for it
 };
 
 struct Planned {

@@ -170,6 +170,7 @@ std::string way_text(const Change& change, const std::vector<Event>& events, boo
     }
     return text + (change.rejection                   ? "[x] reject"
                    : change.state == State::abandoned ? "[x] abandon"
+                   : change.state == State::split     ? "[x] split"
                    : is_over(change.state)            ? "[x] close"
                                                       : "[ ] close");
 }

@@ -19,7 +19,7 @@ namespace {
 bool is_same_plan(const Plan& left, const Plan& right) {
     return left.digest == right.digest && left.heads_text == right.heads_text &&
            left.environment == right.environment && left.findings == right.findings &&
-           left.window == right.window;
+           left.window == right.window && left.journals == right.journals;
 }
 
 void inherit_options(const Plan& plan, PlanRequest& request) {
@@ -32,6 +32,10 @@ void inherit_options(const Plan& plan, PlanRequest& request) {
     inherit(request.target, plan.target);
     inherit(request.stamp, plan.stamp);
     inherit(request.accept, plan.accept);
+    if (!request.by_deploy) {
+        request.by_deploy = plan.by_deploy;
+        request.journals = plan.journals;
+    }
     if (request.from.empty() && request.until.empty()) {
         request.from = plan.window.from;
         request.until = plan.window.until;

@@ -376,6 +376,9 @@ std::string review_text(const Record& record, const Change& change, ReviewDetail
             change.rehearsal ? fmt::format(", {} ms in the rehearsal", own_ms) : ""
         );
     }
+    for (const PlannedJournal& journal : plan.journals) {
+        text += fmt::format("{} in the taps' journals\n{}", journal.id, indented(journal.sql));
+    }
     text +=
         database_roles_text(plan) + review_notes_text(review_notes(record, change, steps), detail);
     return text + rollback_text(change) + change.several_roles();

@@ -441,10 +441,13 @@ std::string next_of(const Change& change, bool interrupted, Audience audience) {
         );
     }
     const bool is_script = audience == Audience::script;
-    const std::string run = fmt::format("`change run {}`", change.id);
-    const std::string resume = is_script ? run : "`change apply` (or " + run + ")";
+    const bool by_deploy = change.plan && change.plan->by_deploy;
+    const std::string run = by_deploy ? "`deploy`" : fmt::format("`change run {}`", change.id);
+    const std::string resume = is_script || by_deploy ? run : "`change apply` (or " + run + ")";
     const std::string undo =
-        fmt::format("`change {} {}`", is_script ? "recover" : "undo", change.id);
+        is_undone_by_deploy(change)
+            ? "`deploy --undo`"
+            : fmt::format("`change {} {}`", is_script ? "recover" : "undo", change.id);
     if (interrupted) {
         return fmt::format("{} resumes the change, and {} rolls it back", resume, undo);
     }
@@ -483,6 +486,8 @@ std::string next_of(const Change& change, bool interrupted, Audience audience) {
                 "nothing: the change is over. {} can roll it back until a later change is applied",
                 undo
             );
+        case State::split:
+            return "`deploy` runs its steps, as changes and rollouts of their own";
         case State::recovered:
         case State::abandoned:
             return change.rejection ? "address the comment; `change apply` then plans a new change"

@@ -2,8 +2,13 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
 #include "central/ingest/rollout/removals.hpp"
 #include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/revision/retirement.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::deploy {
 
@@ -12,12 +17,16 @@ namespace {
 class StepPlanner {
   public:
     StepPlanner(const rollout::Publication& files, State state)
-        : files_(files), journal_(files.revisions.lineage), state_(std::move(state)) {}
+        : files_(files),
+          journal_(files.revisions.lineage),
+          state_(std::move(state)),
+          released_before_(state_.released) {}
 
     std::vector<Step> plan() {
         add_own_schema();
         while (add_app(false) || add_journals() || add_app(true) || add_alembic()) {
         }
+        add_retirements();
         if (state_.released < files_.count ||
             (state_.manages_app && !pending(files_.app).empty())) {
             throw Error(
@@ -77,7 +86,7 @@ class StepPlanner {
             const bool lacks_journal = journal_.find(required) != nullptr &&
                                        journal_.position(required) >= state_.released;
             if (app.at(id).phase == revision::Phase::contract &&
-                (!with_contracts || lacks_journal)) {
+                (!with_contracts || lacks_journal || revision::is_side_contract(app, id))) {
                 waiting.push_back(id);
             }
         }
@@ -116,11 +125,43 @@ class StepPlanner {
         return !step.revisions.empty();
     }
 
+    void add_retirements() {
+        for (const revision::Revision& file : journal_.revisions()) {
+            const bool is_due = !state_.manages_app && !state_.dropped.contains(file.id);
+            if (is_due && !revision::retired_column(file).empty()) {
+                add_retirement_gate(file);
+            }
+        }
+        for (const std::string& id :
+             state_.manages_app ? pending(files_.app) : std::vector<std::string>()) {
+            const revision::Revision* file = journal_.find(files_.app.at(id).requires_journal);
+            if (file != nullptr && revision::is_side_contract(files_.app, id) &&
+                state_.applied.contains(files_.app.at(id).revises.front())) {
+                add_retirement_gate(*file);
+                steps_.push_back(
+                    {StepKind::postgresql, id, {id}, true, {}, true, steps_.back().is_left_over}
+                );
+                state_.applied.insert(id);
+            }
+        }
+    }
+
+    void add_retirement_gate(const revision::Revision& file) {
+        steps_.push_back(
+            {.kind = StepKind::fleet,
+             .target = file.id,
+             .removed = retired_names(file),
+             .is_retirement = true,
+             .is_left_over = journal_.position(file.id) < released_before_}
+        );
+    }
+
     /// Alembic's contracts don't wait for the fleet, so the operator is told when they may run.
     void add_alembic_gate() {
         for (std::size_t i = state_.released; !state_.manages_app && i > gated_; --i) {
             const revision::Revision& file = journal_.revisions()[i - 1];
-            if (auto removed = rollout::removed_names(file.upgrade); !removed.empty()) {
+            if (auto removed = rollout::removed_names(file.upgrade);
+                !removed.empty() && !state_.dropped.contains(file.id)) {
                 steps_.push_back(
                     {.kind = StepKind::fleet, .target = file.id, .removed = std::move(removed)}
                 );
@@ -143,6 +184,7 @@ class StepPlanner {
     const rollout::Publication& files_;
     const revision::Lineage& journal_;
     State state_;
+    std::size_t released_before_;
     std::size_t gated_ = 0;
     std::vector<Step> steps_;
 };
@@ -156,6 +198,65 @@ const char* to_string(StepKind kind) noexcept {
 
 std::vector<Step> plan_steps(const rollout::Publication& files, State state) {
     return StepPlanner(files, std::move(state)).plan();
+}
+
+std::vector<std::string> pending_journal_revisions(
+    const rollout::Publication& files, std::size_t released
+) {
+    std::vector<std::string> messages;
+    for (const Step& step : plan_steps(
+             {files.revisions, files.count, {}, files.tapline},
+             {.released = released, .manages_app = false}
+         )) {
+        for (const std::string& id :
+             step.kind == StepKind::journals ? step.revisions : std::vector<std::string>()) {
+            const std::string& message = find_file(files, step, id)->message;
+            messages.push_back(printable(message.empty() ? id : message));
+        }
+    }
+    return messages;
+}
+
+std::vector<std::string> retired_names(const revision::Revision& file) {
+    std::vector<std::string> names = rollout::removed_names(file.upgrade);
+    if (const std::string column = revision::retired_column(file);
+        names.empty() && !column.empty()) {
+        names.push_back("pours." + column);
+    }
+    return names;
+}
+
+std::string removal_warnings(const rollout::Publication& files, const State& state) {
+    std::string text;
+    const revision::Revision* removal = nullptr;
+    const auto& journal = files.revisions.lineage.revisions();
+    for (std::size_t i = 0; i < journal.size(); ++i) {
+        if (removal != nullptr && i >= state.released &&
+            !rollout::added_columns(journal[i].upgrade).empty()) {
+            text += fmt::format(
+                "warning: a tap gets {} only after it has dropped {}, which an older card may "
+                "never do. `revision --drop-column` leaves the column in the journals instead\n",
+                journal[i].file,
+                printable(joined(rollout::removed_names(removal->upgrade)))
+            );
+            removal = nullptr;
+        }
+        removal = rollout::removed_names(journal[i].upgrade).empty() ? removal : &journal[i];
+    }
+    for (const revision::Revision& file : files.app.revisions()) {
+        const auto& children = files.app.children(file.id);
+        if (files.revisions.lineage.find(file.requires_journal) != nullptr && !children.empty() &&
+            !file.revises.empty() && !state.applied.contains(file.id)) {
+            text += fmt::format(
+                "warning: {} follows the contract {}, so it too waits for every tap. If that "
+                "matters and no database has it yet, write `Revises: {}` in it\n",
+                files.app.at(children.front()).file,
+                file.id,
+                joined(file.revises)
+            );
+        }
+    }
+    return text;
 }
 
 const revision::Revision* find_file(

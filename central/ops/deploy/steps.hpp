@@ -23,16 +23,31 @@ struct Step {
     std::vector<std::string> revisions{};
     bool is_contract = false;
     std::vector<std::string> removed{};  ///< what the taps' programs must no longer use
+    /// It waits for, or is, a contract on a side branch. No other step needs it.
+    bool is_retirement = false;
+    bool is_left_over = false;  ///< a retirement that an earlier deployment began
 };
 
 struct State {
     revision::IdSet applied{};  ///< of both PostgreSQL lineages
     std::size_t released = 0;   ///< how many journal revisions are rolled out to all devices
     bool manages_app = true;    ///< false if the bar keeps its own Alembic
+    revision::IdSet dropped{};  ///< journal revisions whose columns Alembic has removed
 };
 
 /// Contracts come as late as the requirements allow. Throws Error{usage, "requirement_cycle"}.
 [[nodiscard]] std::vector<Step> plan_steps(const rollout::Publication& files, State state);
+
+/// The messages of the journal revisions that a deployment would roll out.
+[[nodiscard]] std::vector<std::string> pending_journal_revisions(
+    const rollout::Publication& files, std::size_t released
+);
+
+/// What a journal revision takes away, and the column that it retires.
+[[nodiscard]] std::vector<std::string> retired_names(const revision::Revision& file);
+
+/// A line for each pending removal that later revisions would have to wait for.
+[[nodiscard]] std::string removal_warnings(const rollout::Publication& files, const State& state);
 
 /// The file of one of the step's revisions; nullptr if there is none.
 [[nodiscard]] const revision::Revision* find_file(

@@ -11,10 +11,12 @@
 #include "central/db/pg/texts.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/rollout/store.hpp"
+#include "central/ops/deploy/alembic.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
+#include "common/revision/tap_statements.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::deploy {
@@ -47,9 +49,38 @@ WHERE e.action = 'deploy' AND has_table_privilege(r.oid, 'tapline.user_revision'
 ORDER BY e.at DESC LIMIT 1
 )sql";
 
-std::size_t count_released(
-    pg::Session& session, const rollout::Plan& plan, const rollout::Publication& files
+revision::IdSet ids_in(const std::vector<Step>& steps) {
+    revision::IdSet ids;
+    for (const Step& step : steps) {
+        for (const std::string& id : step.revisions) {
+            ids.insert(to_string(step.kind) + id);
+        }
+    }
+    return ids;
+}
+
+}  // namespace
+
+rollout::Plan read_published(pg::Session& session) {
+    return bar::has_rollout_tables(session) ? rollout::read_plan(session) : rollout::Plan();
+}
+
+rollout::Publication publication_of(
+    const std::string& directory, revision::UserRevisions revisions
 ) {
+    const std::size_t count = revisions.files.size();
+    rollout::Publication publication{std::move(revisions), count};
+    publication.tap_statements = revision::read_tap_statements(directory);
+    for (auto& loaded :
+         revision::load_lineages({.directory = directory, .only = {}, .both = true})) {
+        const bool is_app = loaded.name == revision::LineageName::app;
+        (is_app ? publication.app : publication.tapline) = std::move(loaded.lineage);
+    }
+    return publication;
+}
+
+std::size_t read_released(pg::Session& session, const rollout::Publication& files) {
+    const rollout::Plan plan = read_published(session);
     const std::size_t unchanged = rollout::count_unchanged(plan, files);
     if (unchanged < std::min(files.count, plan.chain.size())) {
         rollout::require_replaceable(session, plan, unchanged);
@@ -74,20 +105,18 @@ std::size_t count_released(
     return released;
 }
 
-revision::IdSet ids_in(const std::vector<Step>& steps) {
-    revision::IdSet ids;
-    for (const Step& step : steps) {
-        for (const std::string& id : step.revisions) {
-            ids.insert(to_string(step.kind) + id);
-        }
-    }
-    return ids;
+std::vector<std::string> read_pending_devices(pg::Session& session) {
+    return pg::first_column(
+        session.run("SELECT name FROM tapline.controller WHERE status = 'pending' ORDER BY name")
+    );
 }
 
-}  // namespace
-
-rollout::Plan read_published(pg::Session& session) {
-    return bar::has_rollout_tables(session) ? rollout::read_plan(session) : rollout::Plan();
+std::string last_undo_time(pg::Session& session) {
+    constexpr std::string_view sql = R"sql(
+SELECT to_char(max(at) AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"') FROM tapline.rollout_event WHERE action = 'undo'
+)sql";
+    return bar::has_rollout_tables(session) ? session.run(sql)[0].optional_text(0).value_or("")
+                                            : "";
 }
 
 State read_state(
@@ -109,14 +138,9 @@ State read_state(
         revision::check_digests(ledger, part, heads);
         state.applied.merge(part.lineage.with_ancestors(heads));
     }
-    const rollout::Plan plan = read_published(session);
-    state.released = count_released(session, plan, files);
-    if (!state.manages_app && bar::has_rollout_tables(session)) {
-        for (const revision::Revision& file : files.revisions.lineage.revisions()) {
-            if (rollout::has_central_revision(session, plan, files, file.requires_central)) {
-                state.applied.insert(file.requires_central);
-            }
-        }
+    state.released = read_released(session, files);
+    if (!state.manages_app) {
+        read_alembic_progress(session, files, state);
     }
     return state;
 }
@@ -126,7 +150,7 @@ std::vector<Candidate> read_candidates(pg::Session& session, std::size_t count) 
     std::vector<Candidate> behind;
     for (const rollout::JournalState& journal : rollout::read_journals(session)) {
         const auto ordinal = rollout::applied_ordinal(plan, journal);
-        if (ordinal >= count) {
+        if (ordinal >= count || journal.is_replaced) {
             continue;
         }
         if (behind.empty() || behind.back().device != journal.device) {
@@ -161,7 +185,8 @@ void record_deployment(
 ) {
     std::vector<Step> own = steps;
     std::erase_if(own, [&](const Step& step) {
-        return step.revisions.empty() || files.tapline.find(step.revisions.back()) != nullptr;
+        return step.revisions.empty() || step.is_left_over ||
+               files.tapline.find(step.revisions.back()) != nullptr;
     });
     if (own.empty() || !bar::has_rollout_tables(session)) {
         return;

@@ -8,6 +8,20 @@
 
 namespace tapline::deploy {
 
+/// All of these revisions, with the directory's other files.
+[[nodiscard]] rollout::Publication publication_of(
+    const std::string& directory, revision::UserRevisions revisions
+);
+
+/// How many journal revisions are rolled out to all devices. Throws as read_state().
+[[nodiscard]] std::size_t read_released(pg::Session& session, const rollout::Publication& files);
+
+/// The devices that take part only once somebody approves them.
+[[nodiscard]] std::vector<std::string> read_pending_devices(pg::Session& session);
+
+/// When the newest undo began, in ISO 8601 and UTC; "" if there was none.
+[[nodiscard]] std::string last_undo_time(pg::Session& session);
+
 /// Empty before the tables of rollouts exist.
 [[nodiscard]] rollout::Plan read_published(pg::Session& session);
 
@@ -25,7 +39,7 @@ namespace tapline::deploy {
     pg::Session& session, const rollout::Rollout& current
 );
 
-/// Does nothing if these steps continue the last deployment.
+/// Does nothing if these steps continue the last deployment. Left-over retirements don't count.
 void record_deployment(
     pg::Session& session,
     const rollout::Publication& files,

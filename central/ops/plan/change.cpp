@@ -19,12 +19,13 @@ std::string_view to_string(State state) noexcept {
         "closed",
         "failed",
         "recovered",
-        "abandoned"};
+        "abandoned",
+        "split"};
     return names[static_cast<std::size_t>(state)];
 }
 
 bool is_over(State state) noexcept {
-    return state == State::closed || state == State::recovered || state == State::abandoned;
+    return state == State::closed || state >= State::recovered;
 }
 
 const Plan& Change::planned() const {
@@ -59,6 +60,11 @@ std::size_t Change::persons() const {
         all.insert(person_of(person.who));
     }
     return all.size();
+}
+
+bool is_undone_by_deploy(const Change& change) {
+    return change.plan && change.plan->by_deploy && !change.plan->steps.empty() &&
+           change.plan->steps.back().lineage != "tapline";
 }
 
 std::string person_of(const std::string& who) {
@@ -194,6 +200,9 @@ bool take_run(Change& change, const Event& event) {
         change.state = State::recovered;
         change.taken_back_by = {};
         change.failure = {};
+    } else if (kind == EventKind::abandoned && event.data.contains("split")) {
+        change.state = State::split;
+        change.split_at = event.at;
     } else if (kind == EventKind::abandoned) {
         change.state = State::abandoned;
         if (event.data.contains("rejected") && event.data.contains("reason")) {
@@ -230,7 +239,8 @@ Change fold(const std::string& id, const std::vector<Event>& events) {
         } else if (event.kind() == EventKind::transferred) {
             follow_transfer(change, event);
         } else if (event.kind() == EventKind::approved) {
-            change.people[event.data.at("as").get<std::string>()] = {event.who, event.at};
+            change.people[event.data.at("as").get<std::string>()] = {
+                event.data.value("by", event.who), event.at};
         }
         if (change.state <= State::approved) {
             change.state = before_the_run(change);

@@ -27,6 +27,9 @@ enum class State {
     failed,
     recovered,
     abandoned,
+    /// It was approved as a whole, and `deploy` runs its steps as changes of their own. It is
+    /// stored as the event `abandoned`, so that older programs take it to be over too.
+    split,
 };
 
 [[nodiscard]] std::string_view to_string(State state) noexcept;
@@ -75,6 +78,7 @@ struct Change {
     std::optional<RollbackStarted> interrupted;
     std::string refusal;  ///< why the last rollback changed nothing; empty: it wasn't refused
     std::optional<Rejection> rejection;
+    std::string split_at;  ///< ISO 8601, UTC; only with State::split
 
     /// Throws Error{data, "record_broken"} where it can't be read any more.
     [[nodiscard]] const Plan& planned() const;
@@ -101,6 +105,9 @@ struct Change {
     /// "anna is author, operator": a line for each who has several roles.
     [[nodiscard]] std::string several_roles() const;
 };
+
+/// `deploy --undo` reverses the user's revisions, and leaves tapline's own alone.
+[[nodiscard]] bool is_undone_by_deploy(const Change& change);
 
 /// "anna" of "anna@pi-shop" and of "root@pi-shop (anna)"; only root has that from sudo and not from
 /// an environment of his own making.

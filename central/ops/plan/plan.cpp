@@ -13,6 +13,7 @@ namespace tapline::change {
 
 // The digest of a plan depends on the order of these members.
 TAPLINE_JSON_WITH_DEFAULTS(PlannedStep, lineage, id, digest)
+TAPLINE_JSON_WITH_DEFAULTS(PlannedJournal, id, digest, sql)
 TAPLINE_JSON_WITH_DEFAULTS(
     PlannedSettings, smoke, freeze_role, app_role, gateway_role, page_role, keep_frozen
 )
@@ -174,6 +175,9 @@ void to_json(Json& json, const Plan& plan) {
     if (!plan.conversion.empty()) {
         json["conversion"] = plan.conversion;
     }
+    if (plan.by_deploy) {
+        json["deployment"] = {{"version", 1}, {"journals", plan.journals}};
+    }
 }
 
 void from_json(const Json& json, Plan& plan) {
@@ -189,6 +193,10 @@ void from_json(const Json& json, Plan& plan) {
     take(json, "keeps_alembic", plan.keeps_alembic);
     take(json, "lock_limit_ms", plan.lock_limit_ms);
     take(json, "conversion", plan.conversion);
+    if (const auto deployment = json.find("deployment"); deployment != json.end()) {
+        plan.by_deploy = true;
+        take(*deployment, "journals", plan.journals);
+    }
     take(json, "backup_outside_hold", plan.backup_outside_hold);
     take(json, "outside_hold", plan.outside_hold);
     take(json, "kept_in_hold", plan.kept_in_hold);

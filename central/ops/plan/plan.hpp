@@ -28,6 +28,14 @@ struct PlannedStep {
     bool operator==(const PlannedStep&) const = default;
 };
 
+/// A journal revision that `deploy` rolls out on the strength of this change's approvals.
+struct PlannedJournal {
+    std::string id;
+    std::string digest;
+    std::string sql;
+    bool operator==(const PlannedJournal&) const = default;
+};
+
 /// ISO 8601, UTC; empty: no bound.
 struct Window {
     std::string from;
@@ -43,6 +51,7 @@ struct PlannedSettings {
     std::string gateway_role;
     std::string page_role{};
     bool keep_frozen = false;
+    bool operator==(const PlannedSettings&) const = default;
 };
 
 struct Plan {
@@ -75,6 +84,9 @@ struct Plan {
     std::string digest;
     std::string conversion;  ///< "rekey1" if all steps are its generated phases (phases.hpp)
     std::int64_t lock_limit_ms = 0;  ///< 0: no step is under the lock limit (lock_limit.hpp)
+    /// The digest leaves these two out, because they don't alter what runs in PostgreSQL.
+    bool by_deploy = false;
+    std::vector<PlannedJournal> journals;
 };
 
 /// A blocking finding that the lock limit covers has this member, with the id of its step.

@@ -16,6 +16,7 @@
 #include "common/system/clock.hpp"
 #include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
+#include "common/system/temporary_directory.hpp"
 
 namespace tapline::webhook {
 
@@ -33,30 +34,16 @@ std::filesystem::path temporary_directory() {
 /// Mode 0700, gone afterwards.
 class Desk {
   public:
-    explicit Desk(const std::filesystem::path& parent) {
-        std::string name = (parent / "tapline-web-XXXXXX").string();
-        if (::mkdtemp(name.data()) == nullptr) {
-            throw_file_error("write_file", "create", name);
-        }
-        directory_ = name;
-    }
-
-    ~Desk() {
-        std::error_code ignored;
-        std::filesystem::remove_all(directory_, ignored);
-    }
-
-    Desk(const Desk&) = delete;
-    Desk& operator=(const Desk&) = delete;
+    explicit Desk(const std::filesystem::path& parent) : directory_(parent, "tapline-web") {}
 
     [[nodiscard]] std::string put(const char* name, const std::string& text) const {
-        const auto file = directory_ / name;
+        const auto file = directory_.path() / name;
         write_secret_file(file, text);
         return file.string();
     }
 
   private:
-    std::filesystem::path directory_;
+    TemporaryDirectory directory_;
 };
 
 /// curl(1), --config: a value in double quotes knows \\ and \".

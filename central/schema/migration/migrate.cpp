@@ -23,17 +23,6 @@ using revision::Direction;
 using revision::LineageName;
 using revision::LineageSet;
 
-constexpr std::string_view has_app_version_sql = R"sql(
-SELECT to_regclass('public.alembic_version') IS NOT NULL
-)sql";
-// A version row that Alembic wrote has no entry in our log, except a stamp that found it there.
-constexpr std::string_view migrated_by_alembic_sql = R"sql(
-SELECT EXISTS (SELECT FROM public.alembic_version v WHERE NOT EXISTS (
-    SELECT FROM tapline.revision_log l
-    WHERE l.lineage = 'app' AND v.version_num = ANY (l.heads_after)
-        AND (l.action = 'upgrade' OR v.version_num <> ALL (l.heads_before))))
-)sql";
-
 /// The bar's application may check the version at startup against files that lack the new id.
 void warn_about_alembic(
     pg::Session& session,
@@ -44,9 +33,8 @@ void warn_about_alembic(
     const auto first = std::ranges::find_if(steps, [&set](const revision::PartStep& step) {
         return set[step.part].name == LineageName::app;
     });
-    if (first != steps.end() && session.run(has_app_version_sql)[0].boolean(0) &&
-        level::has(session, level::Feature::revision_log) &&
-        session.run(migrated_by_alembic_sql)[0].boolean(0)) {
+    if (first != steps.end() && level::has(session, level::Feature::revision_log) &&
+        revision::is_migrated_by_alembic(session)) {
         log << fmt::format(
             "the bar's own Alembic migrated this database and may not know {}. If the application "
             "checks the version at startup, first export the ids to its Alembic project "
@@ -66,7 +54,9 @@ auto preflight_gate(
                 if (steps.empty()) {
                     return;
                 }
-                preflight::refuse_hazards(set, applied, steps, log);
+                if (!request.is_rehearsed) {
+                    preflight::refuse_hazards(set, applied, steps, log);
+                }
                 pg::Session session(scope.connect);
                 preflight::refuse_ambiguous_zones(session, set, steps);
                 warn_about_alembic(session, set, steps, log);
@@ -92,7 +82,7 @@ void bootstrap_as_dev(pg::Session& session, const LineageSet& set) {
 bool installs_beside_alembic(pg::Session& session, const Scope& scope) {
     return scope.only() == LineageName::tapline && !scope.root() &&
            revision::Ledger(session).heads(LineageName::tapline).empty() &&
-           revision::is_at_foreign_revision(session);
+           revision::is_at_foreign_revision(session) && revision::is_migrated_by_alembic(session);
 }
 
 }  // namespace

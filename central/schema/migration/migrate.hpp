@@ -14,6 +14,7 @@ struct Request {
     revision::Direction direction = revision::Direction::upgrade;
     std::string target;
     bool discard_rows = false;  ///< Lets a downgrade drop tables that hold rows.
+    bool is_rehearsed = false;  ///< It has passed production's lint gate, which times the locks.
 };
 
 /// One upgrade or downgrade. It needs the files only in run(), so they can be read while it

@@ -34,6 +34,17 @@ constexpr std::string_view has_bar_tables_sql =
     " AND attname = 'client_tx_id' AND NOT attisdropped) AND to_regclass('public.beverages') IS "
     "NOT NULL";
 
+constexpr std::string_view has_app_version_sql = R"sql(
+SELECT to_regclass('public.alembic_version') IS NOT NULL
+)sql";
+// A version row that Alembic wrote has no entry in our log, except a stamp that found it there.
+constexpr std::string_view migrated_by_alembic_sql = R"sql(
+SELECT EXISTS (SELECT FROM public.alembic_version v WHERE NOT EXISTS (
+    SELECT FROM tapline.revision_log l
+    WHERE l.lineage = 'app' AND v.version_num = ANY (l.heads_after)
+        AND (l.action = 'upgrade' OR v.version_num <> ALL (l.heads_before))))
+)sql";
+
 /// Triggers on the bar's tables, and openings read from them. The files are frozen, so this is
 /// always the same choice.
 bool names_bar_tables(const std::string& sql) {
@@ -111,6 +122,15 @@ bool is_at_foreign_revision(pg::Session& session) {
     const LineageSet built_in = load_lineages({std::nullopt, LineageName::app});
     const std::vector<std::string> heads = Ledger(session).heads(LineageName::app);
     return heads_with_files(built_in.front().lineage, heads) != heads;
+}
+
+bool is_migrated_by_alembic(pg::Session& session) {
+    if (!session.run(has_app_version_sql)[0].boolean(0)) {
+        return false;
+    }
+    return level::has(session, level::Feature::revision_log)
+               ? session.run(migrated_by_alembic_sql)[0].boolean(0)
+               : !Ledger(session).heads(LineageName::app).empty();
 }
 
 LineageSet without_foreign_app(LineageSet set, pg::Session& session) {

@@ -31,6 +31,9 @@ void set_keeps_alembic(pg::Session& session, bool keeps);
 /// Whether public.alembic_version names a revision that isn't built in.
 [[nodiscard]] bool is_at_foreign_revision(pg::Session& session);
 
+/// Whether public.alembic_version has a row that tapline didn't write.
+[[nodiscard]] bool is_migrated_by_alembic(pg::Session& session);
+
 /// Removes the built-in lineage app if it doesn't apply to this database. set: built-in files.
 [[nodiscard]] LineageSet without_foreign_app(LineageSet set, pg::Session& session);
 

@@ -125,7 +125,7 @@ Page change_page(const View& view, const ChangeSummary& summary, const ChangeDet
     if (!details.rejection.empty()) {
         facts += fact(translate("change.rejected_by"), details.rejection);
     }
-    if (summary.state != "rejected" && summary.state != "abandoned") {
+    if (summary.state != "rejected" && summary.state != "abandoned" && summary.state != "split") {
         facts += fact(translate("change.way_back"), translate.term("way_back.", details.way_back));
     }
     if (!summary.window_from.empty() || !summary.window_until.empty()) {

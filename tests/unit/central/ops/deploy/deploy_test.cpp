@@ -8,8 +8,8 @@ namespace tapline::deploy {
 
 namespace {
 
-/// An app revision that requires something is a contract. A journal revision drops a column if its
-/// id says so.
+/// An app revision that requires something is a contract. A journal revision drops or adds a
+/// column if its id says so, and "mark" and "side" retire one.
 struct Sketch {
     std::string id;
     std::string parent{};
@@ -26,11 +26,24 @@ revision::Lineage sketched(const std::vector<Sketch>& sketches, revision::Dialec
             required;
         file.phase =
             file.requires_journal.empty() ? revision::Phase::expand : revision::Phase::contract;
-        if (id == "drop") {
-            file.upgrade.statements = {{"ALTER TABLE pours DROP glass"}};
+        file.file = id + ".sql";
+        if (id == "drop" || id == "add") {
+            file.upgrade.statements = {{"ALTER TABLE pours " + id + " glass"}};
         }
+        file.upgrade.raw =
+            id.starts_with("mark") || id.starts_with("side") ? "-- Retired Column: glass\n" : "";
     }
     return revision::Lineage(files);
+}
+
+rollout::Publication sketched_files(
+    const std::vector<Sketch>& app, const std::vector<Sketch>& journal
+) {
+    return {
+        {sketched(journal, revision::Dialect::sqlite), {}},
+        journal.size(),
+        sketched(app, revision::Dialect::postgres),
+        sketched({{"ours"}}, revision::Dialect::postgres)};
 }
 
 std::string order_of(
@@ -38,14 +51,13 @@ std::string order_of(
     const std::vector<Sketch>& journal,
     const State& state = {{"ours"}}
 ) {
-    const rollout::Publication files{
-        {sketched(journal, revision::Dialect::sqlite), {}},
-        journal.size(),
-        sketched(app, revision::Dialect::postgres),
-        sketched({{"ours"}}, revision::Dialect::postgres)};
+    const rollout::Publication files = sketched_files(app, journal);
     std::vector<std::string> steps;
     for (const Step& step : plan_steps(files, state)) {
-        steps.push_back(to_string(step.kind) + (" " + step.target) + (step.is_contract ? "!" : ""));
+        steps.push_back(
+            to_string(step.kind) + (" " + step.target) + (step.is_contract ? "!" : "") +
+            (step.is_left_over ? " (old)" : "")
+        );
     }
     return joined(steps);
 }
@@ -91,6 +103,39 @@ TEST_CASE("Alembic's next revision waits until the fleet has dropped a column") 
         order_of({}, {{"drop"}, {"add", "drop", "store"}}, {{"ours"}, 0, false}) ==
         "journals drop, fleet drop, alembic store, journals add"
     );
+}
+
+TEST_CASE("a retirement comes last, and holds nothing back") {
+    const std::vector<Sketch> app{{"store"}, {"side", "store", "mark"}, {"hotfix", "store"}};
+    const std::vector<Sketch> journal{{"mark"}, {"add", "mark", "hotfix"}};
+    CHECK(
+        order_of(app, journal, {{"ours", "store"}}) ==
+        "postgresql hotfix, journals add, fleet mark, postgresql side!"
+    );
+    CHECK(
+        order_of(app, journal, {{"ours", "store"}, 1}) ==
+        "postgresql hotfix, journals add, fleet mark (old), postgresql side! (old)"
+    );
+    CHECK(order_of(app, journal, {}) == "postgresql heads, journals add");
+    CHECK(
+        order_of({}, journal, {{"ours"}, 0, false}) ==
+        "journals mark, alembic hotfix, journals add, fleet mark"
+    );
+    CHECK(order_of({}, journal, {{"ours", "hotfix"}, 2, false, {"mark"}}).empty());
+    CHECK(removal_warnings(sketched_files(app, journal), {}).empty());
+}
+
+TEST_CASE("a removal that later revisions must wait for gets a warning") {
+    const auto files = sketched_files(
+        {{"store"}, {"retire", "store", "drop"}, {"hotfix", "retire"}}, {{"drop"}, {"add", "drop"}}
+    );
+    CHECK_THAT(
+        removal_warnings(files, {}),
+        Catch::Contains("add.sql only after it has dropped pours.glass") &&
+            Catch::Contains("hotfix.sql follows the contract retire")
+    );
+    CHECK(removal_warnings(files, {{"retire"}, 2}).empty());
+    CHECK(pending_journal_revisions(files, 1) == std::vector<std::string>{"add"});
 }
 
 TEST_CASE("stages take ready devices, and end with all") {

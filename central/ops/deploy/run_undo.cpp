@@ -1,13 +1,11 @@
-#include "central/cli/ops/deploy_undo.hpp"
+#include "central/ops/deploy/run_undo.hpp"
 
 #include <algorithm>
-#include <iostream>
 
 #include <fmt/format.h>
 
-#include "central/cli/ops/deploy_journals.hpp"
-#include "central/cli/support/confirm.hpp"
-#include "central/cli/support/typed_word.hpp"
+#include "central/ops/deploy/fleet.hpp"
+#include "central/ops/deploy/settling.hpp"
 #include "central/ops/deploy/store.hpp"
 #include "central/ops/deploy/undo.hpp"
 #include "central/schema/revision/ledger.hpp"
@@ -17,13 +15,13 @@
 #include "common/strings.hpp"
 #include "common/system/shell.hpp"
 
-namespace tapline::cli {
+namespace tapline::deploy {
 
 namespace {
 
 /// Makes each change of the deployment a step's target. A change that failed, or whose rollback was
 /// killed, is open even if none of its revisions is applied.
-void assign_changes(Deployment& deployment, const std::vector<deploy::Step>& deployed) {
+void assign_changes(Deployment& deployment, const std::vector<Step>& deployed) {
     std::vector<change::Change> changes = deployment.read_changes();
     if (!changes.empty() && changes.back().state < change::State::running) {
         throw Error(
@@ -40,8 +38,8 @@ void assign_changes(Deployment& deployment, const std::vector<deploy::Step>& dep
     std::erase_if(changes, [](const change::Change& each) {
         return each.state < change::State::running || each.state >= change::State::recovered;
     });
-    const auto is_newest = [&changes](const deploy::Step& step) {
-        return step.kind == deploy::StepKind::postgresql && !changes.empty() &&
+    const auto is_newest = [&changes](const Step& step) {
+        return step.kind == StepKind::postgresql && !changes.empty() &&
                std::ranges::any_of(
                    changes.back().planned().steps,
                    [&](const change::PlannedStep& each) {
@@ -49,13 +47,13 @@ void assign_changes(Deployment& deployment, const std::vector<deploy::Step>& dep
                    }
                );
     };
-    std::vector<deploy::Step> steps;
+    std::vector<Step> steps;
     if (const auto open = std::ranges::find_if(deployed, is_newest);
         open != deployed.end() && std::ranges::none_of(deployment.steps, is_newest)) {
         deployment.steps.insert(deployment.steps.begin(), *open);
     }
-    for (const deploy::Step& step : deployment.steps) {
-        if (step.kind == deploy::StepKind::journals) {
+    for (const Step& step : deployment.steps) {
+        if (step.kind == StepKind::journals) {
             steps.push_back(step);
         } else if (!is_newest(step)) {
             throw Error(
@@ -67,41 +65,39 @@ void assign_changes(Deployment& deployment, const std::vector<deploy::Step>& dep
         }
         for (; is_newest(step); changes.pop_back()) {
             const auto& rehearsal = changes.back().rehearsal;
-            std::cout << fmt::format(
+            deployment.person.report(fmt::format(
                 "The rehearsed rollback of {} is a {}.\n",
                 changes.back().id,
                 rehearsal && rehearsal->downgrade_proven ? "downgrade" : "restore of its backup"
-            );
+            ));
             steps.push_back({step.kind, changes.back().id, step.revisions});
         }
     }
     deployment.steps = std::move(steps);
 }
 
-std::string undo_losses_text(
-    const Deployment& deployment, const std::vector<deploy::Loss>& losses
-) {
+std::string undo_losses_text(const Deployment& deployment, const std::vector<Loss>& losses) {
     std::string text;
-    for (const deploy::Loss& loss : losses) {
+    for (const Loss& loss : losses) {
         text += fmt::format(
             "  {}: the values of {}\n", printable(loss.name), counted(loss.rows, "row")
         );
     }
-    for (const deploy::Step& step : deployment.steps) {
+    for (const Step& step : deployment.steps) {
         for (const std::string& name : step.removed) {
             text += fmt::format("  {} in the journals\n", printable(name));
         }
     }
     return (text.empty() ? "It drops no table or column.\n" : "It drops:\n" + text) +
-           (deployment.is_production
+           (deployment.is_production()
                 ? "Pours and charges stay. A rollback that would lose anything else stops and "
                   "lists it.\n"
                 : "Outside production, a downgrade brings no dropped values back.\n");
 }
 
-void require_accepted(const DeployOptions& options, const std::vector<deploy::Loss>& losses) {
+void require_accepted(const Request& options, const std::vector<Loss>& losses) {
     std::string flags;
-    for (const deploy::Loss& loss : losses) {
+    for (const Loss& loss : losses) {
         if (loss.rows > 0 && !has_item(options.lose, loss.name)) {
             flags += " --lose " + in_shell_quotes(loss.name);
         }
@@ -117,95 +113,96 @@ void require_accepted(const DeployOptions& options, const std::vector<deploy::Lo
 }
 
 /// As with `change undo`, only a person who has seen the list accepts it without naming it.
-void accept_undo_losses(Deployment& deployment, const std::vector<deploy::Loss>& losses) {
-    DeployOptions& options = deployment.options;
-    const bool is_asked = deployment.is_production
-                              ? options.apply.common.confirm.empty() && can_ask_for_word()
-                              : Confirmation().asks(deployment.context);
-    for (const deploy::Loss& loss : is_asked ? losses : std::vector<deploy::Loss>()) {
+void accept_undo_losses(Deployment& deployment, const std::vector<Loss>& losses) {
+    Request& options = deployment.request;
+    const bool is_asked = deployment.person.is_asked(deployment.is_production());
+    for (const Loss& loss : is_asked ? losses : std::vector<Loss>()) {
         options.lose.push_back(loss.name);
     }
     require_accepted(options, losses);
-    deployment.confirm("this undoes the last deployment");
-    Confirmation{.yes = deployment.is_production}.require(deployment.context, [] { return ""; });
+    if (deployment.is_production()) {
+        deployment.person.require_word(deployment.database, "this undoes the last deployment");
+    } else {
+        deployment.person.require_yes();
+    }
     pg::Session session = deployment.connect();
-    deploy::record_undo(session, revision::who());
+    record_undo(session, revision::who());
 }
 
-void undo_postgresql(const Deployment& deployment, const deploy::Step& step) {
-    if (deployment.is_production) {
-        ChangeOptions options = deployment.options.apply.common;
-        options.id = step.target;
-        options.revisions = deployment.options.directory;
-        undo_change(
-            deployment.context,
-            options,
-            deployment.options.lose,
-            deployment.options.apply.run.migration.hold
-        );
-        deployment.grant_rights();
+void undo_postgresql(Deployment& deployment, const Step& step) {
+    if (deployment.is_production()) {
+        deployment.has_begun_postgresql = true;
+        deployment.person.undo_change(step.target, deployment.request.lose);
         return;
     }
     // Values may have arrived while the journals were rolled back.
     pg::Session session = deployment.connect();
-    const deploy::State state = deploy::read_state(session, deployment.files, deployment.lineages);
-    const auto losses = deploy::plan_undo(session, deployment.files, state).losses;
-    require_accepted(deployment.options, losses);
+    const State state = read_state(session, deployment.files, deployment.lineages);
+    const auto losses = plan_undo(session, deployment.files, state).losses;
+    require_accepted(deployment.request, losses);
     for (const std::string& id : step.revisions) {
         // Without the branch, it would also revert the parent's other children.
         const auto& parents = deployment.files.app.at(id).revises;
+        const std::string target = id + "@" + (parents.empty() ? "base" : parents.front());
+        // Its losses have been accepted.
         deployment.migrate_directly(
-            id + "@" + (parents.empty() ? "base" : parents.front()), revision::Direction::downgrade
+            {.direction = revision::Direction::downgrade, .target = target, .discard_rows = true}
         );
     }
 }
 
 }  // namespace
 
-DeployResult undo_deployment(Deployment& deployment) {
-    deploy::UndoPlan plan;
+Result undo_deployment(Deployment& deployment) {
+    UndoPlan plan;
     {
         pg::Session session = deployment.connect();
-        plan = deploy::plan_undo(session, deployment.files, deployment.state);
+        plan = plan_undo(session, deployment.files, deployment.state);
         deployment.steps = plan.steps;
-        const deploy::LastDeployment last = deploy::last_deployment(session);
-        std::cout << fmt::format(
+        const LastDeployment last = last_deployment(session);
+        deployment.person.report(fmt::format(
             "The last deployment was started by {} at {}.\n", printable(last.who), last.at
-        );
-        if (deployment.is_production) {
+        ));
+        if (deployment.is_production()) {
             assign_changes(deployment, last.steps);
         }
     }
     if (deployment.steps.empty()) {
         return std::nullopt;
     }
-    std::cout << deployment.plan_text() << undo_losses_text(deployment, plan.losses) << std::flush;
-    if (deployment.options.dry_run) {
+    deployment.person.report(deployment.plan_text() + undo_losses_text(deployment, plan.losses));
+    if (deployment.request.dry_run) {
         return std::nullopt;
     }
-    if (auto stop = deployment.require_window()) {
-        return stop;
-    }
     // The taps' earlier program may need a column that an earlier step brings back.
-    if (auto stop = deployment.require_updated_taps(deployment.steps.front())) {
+    if (auto stop = stop_before(
+            deployment.steps.front(), deployment.read_facts(deployment.steps.front())
+        )) {
         return stop;
     }
     accept_undo_losses(deployment, plan.losses);
-    for (const deploy::Step& step : deployment.steps) {
-        DeployResult stop = deployment.require_updated_taps(step);
-        if (step.kind == deploy::StepKind::postgresql) {
+    SettlingGuard settling(deployment);
+    for (const Step& step : deployment.steps) {
+        if (step.kind == StepKind::postgresql) {
             undo_postgresql(deployment, step);
-        } else if (!stop) {
-            stop = roll_back_journals(deployment, step);
+            settling.grant_rights();
+            continue;
         }
-        if (stop) {
+        Facts facts = deployment.read_facts(step);
+        facts.closed_window.clear();  // An undo that has begun is finished.
+        Result stop = stop_before(step, facts);
+        if (stop = stop ? stop : roll_back_journals(deployment, step); stop) {
             return stop;
         }
     }
+    settling.require_settling(false);
+    settling.fill_columns();
     if (!deployment.state.manages_app) {
-        std::cout << "Alembic may now downgrade what these journal revisions required.\n";
+        deployment.person.report(
+            "Alembic may now downgrade what these journal revisions required.\n"
+        );
     }
     return std::nullopt;
 }
 
-}  // namespace tapline::cli
+}  // namespace tapline::deploy

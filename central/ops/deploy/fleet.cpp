@@ -1,23 +1,20 @@
-#include "central/cli/ops/deploy_journals.hpp"
+#include "central/ops/deploy/fleet.hpp"
 
 #include <algorithm>
-#include <iostream>
 #include <thread>
 
 #include <fmt/format.h>
 
-#include "central/cli/ingest/rollout.hpp"
-#include "central/cli/ingest/rollout_output.hpp"
-#include "central/cli/support/fleet_text.hpp"
-#include "central/cli/support/interrupt.hpp"
 #include "central/db/compat/blockers.hpp"
+#include "central/ingest/rollout/control.hpp"
 #include "central/ops/deploy/store.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/error.hpp"
-#include "common/quantity.hpp"
+#include "common/log.hpp"
+#include "common/revision/retirement.hpp"
 #include "common/strings.hpp"
 
-namespace tapline::cli {
+namespace tapline::deploy {
 
 namespace {
 
@@ -27,11 +24,9 @@ class FleetWatch {
   public:
     explicit FleetWatch(const Deployment& deployment)
         : session(deployment.connect()),
-          overview(read_rollout(session)),
-          deadline_(
-              std::chrono::steady_clock::now() +
-              read_duration(deployment.options.timeout, {}, std::chrono::days(7))
-          ) {
+          overview(rollout::read_snapshot(session)),
+          deployment_(deployment),
+          deadline_(std::chrono::steady_clock::now() + deployment.request.timeout) {
         std::ignore = changed_devices();
     }
 
@@ -39,11 +34,9 @@ class FleetWatch {
     void wait_while(const std::function<bool()>& condition) {
         std::chrono::milliseconds interval(100);
         while (true) {
-            overview = read_rollout(session);
-            if (const auto lines = changed_devices(); !lines.empty()) {
-                std::cout << first_few(lines, max_shown_devices, "\n") << std::endl;
-            }
-            if (!condition() || overview.pause || stop_requested() ||
+            overview = rollout::read_snapshot(session);
+            deployment_.person.show_devices(changed_devices());
+            if (!condition() || overview.pause || deployment_.is_interrupted() ||
                 std::chrono::steady_clock::now() >= deadline_) {
                 return;
             }
@@ -53,32 +46,12 @@ class FleetWatch {
     }
 
     void wait_for_migrations() {
-        wait_while([this] { return is_advancing(overview); });
+        wait_while([this] { return overview.is_advancing(); });
     }
 
-    [[nodiscard]] bool has(rollout::Reason reason) const {
-        return std::ranges::count(overview.journals, reason, &rollout::JournalStatus::reason) > 0;
-    }
-
-    [[nodiscard]] DeployStop stop() const {
-        std::cout << rollout_text(overview);
-        if (has(rollout::Reason::failed)) {
-            return {"device_failed", "A device couldn't migrate, so no other one will.", 1};
-        }
-        if (overview.pause) {
-            return {"paused", "The rollout is paused."};
-        }
-        if (has(rollout::Reason::bar_open)) {
-            return {
-                "closing_time",
-                "The devices above migrate when their bar has closed, unless you lift that with "
-                "`rollout start`."};
-        }
-        return {
-            "devices",
-            "The devices above haven't migrated yet. They keep their pours, and `tapline-central "
-            "status` says if those don't settle. Use `tapline-central devices retire` only for a "
-            "device that is gone for good."};
+    [[nodiscard]] Stop stop() const {
+        deployment_.person.show_rollout(overview);
+        return stop_of_rollout(overview);
     }
 
     /// The newest rollout, if it leads to this revision.
@@ -93,20 +66,21 @@ class FleetWatch {
     rollout::Overview overview;
 
   private:
-    std::vector<std::string> changed_devices() {
-        std::vector<std::string> lines;
+    std::vector<rollout::JournalStatus> changed_devices() {
+        std::vector<rollout::JournalStatus> changed;
         std::set<std::pair<std::string, rollout::Reason>> seen;
         for (const rollout::JournalStatus& status : overview.journals) {
             const auto key = *seen.emplace(status.journal.device, status.reason).first;
             if (!shown_.contains(key) && status.reason != rollout::Reason::not_in_stage &&
                 status.reason != rollout::Reason::queued) {
-                lines.push_back("  " + rollout_device_text(status));
+                changed.push_back(status);
             }
         }
         shown_ = std::move(seen);
-        return lines;
+        return changed;
     }
 
+    const Deployment& deployment_;
     std::chrono::steady_clock::time_point deadline_;
     std::set<std::pair<std::string, rollout::Reason>> shown_;
 };
@@ -123,16 +97,14 @@ std::set<std::string> devices_in_stage(const FleetWatch& watch, const rollout::R
 }
 
 /// The agent can't see the tap's own errors, so only a pour shows that the tap still works.
-DeployResult await_pours(FleetWatch& watch, const rollout::Rollout& current) {
+Result await_pours(FleetWatch& watch, Operator& person, const rollout::Rollout& current) {
     std::vector<std::string> idle;
     watch.wait_while([&] {
-        const auto before =
-            std::exchange(idle, deploy::devices_without_pours(watch.session, current));
-        if (deploy::is_proven(devices_in_stage(watch, current).size(), idle.size())) {
+        const auto before = std::exchange(idle, devices_without_pours(watch.session, current));
+        if (is_proven(devices_in_stage(watch, current).size(), idle.size())) {
             idle.clear();
         } else if (before.empty()) {
-            std::cout << "  waiting for a pour at " << first_few(idle, max_shown_devices)
-                      << std::endl;
+            person.report("  waiting for a pour at " + first_few(idle, max_shown_devices) + "\n");
         }
         return !idle.empty() && watch.overview.progress == rollout::Progress::stage_done;
     });
@@ -142,7 +114,7 @@ DeployResult await_pours(FleetWatch& watch, const rollout::Rollout& current) {
     if (idle.empty()) {
         return std::nullopt;
     }
-    return DeployStop{
+    return Stop{
         "pours",
         fmt::format(
             "No pour has settled at {} since the migration. Pour a beer there, or add --widen to "
@@ -167,7 +139,7 @@ rollout::Rollout require_rollout(const FleetWatch& watch, const std::string& tar
 
 }  // namespace
 
-DeployResult stop_if_paused(const Deployment& deployment) {
+Result stop_if_paused(const Deployment& deployment) {
     const FleetWatch watch(deployment);
     const rollout::Plan& plan = watch.overview.plan;
     const std::size_t unchanged = rollout::count_unchanged(plan, deployment.files);
@@ -175,7 +147,7 @@ DeployResult stop_if_paused(const Deployment& deployment) {
     const bool is_paused = std::ranges::any_of(plan.rollouts, [&](const rollout::Rollout& each) {
         return each.pause && (each.is_rollback || plan.ordinal_of(each.target) <= unchanged);
     });
-    return is_paused ? watch.stop() : DeployResult();
+    return is_paused ? watch.stop() : Result();
 }
 
 void restrict_to_closing_time(const Deployment& deployment) {
@@ -185,19 +157,24 @@ void restrict_to_closing_time(const Deployment& deployment) {
         watch.overview.progress != rollout::Progress::done) {
         rollout::extend(
             watch.session,
-            {.when_closed = true, .taps_updated = deployment.options.taps_updated},
+            {.when_closed = true, .taps_updated = deployment.request.taps_updated},
             revision::who()
         );
     }
 }
 
-DeployResult roll_out_in_stages(const Deployment& deployment, const deploy::Step& step) {
-    const DeployOptions& options = deployment.options;
+Result roll_out_in_stages(Deployment& deployment, const Step& step) {
+    const Request& options = deployment.request;
     rollout::Publication files = deployment.files;
     files.count = files.revisions.lineage.position(step.target) + 1;
     FleetWatch watch(deployment);
     bool is_started = watch.rollout_to(step.target) &&
                       rollout::count_unchanged(watch.overview.plan, files) == files.count;
+    // A retirement changes no journal, so there is nothing to try on a few taps first.
+    const bool is_harmless = std::ranges::all_of(step.revisions, [&files](const std::string& id) {
+        return files.revisions.lineage.at(id).upgrade.statements.empty();
+    });
+    const std::size_t changes_before = deployment.journal_changes.size();
     // Each round adds devices.
     while (true) {
         std::set<std::string> devices;
@@ -213,22 +190,27 @@ DeployResult roll_out_in_stages(const Deployment& deployment, const deploy::Step
             if (current.all_devices) {
                 return std::nullopt;
             }
-            if (auto stop = options.widen ? std::nullopt : await_pours(watch, current)) {
+            if (auto stop =
+                    options.widen ? std::nullopt : await_pours(watch, deployment.person, current)) {
                 return stop;
             }
             devices = devices_in_stage(watch, require_rollout(watch, step.target));
         }
-        auto stage = deploy::next_stage(
-            deployment.stages, deploy::read_candidates(watch.session, files.count), devices
-        );
+        auto stage =
+            is_harmless
+                ? rollout::Stage{.all_devices = true}
+                : next_stage(
+                      deployment.stages, read_candidates(watch.session, files.count), devices
+                  );
         if (!stage && !options.widen) {
-            return DeployStop{
+            return Stop{
                 "devices",
                 "No device of the first stage is online with an agent that takes rollouts. "
                 "`tapline-central devices` lists them; --widen goes on without that stage."};
         }
         // The earlier stages may have taken until the end of the window.
-        if (auto stop = deployment.require_window()) {
+        if (auto stop =
+                stop_before({StepKind::journals, step.target}, deployment.read_facts(step))) {
             return stop;
         }
         stage = stage.value_or(rollout::Stage{.all_devices = true});
@@ -239,33 +221,38 @@ DeployResult roll_out_in_stages(const Deployment& deployment, const deploy::Step
         } else {
             rollout::start(watch.session, files, *stage, revision::who());
         }
-        std::cout << fmt::format(
-                         "rolling out {} to {}",
-                         step.target,
-                         stage->all_devices ? "all devices"
-                                            : first_few(stage->devices, max_shown_devices)
-                     )
-                  << std::endl;
+        const std::string scope = fmt::format(
+            "{} to {}",
+            step.target,
+            stage->all_devices ? "all devices" : first_few(stage->devices, max_shown_devices)
+        );
+        deployment.person.report("rolling out " + scope + "\n");
+        deployment.journal_changes.resize(changes_before);
+        deployment.journal_changes.push_back("It has started the rollout of " + scope + ".");
     }
 }
 
-DeployResult roll_back_journals(const Deployment& deployment, const deploy::Step& step) {
+Result roll_back_journals(Deployment& deployment, const Step& step) {
     FleetWatch watch(deployment);
     const rollout::Plan plan = watch.overview.plan;
     const std::size_t ordinal = plan.ordinal_of(step.target).value_or(0);
     if (plan.rollouts.empty() || !plan.rollouts.front().is_rollback ||
         plan.ordinal_of(plan.rollouts.front().target) > ordinal) {
         rollout::roll_back(
-            watch.session, step.target, revision::who(), deployment.options.taps_updated
+            watch.session, step.target, revision::who(), deployment.request.taps_updated
+        );
+        deployment.journal_changes.push_back(
+            "It has started the journals' rollback to " + rollout::display_name(step.target) + "."
         );
     }
-    std::cout << "rolling the journals back to " << rollout::display_name(step.target) << std::endl;
+    deployment.person.report(
+        "rolling the journals back to " + rollout::display_name(step.target) + "\n"
+    );
     watch.wait_for_migrations();
-    return rollout::devices_above(watch.session, plan, ordinal).empty() ? DeployResult()
-                                                                        : watch.stop();
+    return rollout::devices_above(watch.session, plan, ordinal).empty() ? Result() : watch.stop();
 }
 
-DeployResult await_contract(const Deployment& deployment, const deploy::Step& step) {
+Result await_contract(const Deployment& deployment, const Step& step) {
     FleetWatch watch(deployment);
     std::vector<compat::Blocker> blockers;
     watch.wait_while([&] {
@@ -274,38 +261,48 @@ DeployResult await_contract(const Deployment& deployment, const deploy::Step& st
         const bool only_sending =
             std::ranges::count(blockers, compat::Reason::holds_old, &compat::Blocker::reason) ==
             std::ssize(blockers);
-        return !blockers.empty() && (only_sending || is_advancing(watch.overview));
+        return !blockers.empty() && (only_sending || watch.overview.is_advancing());
     });
-    const std::string subject = step.removed.empty()
+    const std::string subject = deployment.state.manages_app
                                     ? "The contract"
                                     : "Alembic's revision that removes " + joined(step.removed);
     if (blockers.empty()) {
-        std::cout << fmt::format("Every journal has {}. {} may run.\n", step.target, subject);
+        deployment.person.report(
+            fmt::format("Every journal has {}. {} may run.\n", step.target, subject)
+        );
+        if (step.is_retirement && !deployment.state.manages_app) {
+            deployment.person.report(fmt::format(
+                "To write it, run again: tapline-central revision --drop-column {}\n",
+                printable(revision::retired_column(deployment.files.revisions.lineage.at(step.target
+                )))
+            ));
+        }
         return std::nullopt;
     }
     if (watch.overview.pause) {
         return watch.stop();
     }
-    std::cout << blockers_text(blockers);
-    return DeployStop{
-        watch.has(rollout::Reason::bar_open) ? "closing_time" : "devices",
-        subject + " must wait for the devices above, or until you retire them."};
+    deployment.person.show_blockers(blockers);
+    return Stop{
+        watch.overview.has(rollout::Reason::bar_open) ? "closing_time" : "devices",
+        subject + " must wait for the devices above, or until you retire them." +
+            (step.is_retirement ? " Later revisions don't wait for it." : "")};
 }
 
-DeployResult await_all_devices(const Deployment& deployment) {
+Result await_all_devices(const Deployment& deployment) {
     FleetWatch watch(deployment);
     watch.wait_for_migrations();
     const bool is_done =
         std::ranges::all_of(watch.overview.journals, [](const rollout::JournalStatus& status) {
             return status.reason == rollout::Reason::at_target ||
-                   status.reason == rollout::Reason::skipped;
+                   status.reason == rollout::Reason::skipped ||
+                   status.reason == rollout::Reason::replaced;
         });
-    if (is_done && watch.has(rollout::Reason::skipped)) {
-        std::cout << rollout_text(watch.overview);
-        return DeployStop{
-            "skipped", "The deployment is done, except on the skipped devices above.", 0};
+    if (is_done && watch.overview.has(rollout::Reason::skipped)) {
+        deployment.person.show_rollout(watch.overview);
+        return Stop{"skipped", "The deployment is done, except on the skipped devices above.", 0};
     }
-    return is_done ? DeployResult() : watch.stop();
+    return is_done ? Result() : watch.stop();
 }
 
-}  // namespace tapline::cli
+}  // namespace tapline::deploy

@@ -1,0 +1,63 @@
+#include "central/ops/change/trial.hpp"
+
+#include "central/ops/backup/take.hpp"
+#include "central/ops/change/stages.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "common/config.hpp"
+#include "common/error.hpp"
+#include "common/system/temporary_directory.hpp"
+
+namespace tapline::change {
+
+TrialResult try_change(ChangeContext context, PlanRequest request) {
+    // /tmp is often kept in memory, and a dump may be large.
+    const TemporaryDirectory scratch(
+        process_environment()("TMPDIR").value_or("/var/tmp"), "tapline-trial"
+    );
+    Settings& settings = context.settings;
+    settings.directory = scratch.path() / "changes";
+    // Production's roles and tables needn't exist here.
+    settings.freeze_role = settings.app_role = settings.gateway_role = settings.page_role = "";
+    settings.carry.clear();
+    request.is_whole_deployment = true;
+    const Lock lock(settings.directory);
+    const Planned planned = make_plan(context.connect, settings, settings.directory, request);
+
+    context.backups = scratch.path() / "backups";
+    context.work.find_sources = nullptr;
+    context.work.say = context.run.say = nullptr;
+    context.run.on_notice = [](const revision::Notice&) {};
+    const backup::Store store(context.backups);
+    ScratchServer server;
+    backup::TrialCopy copy;
+    try {
+        server = context.open_scratch_server();
+        const auto manifest = backup::take(store, context.work, {revision::who(), "", "", true});
+        copy = backup::restore_for_trial(
+            store, manifest, context.work, server.place, context.restore_jobs
+        );
+    } catch (const Error& error) {
+        if (error.code() == "stopped") {
+            throw;
+        }
+        return {.obstacle = error.what()};
+    }
+
+    Record record = Record::begin(settings.directory, {revision::who(), ""});
+    record.add(EventKind::planned, planned.plan);
+    TrialResult result{.error = rehearse_on_copy(context, record, server, copy).error};
+    const Change change = fold(record);
+    const revision::LineageSet set = files_to_run(change.planned());
+    for (Gate& gate : evaluate_revision_gates({context, change, set})) {
+        if (gate.name == "rehearsal") {
+            gate.measured = change.rehearsal_failure;
+            gate.how = "fix the revision or the data";
+        }
+        if (!gate.open) {
+            result.failed_gates.push_back(std::move(gate));
+        }
+    }
+    return result;
+}
+
+}  // namespace tapline::change

@@ -1,0 +1,282 @@
+#include "central/ops/deploy/run.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/ops/deploy/fleet.hpp"
+#include "central/ops/deploy/review.hpp"
+#include "central/ops/deploy/run_undo.hpp"
+#include "central/ops/deploy/settling.hpp"
+#include "central/ops/deploy/store.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+#include "common/system/output.hpp"
+#include "common/system/shell.hpp"
+
+namespace tapline::deploy {
+
+namespace {
+
+void plan_deployment(Deployment& deployment, const std::vector<change::Change>& changes) {
+    State state = deployment.state;
+    // A change that was killed after its last revision still has to be verified and closed.
+    for (const change::Change& open : changes) {
+        if (open.state < change::State::running || change::is_over(open.state)) {
+            continue;
+        }
+        if (!change::has_planned_steps(open.planned(), deployment.lineages)) {
+            throw Error(
+                ErrorKind::refused,
+                "other_files",
+                open.id + " has begun, and its revisions differ from these files",
+                "restore the files, or first run `tapline-central change undo`"
+            );
+        }
+        Step& step = deployment.steps.emplace_back();
+        for (const change::PlannedStep& each : open.planned().steps) {
+            const revision::Revision* file = find_file(deployment.files, step, each.id);
+            step.revisions.push_back(each.id);
+            step.is_contract |= state.applied.insert(each.id).second &&
+                                (file == nullptr || file->phase == revision::Phase::contract);
+        }
+    }
+    std::ranges::copy(plan_steps(deployment.files, state), std::back_inserter(deployment.steps));
+}
+
+void check_journal_files(const Deployment& deployment) {
+    const Request& request = deployment.request;
+    if (!request.dry_run && deployment.state.released == deployment.files.count) {
+        return;
+    }
+    const auto untested = deployment.person.verify_journal_revisions();
+    if (untested && (deployment.environment != access::Environment::dev || request.dry_run)) {
+        throw Error(*untested);
+    }
+    // A change has this gate too, but one person needs no change for the journals alone.
+    if (deployment.is_production() && !request.dry_run) {
+        if (const change::Gate gate =
+                change::files_gate(std::filesystem::weakly_canonical(request.directory));
+            !gate.open) {
+            throw Error(ErrorKind::refused, "uncommitted", gate.measured, gate.how);
+        }
+    }
+}
+
+void name_pending_devices(const Deployment& deployment) {
+    pg::Session session = deployment.connect();
+    if (deployment.files.count == 0 || !bar::has_rollout_tables(session)) {
+        return;
+    }
+    std::vector<std::string> lines;
+    for (const std::string& name : read_pending_devices(session)) {
+        lines.push_back(fmt::format(
+            "note: {} gets no revision until you approve it: tapline-central devices approve {}",
+            printable(name),
+            printable(in_shell_quotes(name))
+        ));
+    }
+    deployment.person.warn(lines.empty() ? "" : first_few(lines, 10, "\n") + "\n");
+}
+
+class Runner {
+  public:
+    Runner(Deployment& deployment, const std::vector<change::Change>& changes)
+        : deployment_(deployment), reviewer_(deployment, changes), settling_(deployment) {}
+
+    Result run() {
+        settling_.refuse_old_centrals();
+        if (deployment_.request.when_closed) {
+            restrict_to_closing_time(deployment_);
+        }
+        Result stop = run_steps();
+        if (!stop && deployment_.files.count > 0) {
+            stop = await_all_devices(deployment_);
+        }
+        // What is installed gets its values, also if the taps or Alembic keep the rest waiting.
+        if (!stop || stop->exit_code == 0 ||
+            (stop->exit_code == waits_exit_code && !is_held_back_)) {
+            settling_.require_settling(false);
+            settling_.fill_columns();
+        }
+        return stop ? stop : stop_if_interrupted();
+    }
+
+  private:
+    Result run_steps() {
+        Result waiting;
+        bool is_contract_blocked = false;
+        for (std::span<Step> rest = deployment_.steps; !rest.empty(); rest = rest.subspan(1)) {
+            const Step& step = rest.front();
+            if (std::exchange(is_contract_blocked, false) && step.kind == StepKind::postgresql) {
+                continue;
+            }
+            Result stop = run_step(rest);
+            if (stop && step.kind == StepKind::fleet && step.is_retirement &&
+                stop->reason != "paused") {
+                is_contract_blocked = true;
+                waiting = waiting ? waiting : stop;
+            } else if (stop = stop ? stop : stop_if_interrupted(); stop) {
+                return stop;
+            }
+        }
+        return waiting;
+    }
+
+    Result run_step(std::span<Step> rest) {
+        Step& step = rest.front();
+        // An open change may be keeping pours waiting, so it is finished in any case.
+        if (auto stop = step.target.empty() ? std::nullopt : stop_if_paused(deployment_)) {
+            return stop;
+        }
+        record_word_about_taps();
+        Facts facts = deployment_.read_facts(step);
+        if (step.kind == StepKind::fleet || step.kind == StepKind::alembic) {
+            const Result stop = stop_before(step, facts);
+            return stop ? stop : await_contract(deployment_, step);
+        }
+        is_held_back_ = true;
+        // People approve before the window opens.
+        const std::string window =
+            deployment_.is_production() ? std::exchange(facts.closed_window, "") : "";
+        Result stop = stop_before(step, facts);
+        if (!stop && !step.target.empty()) {
+            stop = reviewer_.review(rest);
+        }
+        facts.closed_window = window.empty() ? window : deployment_.read_facts(step).closed_window;
+        facts.is_attended = stop || !step.is_contract || is_attended(step);
+        if (stop = stop ? stop : stop_before(step, facts); stop) {
+            return stop;
+        }
+        step.is_left_over = false;
+        return step.kind == StepKind::postgresql ? migrate_postgresql(rest)
+                                                 : migrate_journals(step);
+    }
+
+    Result migrate_postgresql(std::span<const Step> rest) {
+        if (deployment_.is_production()) {
+            const auto begin = [this] {
+                record();
+                deployment_.has_begun_postgresql = true;
+            };
+            if (auto stop = reviewer_.apply(rest, begin)) {
+                return stop;
+            }
+        } else {
+            record();
+            deployment_.migrate_directly(
+                {.target = rest.front().target,
+                 .is_rehearsed = reviewer_.has_passed_lint(rest.front())}
+            );
+        }
+        is_held_back_ = false;
+        settling_.require_settling(false);
+        return std::nullopt;
+    }
+
+    Result migrate_journals(const Step& step) {
+        if (deployment_.is_production()) {
+            deployment_.person.require_word(
+                deployment_.database, "this migrates production journals to " + step.target
+            );
+        }
+        is_held_back_ = false;
+        record();
+        settling_.require_settling(true);
+        return roll_out_in_stages(deployment_, step);
+    }
+
+    /// A word that was typed before a long wait, or that stands in a script, shows nobody's
+    /// presence.
+    [[nodiscard]] bool is_attended(const Step& step) const {
+        if (deployment_.request.contract ||
+            (deployment_.is_production() && deployment_.person.is_asked(true))) {
+            return true;
+        }
+        std::string sql;
+        for (const std::string& id : step.revisions) {
+            const revision::Revision* file = find_file(deployment_.files, step, id);
+            sql += file == nullptr ? id + "\n" : terminal_text(file->upgrade.raw);
+        }
+        return deployment_.person.allows_contract(sql);
+    }
+
+    /// The contract may run months later, and through another command.
+    void record_word_about_taps() const {
+        pg::Session session = deployment_.connect();
+        for (const Step& step : deployment_.steps) {
+            if (deployment_.request.taps_updated && step.is_retirement &&
+                step.kind == StepKind::fleet && bar::has_rollout_tables(session)) {
+                rollout::record_taps_updated(session, step.target, revision::who());
+            }
+        }
+    }
+
+    void record() const {
+        pg::Session session = deployment_.connect();
+        record_deployment(session, deployment_.files, deployment_.steps, revision::who());
+    }
+
+    [[nodiscard]] Result stop_if_interrupted() const {
+        return deployment_.is_interrupted()
+                   ? Stop{"interrupted", "It was interrupted. Devices go on migrating."}
+                   : Result();
+    }
+
+    Deployment& deployment_;
+    Reviewer reviewer_;
+    SettlingGuard settling_;
+    bool is_held_back_ = false;  ///< the next step hasn't been approved or confirmed
+};
+
+Result deploy_files(Deployment& deployment) {
+    check_journal_files(deployment);
+    const std::vector<change::Change> changes = deployment.read_changes();
+    plan_deployment(deployment, changes);
+    deployment.person.warn(removal_warnings(deployment.files, deployment.state));
+    deployment.person.report(deployment.plan_text());
+    if (deployment.site) {
+        name_pending_devices(deployment);
+    }
+    if (!deployment.request.dry_run) {
+        return Runner(deployment, changes).run();
+    }
+    if (deployment.site) {
+        SettlingGuard(deployment).refuse_old_centrals();
+    }
+    if (!deployment.steps.empty() && deployment.steps.front().target.empty()) {
+        deployment.not_rehearsed = deployment.steps.front().revisions;
+        deployment.person.warn(
+            "NOT REHEARSED: the plan, because a change has begun and must be finished first\n"
+        );
+        return std::nullopt;
+    }
+    return deployment.steps.empty() ? Result()
+                                    : Reviewer(deployment, changes).rehearse(deployment.steps);
+}
+
+const char* success_text(const Deployment& deployment) {
+    if (deployment.request.dry_run) {
+        return deployment.steps.empty() ? "No step is left to start."
+                                        : "This was a dry run, so nothing was changed.";
+    }
+    if (deployment.request.undo) {
+        return deployment.steps.empty() ? "Nothing of it is left to undo."
+                                        : "The revisions of the plan are undone. Fix or delete "
+                                          "their files before the next deployment.";
+    }
+    return deployment.state.manages_app ? "PostgreSQL and every journal have the newest revisions."
+                                        : "Every journal has the newest revision.";
+}
+
+}  // namespace
+
+Stop run(Deployment& deployment) {
+    deployment.read();
+    const Result stop =
+        deployment.request.undo ? undo_deployment(deployment) : deploy_files(deployment);
+    return stop.value_or(Stop{"", success_text(deployment), 0});
+}
+
+}  // namespace tapline::deploy

@@ -1,0 +1,158 @@
+#include "central/ops/deploy/settling.hpp"
+
+#include <thread>
+
+#include <fmt/format.h>
+
+#include "central/db/access/grants.hpp"
+#include "central/db/level/schema_level.hpp"
+#include "central/db/pg/decode.hpp"
+#include "central/ingest/fleet/devices/centrals.hpp"
+#include "central/ingest/offline/replay.hpp"
+#include "central/ingest/pours/stored_values.hpp"
+#include "central/ops/deploy/alembic.hpp"
+#include "central/ops/health/problems.hpp"
+#include "central/schema/preflight/hazards.hpp"
+#include "common/counted.hpp"
+#include "common/log.hpp"
+
+namespace tapline::deploy {
+
+namespace {
+
+// $1 the seconds after which a central is silent -> whether each can read column rules
+constexpr std::string_view running_centrals_sql = R"sql(
+SELECT name, version, (string_to_array(substring(version FROM '^[0-9]{1,6}[.][0-9]{1,6}'), '.')::int[] >= '{0,3}') IS NOT FALSE
+FROM tapline.central WHERE NOT stopped AND seen_at > now() - make_interval(secs => $1::bigint) ORDER BY name
+)sql";
+
+struct RunningCentral {
+    std::string name;
+    std::string version;
+    bool reads_column_rules = true;
+};
+
+std::vector<RunningCentral> running_centrals(pg::Session& session) {
+    if (!level::has(session, level::Feature::centrals)) {
+        return {};
+    }
+    return pg::decode_all<RunningCentral>(
+        session.query(running_centrals_sql, fleet::central_silent_after_s)
+    );
+}
+
+bool has_column_rules(const Deployment& deployment) {
+    if (!deployment.state.manages_app) {
+        return deployment.files.count > 0;
+    }
+    auto stored = preflight::stored_rules_at(
+        {deployment.lineages.front()}, {deployment.files.app.real_heads()}
+    );
+    return !bar::take_column_rules(stored).empty();
+}
+
+}  // namespace
+
+SettlingGuard::SettlingGuard(const Deployment& deployment) : deployment_(deployment) {
+    pg::Session session = deployment.connect();
+    try {
+        note_rules(session);
+    } catch (const Error& error) {
+        // The deployment may be what makes the rules fit.
+        if (error.kind() == ErrorKind::unreachable) {
+            throw;
+        }
+    }
+}
+
+void SettlingGuard::note_rules(pg::Session& session) {
+    bar::forget_rules();
+    const bar::Chosen before = std::exchange(last_, bar::choose_rules(session));
+    if (before.rules != nullptr && before.schema_mark == last_.schema_mark &&
+        before.rules->added_columns != last_.rules->added_columns) {
+        rules_known_at_ = std::chrono::steady_clock::now() + bar::cache_lifetime;
+    }
+}
+
+void SettlingGuard::refuse_old_centrals() const {
+    pg::Session session = deployment_.connect();
+    for (const RunningCentral& central : running_centrals(session)) {
+        if (!central.reads_column_rules && has_column_rules(deployment_)) {
+            throw Error(
+                ErrorKind::refused,
+                "old_central",
+                fmt::format(
+                    "{} runs `serve` {}, which can't settle with the rules of added columns",
+                    printable(central.name),
+                    printable(central.version)
+                ),
+                "upgrade its package, restart `serve`, and deploy again"
+            );
+        }
+    }
+}
+
+void SettlingGuard::grant_rights() const {
+    pg::Session session = deployment_.connect();
+    for (const std::string& role : access::grant_rights_of_rules(session)) {
+        deployment_.person.warn(fmt::format("granted {} what the settling rules now need\n", role));
+    }
+}
+
+void SettlingGuard::require_settling(bool taps_follow) {
+    pg::Session session = deployment_.connect();
+    can_settle_ = false;
+    if (!level::has(session, level::Feature::settling)) {
+        return;
+    }
+    try {
+        bar::forget_rules();
+        if (!deployment_.state.manages_app && bar::has_rollout_tables(session)) {
+            deployment_.person.report(sync_column_rules(session, deployment_.files));
+        }
+        grant_rights();
+        note_rules(session);
+        if (const std::string fault = offline::first_invalid_statement(session); !fault.empty()) {
+            throw Error(
+                ErrorKind::refused,
+                "bad_rules",
+                "pours would wait, because PostgreSQL refuses " + fault,
+                deployment_.state.manages_app
+                    ? "run `tapline-central deploy --undo`, correct the rule, and deploy again"
+                    : "correct the rule, and deploy again"
+            );
+        }
+        can_settle_ = true;
+    } catch (const Error& error) {
+        if (taps_follow || error.kind() != ErrorKind::refused ||
+            !running_centrals(session).empty()) {
+            throw;
+        }
+        deployment_.person.warn(fmt::format("warning: no pour would settle now: {}\n", error.what())
+        );
+    }
+}
+
+void SettlingGuard::fill_columns() {
+    if (!can_settle_) {
+        return;
+    }
+    // Until then, a central may still settle a pour without the new rule.
+    std::this_thread::sleep_until(rules_known_at_);
+    pg::Session session = deployment_.connect();
+    for (const auto& [column, pours] :
+         pours::fill_added_columns(session, [this] { return deployment_.is_interrupted(); })) {
+        if (pours > 0) {
+            deployment_.person.report(
+                fmt::format("filled {} in {}\n", printable(column), counted(pours, "earlier pour"))
+            );
+        }
+    }
+    for (const pours::ValueProblem& found : pours::read_value_problems(session, *last_.rules)) {
+        deployment_.person.warn(
+            "note: " + health::summary_of(health::value_problem(found, {})) + "\n"
+        );
+    }
+}
+
+}  // namespace tapline::deploy

@@ -1,0 +1,36 @@
+// Makes sure that the running centrals can settle with what a deployment installs, and that the
+// added columns get the values that central holds.
+#pragma once
+
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ops/deploy/deployment.hpp"
+
+namespace tapline::deploy {
+
+class SettlingGuard {
+  public:
+    explicit SettlingGuard(const Deployment& deployment);
+
+    /// Throws Error{refused, "old_central"} if one is running that can't read column rules.
+    void refuse_old_centrals() const;
+
+    /// Stores the rules that Alembic's revisions lack, grants what the rules need, and checks them.
+    /// Throws Error{refused, "bad_rules" | "missing_grants" | "unknown_schema"}, but only warns if
+    /// no central is running and `taps_follow` is false.
+    void require_settling(bool taps_follow);
+
+    void grant_rights() const;
+
+    /// Also names the values that reach no column.
+    void fill_columns();
+
+  private:
+    void note_rules(pg::Session& session);
+
+    const Deployment& deployment_;
+    bar::Chosen last_{};
+    std::chrono::steady_clock::time_point rules_known_at_{};
+    bool can_settle_ = false;
+};
+
+}  // namespace tapline::deploy
