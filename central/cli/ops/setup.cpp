@@ -10,6 +10,7 @@
 #include "central/cli/ops/backup_sources.hpp"
 #include "central/cli/ops/change_common.hpp"
 #include "central/cli/ops/setup_questions.hpp"
+#include "central/cli/support/project.hpp"
 #include "central/cli/support/typed_word.hpp"
 #include "central/db/settling_rules/fit.hpp"
 #include "central/ingest/fleet/devices/code.hpp"
@@ -195,7 +196,10 @@ class SetupCommand {
         setup::collect(problems, [&] {
             find_database();
             database_ = setup::inspect_database(
-                context_.connect_options(), settings.change.directory, problems
+                context_.connect_options(),
+                settings.change.directory,
+                project_directory(Revisions::postgres),
+                problems
             );
         });
         setup::merge_stored_answers(files_, answers_, problems);

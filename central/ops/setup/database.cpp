@@ -9,6 +9,7 @@
 #include "central/ops/change/apply.hpp"
 #include "central/ops/change/restore_gate.hpp"
 #include "central/schema/revision/own_tables.hpp"
+#include "common/revision/digest.hpp"
 
 namespace tapline::setup {
 
@@ -85,7 +86,20 @@ void find_rules(pg::Session& session, DatabaseState& state) {
     bar::forget_rules();
 }
 
-std::optional<change::PlanRequest> needed_change(pg::Session& session, const std::string& changes) {
+/// Whether `baseline` has written the project's first revision from this bar's own schema.
+bool has_baseline(const std::string& project, const revision::Lineage& built_in) {
+    if (project.empty()) {
+        return false;
+    }
+    const revision::LineageSet own = revision::load_lineages({project, LineageName::app});
+    const revision::Revision& standard = built_in.revisions().front();
+    const revision::Revision* first = own.front().lineage.find(standard.id);
+    return first != nullptr && revision::digest(*first) != revision::digest(standard);
+}
+
+std::optional<change::PlanRequest> needed_change(
+    pg::Session& session, const std::string& changes, const std::string& project
+) {
     const revision::LineageSet built_in = revision::load_lineages({});
     revision::Ledger ledger(session);
     const std::vector<std::string> installed = ledger.heads(LineageName::tapline);
@@ -98,12 +112,22 @@ std::optional<change::PlanRequest> needed_change(pg::Session& session, const std
     }
     change::PlanRequest request;
     request.title = change_title;
+    const std::vector<std::string> heads = ledger.heads(LineageName::app);
+    const bool is_alembics =
+        revision::keeps_alembic(session) || revision::is_migrated_by_alembic(session);
     if (!installed.empty()) {
-        request.keep_alembic = revision::is_at_foreign_revision(session);
-    } else if (ledger.heads(LineageName::app).empty()) {
-        request.stamp = built_in.front().lineage.heads();
-    } else {
+        request.keep_alembic = is_alembics && revision::is_at_foreign_revision(session);
+    } else if (is_alembics) {
         request.keep_alembic = true;
+    } else {
+        if (has_baseline(project, built_in.front().lineage)) {
+            // Only tapline's own revisions run, although the project may have later ones.
+            request.files = project;
+            request.target = built_in.back().lineage.real_heads().back();
+        }
+        if (heads.empty()) {
+            request.stamp = built_in.front().lineage.heads();
+        }
     }
     return request;
 }
@@ -111,7 +135,10 @@ std::optional<change::PlanRequest> needed_change(pg::Session& session, const std
 }  // namespace
 
 DatabaseState inspect_database(
-    const pg::ConnectOptions& connect, const std::string& changes, Problems& problems
+    const pg::ConnectOptions& connect,
+    const std::string& changes,
+    const std::string& project,
+    Problems& problems
 ) {
     pg::Session session(connect);
     DatabaseState state;
@@ -129,7 +156,7 @@ DatabaseState inspect_database(
                 "run ALTER TABLE cards ADD guest_id uuid; you can drop it again after setup"
             );
         }
-        collect(problems, [&] { state.change = needed_change(session, changes); });
+        collect(problems, [&] { state.change = needed_change(session, changes, project); });
     }
     if (state.change || !is_owner) {
         check_server(session, problems);

@@ -18,9 +18,12 @@ struct DatabaseState {
 };
 
 /// Adds to `problems` what the server, the role and the tables lack. `changes` is the directory of
-/// the change records. Throws as pg::Session.
+/// the change records, and `project` that of the user's revisions or empty. Throws as pg::Session.
 [[nodiscard]] DatabaseState inspect_database(
-    const pg::ConnectOptions& connect, const std::string& changes, Problems& problems
+    const pg::ConnectOptions& connect,
+    const std::string& changes,
+    const std::string& project,
+    Problems& problems
 );
 
 }  // namespace tapline::setup
