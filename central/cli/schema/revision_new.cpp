@@ -10,6 +10,7 @@
 #include "central/cli/schema/revision_column.hpp"
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/compat/blockers.hpp"
 #include "central/schema/autogenerate/autogenerate.hpp"
 #include "central/schema/revision/lineages/journal_lineage.hpp"
 #include "central/schema/revision/lineages/journal_merge.hpp"
@@ -18,6 +19,7 @@
 #include "common/error.hpp"
 #include "common/revision/compose.hpp"
 #include "common/revision/name.hpp"
+#include "common/revision/retirement.hpp"
 #include "common/revision/user_revisions.hpp"
 #include "common/strings.hpp"
 #include "common/system/clock.hpp"
@@ -231,7 +233,11 @@ bool merge_journal(const Context& context, const NewOptions& options) {
         return false;
     }
     std::vector<std::string> files;
-    for (const auto& moved : revision::chain_journal_branches(options.directory, options.targets)) {
+    auto session = connect_if_possible(context, "which branch the devices have");
+    const auto published =
+        session ? compat::published_revisions(*session) : std::vector<std::string>();
+    for (const auto& moved :
+         revision::chain_journal_branches(options.directory, options.targets, published)) {
         files.push_back(std::filesystem::path(options.directory) / "journal" / moved.file);
         std::cerr << fmt::format(
             "{0} now follows {1}. If devices already have {2}, restore that file and name its "
@@ -241,8 +247,9 @@ bool merge_journal(const Context& context, const NewOptions& options) {
             moved.id
         );
     }
-    if (files.empty() ||
-        (!only_journal && revision::find_destination(options).lineage.heads().size() > 1)) {
+    const revision::Lineage app =
+        only_journal ? revision::Lineage() : revision::find_destination(options).lineage;
+    if (files.empty() || revision::main_heads(app, app.heads()).size() > 1) {
         return false;
     }
     print(context, {{"files", files}}, joined(files, "\n") + "\n");
@@ -453,6 +460,7 @@ void add_merge_verb(Command& app, Context& context) {
     verb->add_flag(
         "--show-steps", options->show_steps, "print the revisions to merge without writing a file"
     );
+    add_database_options(*verb, context);
     verb->footer("Example:\n  tapline-central merge heads -m \"visits and tips\"");
     verb->callback([&context, options] { merge(context, *options); });
 }

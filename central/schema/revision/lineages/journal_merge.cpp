@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/error.hpp"
 #include "common/revision/directory.hpp"
 #include "common/revision/resolve.hpp"
 #include "common/revision/syntax.hpp"
@@ -28,7 +29,9 @@ void set_parent(const std::filesystem::path& file, const std::string& parent) {
 }  // namespace
 
 std::vector<Revision> chain_journal_branches(
-    const std::filesystem::path& root, const std::vector<std::string>& order
+    const std::filesystem::path& root,
+    const std::vector<std::string>& order,
+    const std::vector<std::string>& published
 ) {
     const std::filesystem::path folder = root / user_lineage_name;
     std::vector<Revision> revisions;
@@ -40,7 +43,11 @@ std::vector<Revision> chain_journal_branches(
     for (const std::string& name : order) {
         std::vector<std::string> ids = resolve(branched, name);
         std::ranges::stable_sort(ids, {}, [&](const std::string& id) {
-            return branched.at(id).create_date;
+            const IdSet branch = branched.with_ancestors({id});
+            const auto deployed = std::ranges::count_if(
+                published, [&branch](const std::string& each) { return branch.contains(each); }
+            );
+            return std::pair(-deployed, branched.at(id).create_date);
         });
         heads.insert(heads.end(), ids.begin(), ids.end());
     }
@@ -54,10 +61,22 @@ std::vector<Revision> chain_journal_branches(
             if (!chain.empty() && !has_item(branched.at(id).revises, chain.back())) {
                 moved.push_back(branched.at(id));
                 moved.back().revises = {chain.back()};
-                set_parent(folder / moved.back().file, chain.back());
             }
             chain.push_back(id);
         }
+    }
+    for (const Revision& file : moved) {
+        if (has_item(published, file.id)) {
+            throw Error(
+                ErrorKind::refused,
+                "revision_in_use",
+                "this order would rewrite " + file.file + ", which the database has deployed",
+                "nothing was changed; `tapline-central merge heads` keeps that branch first"
+            );
+        }
+    }
+    for (const Revision& file : moved) {
+        set_parent(folder / file.file, file.revises.front());
     }
     return moved;
 }

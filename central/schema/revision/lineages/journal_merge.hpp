@@ -11,9 +11,12 @@
 namespace tapline::revision {
 
 /// Returns the first revisions of the branches that it has moved. `order` names the heads; with
-/// "heads", the older branch stays. Each move rewrites one file.
+/// "heads", the published or else the older branch stays. Each move rewrites one file. Throws
+/// Error{refused, "revision_in_use"} rather than move a published revision.
 std::vector<Revision> chain_journal_branches(
-    const std::filesystem::path& root, const std::vector<std::string>& order
+    const std::filesystem::path& root,
+    const std::vector<std::string>& order,
+    const std::vector<std::string>& published
 );
 
 }  // namespace tapline::revision
