@@ -5,11 +5,16 @@
 
 #include "central/cli/support/journal_check.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/schema/alembic_import/stubs.hpp"
 #include "central/schema/migration/column_revisions.hpp"
 #include "central/schema/revision/lineages/destination.hpp"
 #include "central/schema/revision/lineages/journal_lineage.hpp"
+#include "central/schema/revision/lineages/revision_file.hpp"
+#include "central/schema/revision/own_tables.hpp"
+#include "common/revision/retirement.hpp"
 #include "common/strings.hpp"
 #include "common/system/clock.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::cli {
 
@@ -19,7 +24,7 @@ void place_at_heads(
     revision::NewRevision& fresh, const revision::Lineage& lineage, const std::string& message
 ) {
     fresh.id = revision::random_revision_id(lineage);
-    fresh.revises = lineage.real_heads();
+    fresh.revises = revision::main_heads(lineage, lineage.real_heads());
     // `merge` orders two branches of the journal by this time.
     fresh.create_date = format_utc(SystemClock().now_utc());
     if (!message.empty()) {
@@ -27,22 +32,54 @@ void place_at_heads(
     }
 }
 
-std::string alembic_advice(const revision::NewRevision& app, bool adds) {
-    return fmt::format(
-        "PostgreSQL's part is for the bar's own Alembic. Put this SQL into "
-        "{}.\n\nupgrade:\n{}\ndowngrade:\n{}\n",
-        adds ? fmt::format("the revision {0} (`alembic revision --rev-id {0}`)", app.id)
-             : "a revision, and run that only when `deploy` says so",
-        app.sql,
-        app.downgrade_sql
-    );
+/// The project's root is the nearest folder above the revisions that git has, or else their parent.
+alembic::Versions find_alembic_project(const std::string& directory) {
+    const std::filesystem::path parent =
+        std::filesystem::weakly_canonical(std::filesystem::absolute(directory)).parent_path();
+    for (std::filesystem::path at = parent; at.has_relative_path(); at = at.parent_path()) {
+        if (std::error_code unreadable; std::filesystem::exists(at / ".git", unreadable)) {
+            return alembic::find_versions(at);
+        }
+    }
+    return alembic::find_versions(parent);
+}
+
+/// Writes Alembic's revision, or returns it as text if its place isn't known.
+std::string write_alembic_revision(
+    const ColumnRequest& request, revision::NewRevision fresh, std::vector<std::string>& files
+) {
+    const alembic::Versions versions = find_alembic_project(request.directory);
+    const std::string sql =
+        fmt::format("upgrade:\n{}\ndowngrade:\n{}\n", fresh.sql, fresh.downgrade_sql);
+    if (versions.ids.contains(fresh.id) || !request.alembic_revision.empty()) {
+        return fmt::format("Alembic's revision {} must run this SQL.\n\n{}", fresh.id, sql);
+    }
+    const bool is_known = versions.heads.size() == 1;
+    fresh.revises =
+        is_known ? versions.heads : std::vector<std::string>{"WHAT_ALEMBIC_HEADS_PRINTS"};
+    const revision::SourceFile script = alembic::compose_script(fresh);
+    if (!is_known) {
+        return fmt::format(
+            "PostgreSQL's part is for the bar's own Alembic, but no project with one head was "
+            "found here. "
+            "Save this as {} in its folder versions, and fill in down_revision:\n\n{}\nIt runs "
+            "this SQL.\n\n{}",
+            script.name,
+            script.bytes,
+            sql
+        );
+    }
+    revision::write_new_file(versions.directory, script.name, script.bytes);
+    files.push_back(versions.directory / script.name);
+    return "";
 }
 
 std::vector<std::string> write_column_pair(
     const ColumnRequest& request,
-    migration::ColumnRevisions pair,
-    const revision::Destination& app,
-    const revision::Destination& journal
+    migration::ColumnRevisions& pair,
+    revision::Destination app,
+    const revision::Destination& journal,
+    std::string& advice
 ) {
     std::vector<std::string> files;
     const auto write_file =
@@ -66,8 +103,25 @@ std::vector<std::string> write_column_pair(
             }
         } else {
             pair.app.requires_journal = pair.journal.id;
-            write_file(journal, pair.journal);
+            if (pair.retired_by.empty()) {
+                write_file(journal, pair.journal);
+            }
+            if (!pair.rules.sql.empty()) {
+                write_file(app, pair.rules);
+                app = revision::find_destination({"app", request.directory});
+                pair.app.revises = {pair.rules.id};
+            }
             write_file(app, pair.app);
+        }
+        // A backend that migrates when it starts would drop the column before the taps are ready.
+        if (app.directory.empty() && request.drop && pair.retired_by.empty()) {
+            advice = fmt::format(
+                "When `deploy` says that Alembic may remove {0}, repeat this command to write that "
+                "revision.\n",
+                *request.drop
+            );
+        } else if (app.directory.empty()) {
+            advice = write_alembic_revision(request, pair.app, files);
         }
     } catch (const Error& error) {
         std::error_code kept;
@@ -84,7 +138,27 @@ std::vector<std::string> write_column_pair(
     return files;
 }
 
+void refuse_beside_alembic(const Context& context, const std::string& directory) {
+    if (reaches_alembic_database(context)) {
+        throw Error(
+            ErrorKind::refused,
+            "keeps_alembic",
+            "the bar's own Alembic migrates this database, so tapline wouldn't apply that revision",
+            fmt::format(
+                "delete the folder {} and repeat this command; --add-column then writes Alembic's "
+                "revision",
+                in_shell_quotes((std::filesystem::path(directory) / "app").string())
+            )
+        );
+    }
+}
+
 }  // namespace
+
+bool reaches_alembic_database(const Context& context) {
+    auto session = connect_if_possible(context, "whether the bar keeps its own Alembic");
+    return session && revision::keeps_alembic(*session);
+}
 
 void write_column_revisions(const Context& context, const ColumnRequest& request) {
     const bool for_alembic = revision::has_only_journal(request.directory);
@@ -97,6 +171,9 @@ void write_column_revisions(const Context& context, const ColumnRequest& request
             "leave it out"
         );
     }
+    if (!for_alembic) {
+        refuse_beside_alembic(context, request.directory);
+    }
     const auto journal = revision::find_destination({"journal", request.directory});
     const auto app = for_alembic ? revision::Destination()
                                  : revision::find_destination({"app", request.directory});
@@ -107,11 +184,18 @@ void write_column_revisions(const Context& context, const ColumnRequest& request
     pair.journal.dialect = revision::Dialect::sqlite;
     place_at_heads(pair.app, app.lineage, request.message);
     place_at_heads(pair.journal, journal.lineage, request.message);
+    place_at_heads(pair.rules, app.lineage, "");
+    if (!pair.retired_by.empty()) {
+        pair.journal.id = pair.retired_by;
+        // A repeated command must find the file that it wrote.
+        pair.app.id = for_alembic ? pair.retired_by : pair.app.id;
+    }
     if (!request.alembic_revision.empty()) {
         pair.app.id = request.alembic_revision;
     }
 
-    const auto files = write_column_pair(request, pair, app, journal);
+    std::string advice;
+    const auto files = write_column_pair(request, pair, app, journal, advice);
     print(
         context,
         {{"files", files},
@@ -119,9 +203,7 @@ void write_column_revisions(const Context& context, const ColumnRequest& request
          {"app", pair.app.id},
          {"upgrade_sql", pair.app.sql},
          {"downgrade_sql", pair.app.downgrade_sql}},
-        joined(files, "\n") + "\n" +
-            (for_alembic ? alembic_advice(pair.app, request.add.has_value()) : "") +
-            "Next: commit, and run `tapline-central deploy`\n"
+        joined(files, "\n") + "\n" + advice + "Next: commit, and run `tapline-central deploy`\n"
     );
 }
 

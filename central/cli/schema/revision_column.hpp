@@ -16,7 +16,10 @@ struct ColumnRequest {
     std::string alembic_revision;  ///< that adds the column; empty: a new id is proposed
 };
 
-/// Writes both files or neither. Without PostgreSQL revisions, it prints the SQL for Alembic.
+/// Writes all files or none. If the bar keeps its own Alembic, PostgreSQL's part is a file of that.
 void write_column_revisions(const Context& context, const ColumnRequest& request);
+
+/// Whether a database is in reach, and leaves the bar's tables to its own Alembic.
+[[nodiscard]] bool reaches_alembic_database(const Context& context);
 
 }  // namespace tapline::cli

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/schema/revision_column.hpp"
 #include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/migration/init.hpp"
@@ -46,7 +47,9 @@ void init(const Context& context, const InitOptions& options) {
         );
         return;
     }
-    if (options.lineage == revision::user_lineage_name) {
+    const bool keeps_alembic = options.lineage.empty() && reaches_alembic_database(context);
+    const bool only_journal = keeps_alembic || options.lineage == revision::user_lineage_name;
+    if (only_journal) {
         migration::init_journal_directory(directory);
     } else {
         written = migration::init_directory(directory);
@@ -57,12 +60,15 @@ void init(const Context& context, const InitOptions& options) {
         context,
         {{"directory", directory}, {"written", written}},
         fmt::format(
-            "{}{}/ (for revisions of the taps' journals)\n{}"
+            "{}{}/ (for revisions of the taps' journals)\n{}{}"
             "next: tapline-central revision -m \"what changes\"{}{}\n",
             written.empty() ? "" : joined(written, "\n") + "\n",
             (fs::path(directory) / revision::user_lineage_name).string(),
             remembered,
-            options.lineage == "app" ? "" : " --lineage " + options.lineage,
+            keeps_alembic ? "The bar's own Alembic migrates this database, so PostgreSQL's "
+                            "revisions stay there.\n"
+                          : "",
+            only_journal ? " --lineage journal" : "",
             is_found ? "" : revision::directory_option(directory)
         )
     );
@@ -120,16 +126,20 @@ void add_edit_verb(Command& app, Context& context) {
 
 void add_init_verbs(Command& app, Context& context) {
     const auto options = std::make_shared<InitOptions>();
-    options->lineage = "app";
     Command* verb = app.add_subcommand(
         "init", "create a directory for your own revision files, and remember it"
     );
-    add_json_option(*verb, context);
+    add_common_options(*verb, context);
     verb->add_option(
             "directory", options->directory, "the directory; it is created if it is missing"
     )
         ->required();
-    verb->add_option("--lineage", options->lineage, "journal: leave out the PostgreSQL revisions")
+    verb->add_option(
+            "--lineage",
+            options->lineage,
+            "journal: leave out the PostgreSQL revisions; default: so if the database keeps its "
+            "Alembic"
+    )
         ->one_of({"app", "journal"});
     verb->add_flag(
         "--existing", options->is_existing, "only remember a directory that has revisions"

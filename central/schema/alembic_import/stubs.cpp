@@ -1,5 +1,6 @@
 #include "central/schema/alembic_import/stubs.hpp"
 
+#include <algorithm>
 #include <regex>
 
 #include <fmt/format.h>
@@ -96,8 +97,13 @@ fs::path versions_directory(const std::string& text) {
     return root;
 }
 
-/// Returns the ids that the Python files declare, also as `revision: str = `.
-revision::IdSet declared_ids(const fs::path& versions) {
+/// Returns the ids that the Python files declare, also as `revision: str = `. Those that they
+/// revise are added to `parents`.
+revision::IdSet declared_ids(const fs::path& versions, revision::IdSet* parents = nullptr) {
+    static const std::regex revises(
+        R"(\ndown_revision\b[^=\n]{0,200}=\s{0,20}(\([^)]{0,2000}|[^\n#]{0,2000}))"
+    );
+    static const std::regex quoted(R"(["']([^"']+)["'])");
     static const std::regex assignment(R"(^revision\s*(?::\s*str\s*)?=\s*["']([^"']+)["'])");
     revision::IdSet ids;
     for (const fs::directory_entry& entry : fs::directory_iterator(versions)) {
@@ -110,6 +116,11 @@ revision::IdSet declared_ids(const fs::path& versions) {
             if (std::regex_search(line, match, assignment)) {
                 ids.insert(match[1]);
             }
+        }
+        if (std::smatch match; parents != nullptr && std::regex_search(script, match, revises)) {
+            parents->insert(
+                std::sregex_token_iterator(match[1].first, match[1].second, quoted, 1), {}
+            );
         }
     }
     return ids;
@@ -130,6 +141,56 @@ ExportedStubs export_stubs(const revision::Lineage& lineage, const std::string& 
         written.push_back((versions / name).string());
     }
     return {written, existing};
+}
+
+Versions find_versions(const fs::path& root) {
+    constexpr int max_entries = 20'000;
+    std::vector<fs::path> found;
+    std::error_code unreadable;
+    int entries = 0;
+    for (fs::recursive_directory_iterator
+             entry(root, fs::directory_options::skip_permission_denied, unreadable),
+         end;
+         !unreadable && entry != end && ++entries < max_entries;
+         entry.increment(unreadable)) {
+        const std::string name = entry->path().filename();
+        if (std::error_code absent;
+            name == "versions" && fs::exists(entry->path().parent_path() / "env.py", absent)) {
+            found.push_back(entry->path());
+        }
+        if (entry.depth() >= 3 || name.starts_with('.') || name == "node_modules") {
+            entry.disable_recursion_pending();
+        }
+    }
+    if (found.size() != 1) {
+        return {};
+    }
+    revision::IdSet parents;
+    Versions versions{fs::proximate(found.front()), {}, declared_ids(found.front(), &parents)};
+    std::ranges::set_difference(versions.ids, parents, std::back_inserter(versions.heads));
+    return versions;
+}
+
+revision::SourceFile compose_script(const revision::NewRevision& fresh) {
+    const auto body = [](const std::string& sql) {
+        std::string text;
+        for (const std::string& line : split_at(trimmed(sql, "\n"), '\n')) {
+            text += fmt::format("    op.execute({})\n", python_literal(trimmed(line, ";")));
+        }
+        return text;
+    };
+    return {
+        fmt::format("{}_{}.py", fresh.id, revision::slug_of(fresh.message)),
+        fmt::format(
+            "\"\"{}\"\"\n\nfrom alembic import op\n\nrevision = {}\ndown_revision = "
+            "{}\nbranch_labels = None\ndepends_on = None\n\n\n"
+            "def upgrade():\n{}\n\ndef downgrade():\n{}",
+            python_literal(fresh.message),
+            python_literal(fresh.id),
+            python_tuple(fresh.revises),
+            body(fresh.sql),
+            body(fresh.downgrade_sql)
+        )};
 }
 
 }  // namespace tapline::alembic

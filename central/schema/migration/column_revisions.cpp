@@ -1,15 +1,18 @@
 #include "central/schema/migration/column_revisions.hpp"
 
+#include <algorithm>
 #include <map>
 
 #include <fmt/format.h>
 
+#include "central/db/settling_rules/added_columns.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/schema/lint/settling_rules.hpp"
 #include "central/schema/preflight/hazards.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/revision/retirement.hpp"
 #include "common/revision/syntax.hpp"
 #include "common/revision/tokens.hpp"
 #include "common/strings.hpp"
@@ -92,16 +95,39 @@ std::optional<std::string> adding_statement(
     return found;
 }
 
+/// The journal revision that has retired the column and left it in place, or "".
+std::string retiring_revision(const revision::Lineage& journal, const std::string& name) {
+    const auto found = std::ranges::find(journal.revisions(), name, revision::retired_column);
+    return found == journal.revisions().end() ? "" : found->id;
+}
+
+/// The type that Alembic's revision gave the column. Files of 0.3.0 have only SQLite's.
+std::string alembic_type(const revision::Lineage& journal, const std::string& addition) {
+    for (const revision::Revision& file : journal.revisions()) {
+        const auto types = revision::comment_values(file, "PostgreSQL Type");
+        if (!types.empty() &&
+            std::ranges::count(file.upgrade.statements, addition, &revision::Statement::text) > 0) {
+            return types.front();
+        }
+    }
+    const auto words = statement_words({addition}, revision::Dialect::sqlite);
+    if (has_item(words, "integer")) {
+        return "bigint";
+    }
+    return has_item(words, "real") ? "double precision" : "text";
+}
+
+/// Such a column gets a value in every pour for as long as it exists.
+bool has_default(const std::string& addition) {
+    return has_item(statement_words({addition}, revision::Dialect::sqlite), "default");
+}
+
 std::string insert_rules_sql(const bar::StoredRules& rules) {
     return fmt::format(
         "INSERT INTO tapline.settling_rules (name, body) VALUES ({}, $rules${}$rules$);\n",
         quote_sql(rules.name, '\''),
         rules.body
     );
-}
-
-bar::StoredRules column_rule(const std::string& name) {
-    return {"column_" + name, fmt::format("\n-- Rules: column_{0}\n-- Added Column: {0}\n", name)};
 }
 
 /// What the files say about the table of pours.
@@ -135,9 +161,8 @@ PourTable find_pour_table(const revision::Lineage& app, const std::string& colum
 }
 
 /// Ends the filling of the column, whichever kind of rules does it.
-void retire_rules(
-    const PourTable& table, const std::string& name, revision::NewRevision& contract
-) {
+void retire_rules(const PourTable& table, const std::string& name, ColumnRevisions& pair) {
+    revision::NewRevision& contract = pair.app;
     std::vector<bar::StoredRules> remaining;
     for (const bar::StoredRules& rules : table.stored) {
         std::vector alone{rules};
@@ -157,7 +182,8 @@ void retire_rules(
     if (const auto rules = lint::newest_rules(remaining);
         rules && rules->added_columns.contains(name)) {
         const std::string successor = "without_" + name;
-        contract.sql += insert_rules_sql(
+        pair.rules.message = "stop filling " + name;
+        pair.rules.sql = insert_rules_sql(
             {successor,
              fmt::format(
                  "\n-- Rules: {}\n-- Based On: {}\n-- No Longer Needs: {}.{}\n",
@@ -167,7 +193,7 @@ void retire_rules(
                  name
              )}
         );
-        contract.downgrade_sql += fmt::format(delete_rules_sql, quote_sql(successor, '\''));
+        pair.rules.downgrade_sql = fmt::format(delete_rules_sql, quote_sql(successor, '\''));
     }
 }
 
@@ -183,7 +209,7 @@ ColumnRevisions add_column(
     check_column_name(name);
     const PourTable table = find_pour_table(app, name);
     const auto addition = adding_statement(journal, name);
-    if (addition && addition->empty()) {
+    if ((addition && addition->empty()) || !retiring_revision(journal, name).empty()) {
         refuse_column(
             fmt::format("the journals once had a column {}, whose values may still arrive", name),
             "choose another name"
@@ -199,7 +225,7 @@ ColumnRevisions add_column(
             "choose another name, or write the missing revision yourself (docs/added-values.md)"
         );
     }
-    const bar::StoredRules rule = column_rule(name);
+    const bar::StoredRules rule = bar::column_rule(name, name);
     ColumnRevisions pair;
     pair.journal.message = "record " + name;
     pair.journal.sql = fmt::format("ALTER TABLE pours ADD COLUMN {} {};", name, journal_type(type));
@@ -209,9 +235,14 @@ ColumnRevisions add_column(
     const std::string app_type = type == "real" ? "double precision" : type;
     pair.app.sql =
         fmt::format("ALTER TABLE {} ADD COLUMN {} {};\n", sql::quote(table.name), name, app_type) +
-        insert_rules_sql(rule);
+        (app.empty() ? "" : insert_rules_sql(rule));
+    if (app.empty()) {
+        pair.journal.sql = fmt::format(
+            "-- Added Column: {}\n-- PostgreSQL Type: {}\n{}", name, app_type, pair.journal.sql
+        );
+    }
     pair.app.downgrade_sql =
-        fmt::format(delete_rules_sql, quote_sql(rule.name, '\'')) +
+        (app.empty() ? "" : fmt::format(delete_rules_sql, quote_sql(rule.name, '\''))) +
         fmt::format("ALTER TABLE {} DROP COLUMN {};\n", sql::quote(table.name), name);
     return pair;
 }
@@ -220,7 +251,7 @@ ColumnRevisions drop_column(
     const revision::Lineage& app, const revision::Lineage& journal, const std::string& name
 ) {
     check_column_name(name);
-    PourTable table = find_pour_table(app, name);
+    const PourTable table = find_pour_table(app, name);
     const std::string addition = adding_statement(journal, name).value_or("");
     if (addition.empty() || (!table.column && !app.empty())) {
         refuse_column(
@@ -234,29 +265,38 @@ ColumnRevisions drop_column(
         );
     }
     ColumnRevisions pair;
-    pair.journal.message = "drop " + name;
-    pair.journal.sql = fmt::format("ALTER TABLE pours DROP COLUMN {};", name);
-    pair.journal.downgrade_sql = addition + ";";
-    pair.app.message = "retire " + name;
-    pair.app.phase = revision::Phase::contract;
-    if (table.column) {
-        pair.app.downgrade_sql = fmt::format(
-            "ALTER TABLE {} ADD COLUMN {} {};\n",
-            sql::quote(table.name),
-            name,
-            to_string(table.column->type)
-        );
-    } else {
-        table.stored = {column_rule(name)};
-        pair.app.downgrade_sql = fmt::format("-- First add the column {} again.\n", name);
+    pair.retired_by = retiring_revision(journal, name);
+    const std::string mark = fmt::format("-- Retired Column: {}\n", name);
+    pair.journal.message = "retire " + name;
+    pair.journal.sql =
+        mark + "-- The column stays, so that no card has to drop it before it gets a later one.";
+    pair.journal.downgrade_sql = "-- The upgrade has changed nothing.";
+    if (has_default(addition)) {
+        pair.journal.sql = fmt::format("ALTER TABLE pours DROP COLUMN {};", name);
+        pair.journal.downgrade_sql = addition + ";";
     }
-    retire_rules(table, name, pair.app);
+    pair.app.message = "drop " + name;
+    pair.app.phase = revision::Phase::contract;
+    const std::string drop =
+        fmt::format("ALTER TABLE {} DROP COLUMN {};\n", sql::quote(table.name), name);
+    const auto add_again = [&](const std::string& type) {
+        return fmt::format(
+            "ALTER TABLE {} ADD COLUMN {} {};\n", sql::quote(table.name), name, type
+        );
+    };
+    if (!table.column) {
+        pair.app.sql = drop;
+        pair.app.downgrade_sql = add_again(alembic_type(journal, addition));
+        return pair;
+    }
+    pair.app.sql = mark;
+    pair.app.downgrade_sql = add_again(to_string(table.column->type));
+    retire_rules(table, name, pair);
     pair.app.sql += fmt::format(
-        "-- tapline: allow data_loss: {1} is retired\n"
-        "-- tapline: allow breaks_clients: no program may read {1} any more\n"
-        "ALTER TABLE {0} DROP COLUMN {1};\n",
-        sql::quote(table.name),
-        name
+        "-- tapline: allow data_loss: {0} is retired\n"
+        "-- tapline: allow breaks_clients: no program may read {0} any more\n{1}",
+        name,
+        drop
     );
     return pair;
 }

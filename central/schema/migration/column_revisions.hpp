@@ -11,9 +11,14 @@ namespace tapline::migration {
 struct ColumnRevisions {
     revision::NewRevision app;
     revision::NewRevision journal;
+    /// Complete rules that stop filling a retired column. Later rules are based on them, so they
+    /// can't stand on the contract's side branch. Mostly it has no SQL, and isn't written.
+    revision::NewRevision rules{};
+    std::string retired_by{};  ///< the journal revision that has retired the column already
 };
 
-/// `app` is empty if the bar keeps its own Alembic. Both throw Error{usage, "bad_column"}.
+/// `app` is empty if the bar keeps its own Alembic, whose SQL then has nothing of tapline's. Both
+/// throw Error{usage, "bad_column"}.
 [[nodiscard]] ColumnRevisions add_column(
     const revision::Lineage& app, const revision::Lineage& journal, const std::string& name_and_type
 );

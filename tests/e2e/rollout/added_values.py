@@ -110,7 +110,7 @@ class Values(BooksCase):
         self.central("init", files)
         self.stage.verb("revision", "--dir", files, "--lineage", "app", "-m", "glass", "--sql", "-",
                         stdin=re.search(r"```sql\n(.*?)```", manual, re.S)[1])
-        self.central("upgrade", "--dir", files)
+        self.central("deploy", "--dir", files)
         self.pour_glass("new", "'tulip'")
         self.drain()
         self.assertEqual(dict(self.rows("SELECT client_tx_id, glass FROM pours WHERE glass IS NOT NULL")),

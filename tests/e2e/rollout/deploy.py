@@ -1,12 +1,9 @@
 """Where `deploy` waits, what it refuses, and its undo. add_a_column.py has the ordinary path."""
 
-import json
 import unittest
-import uuid
 
-from lab import sql, wait_until
-from lab.deploy_case import WORD, DeployCase
-from lab.live_tap import columns_of
+from lab import wait_until
+from lab.deploy_case import WORD, PouringCase
 from lab.long_run import only_long
 
 # It breaks the tap's statement only in a journal with this test's pours, so central can't see that.
@@ -17,26 +14,7 @@ BEGIN SELECT RAISE(ABORT, 'no'); END;
 DROP TRIGGER picky;"""
 
 
-class Deploy(DeployCase):
-    def setUp(self):
-        super().setUp()
-        self.rows = self.stage.cluster.rows
-        wait_until(lambda: len(self.rows("SELECT 1 FROM tapline.journal_report")) == 2, 60, "both report")
-
-    def pour(self, journal, count=1, **added):
-        for _ in range(count):
-            row = {"client_tx_id": str(uuid.uuid4()), "card_uid": next(iter(self.stage.bar.cards)),
-                   "tap_id": journal + 1, "duration_ms": 1, "volume_ml": 10, **added}
-            sql(self.stage.journals[journal], f"INSERT INTO pours ({', '.join(row)}) VALUES (:{', :'.join(row)})", row)
-        settled = "SELECT to_jsonb(p) FROM pours p WHERE client_tx_id = %(client_tx_id)s"
-        wait_until(lambda: self.rows(settled, row), 60, "it settles")
-        return self.rows(settled, row)[0][0]
-
-    def have(self, column):
-        """PostgreSQL, and each journal."""
-        found = self.rows("SELECT 1 FROM pg_attribute WHERE attrelid = 'pours'::regclass AND attname = %s", (column,))
-        return [bool(found), *(column in columns_of(journal) for journal in self.stage.journals)]
-
+class Deploy(PouringCase):
     def write_statements(self, column):
         self.shell(f"mkdir -p migrations/tap; echo 'INSERT INTO pours (client_tx_id, {column}) VALUES (?, 77);'"
                    " >migrations/tap/statements.sql")
@@ -108,7 +86,7 @@ class Deploy(DeployCase):
         self.deploy()
         self.pour(0, glass="pint")
         self.pour(0)
-        self.commit("revision --drop-column glass")
+        self.drop_glass_by_hand()
         self.assertIn("once had", self.shell("tapline-central revision --add-column glass:integer", 2))
         self.write_statements("glass")
         self.assertEqual(self.deploy("--dry-run", 3), "breaks_writer")
@@ -121,6 +99,7 @@ class Deploy(DeployCase):
         self.shell(f"echo \"{PICKY_TRIGGER}\" | tapline-central revision --lineage journal -m picky --upgrade-sql -")
         self.assertEqual(self.deploy("--taps-updated --timeout 0s", 6), "devices")
         wait_until(lambda: "column_in_use" in self.shell("tapline-central rollout status"), 60, "it waits for pours")
+        self.assertIn("bar-1 gets no later revision", self.shell("tapline-central status --all || true"))
         self.pour(0, 20)
         self.assertEqual(self.deploy(code=1), "device_failed")
         self.assertIn("1 of tap/statements.sql", self.stderr)
@@ -144,7 +123,7 @@ class Deploy(DeployCase):
         self.assertEqual(self.deploy(f"{WORD} --widen --taps-updated", 3), "uncommitted")
         self.commit("heads")
         self.assertEqual(self.deploy(f"{WORD} --widen --taps-updated", 6), "contract")
-        self.assertEqual(self.have("glass"), [True, False, False])
+        self.assertEqual(self.have("glass"), [True] * 3)
         self.deploy(f"{WORD} --contract")
         self.assertNotIn("glass", self.pour(0))
         for _ in range(2):
@@ -153,26 +132,6 @@ class Deploy(DeployCase):
         self.pour(0, glass="stein")
         self.assertEqual(dict(self.rows("SELECT glass, count(*) FROM pours GROUP BY 1")),
                          {"pint": 1, "stein": 1, None: 21})
-
-    @only_long("deploy.columns_of_two_branches_add_up_and_an_undo_lists_its_losses")
-    def test_it_says_when_alembic_may_run(self):
-        self.rows("INSERT INTO tapline.setting (key, value) VALUES ('tables', 'alembic')")
-        self.make_production()
-        self.commit("init --lineage journal migrations")
-        added = json.loads(self.commit("revision --add-column glass:text --json"))
-        self.assertEqual(self.deploy(WORD, 6), "alembic")
-        self.assertIn(f"alembic upgrade {added['app']}", self.stdout)
-        self.rows(added["upgrade_sql"] + "UPDATE alembic_version SET version_num = %s", (added["app"],))
-        self.deploy(f"{WORD} --widen")
-        self.assertEqual(self.pour(0, glass="pint")["glass"], "pint")
-        dropped = json.loads(self.commit("revision --drop-column glass --json"))
-        self.assertEqual(self.deploy(f"{WORD} --widen --taps-updated --timeout 0s", 6), "devices")
-        self.assertNotIn("may run", self.stderr)
-        self.pour(0, 20)
-        self.deploy(f"{WORD} --widen --taps-updated")
-        self.assertIn("removes pours.glass may run", self.stderr)
-        self.rows(dropped["upgrade_sql"])
-        self.assertNotIn("glass", self.pour(0))
 
     @only_long("deploy.columns_of_two_branches_add_up_and_an_undo_lists_its_losses")
     def test_an_absent_device_can_be_held_until_closing_time_and_a_retyped_column_is_a_loss(self):
@@ -184,7 +143,7 @@ class Deploy(DeployCase):
         self.shell("tapline-central bars set Harbour --device bar-2 --time-zone UTC --hours 'mon-sun 00:00-24:00'")
         self.assertEqual(self.deploy("--when-closed", 6), "closing_time")
         self.stage.agents[1].start()
-        self.commit("revision --drop-column glass")
+        self.drop_glass_by_hand()
         self.shell("tapline-central revision --add-column again:integer")
         self.shell("git ls-files -o | xargs sed -i s/again/glass/")
         self.deploy("--taps-updated --contract")

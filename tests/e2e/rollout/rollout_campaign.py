@@ -54,6 +54,7 @@ class Device:
                                      retry_cap_ms=1000, env={"TAPLINE_REVISION_PROBATION_S": str(PROBATION_S)})
         use_old(self.agent, kind == "old" or (LATER_RELEASE and number % 2 == 0))
         self.tap = LiveTap(self.journal, stage.dice.choice(list(stage.bar.cards)), number, POUR_PAUSE_S)
+        self.columns = ["glass"]  # that its program writes once the journal has them
 
     def connect_to(self, url):
         self.agent.sigkill()
@@ -88,6 +89,7 @@ class RolloutCampaign(DeployCase):
             self.stop_at_the_bad_device()
             self.resume()
             self.contract()
+            self.retire_and_add()
             self.check_pours()
 
     def write_revisions(self):
@@ -170,6 +172,48 @@ class RolloutCampaign(DeployCase):
         self.kill_through_a_change(lambda: self.deploy_results["done"])
         self.assertEqual(self.stage.cluster.one("SELECT version_num FROM alembic_version"), "stop_guessing")
 
+    def retire_and_add(self):
+        """A tap that is away holds back only the contract. Its program goes on writing both columns."""
+        away = self.of("offline")[0]
+        self.deploy_flags = "--widen --taps-updated --timeout 2s"
+        self.add_column("cup", self.devices)
+        self.under_kills(lambda: self.stage.cluster.rows("SELECT 1 FROM pours WHERE cup IS NOT NULL"), "cups arrive")
+        away.connect_to(self.unreachable)
+        present = [device for device in self.devices if device is not away]
+        for device in present:
+            device.columns.remove("cup")
+        self.end_deploy()
+        self.commit("revision --dir migrations --drop-column cup")
+        self.add_column("foam", present)
+        self.assertNotIn("foam", columns_of(away.journal))
+        self.assertTrue(self.stage.cluster.rows("SELECT 1 FROM pours WHERE cup IS NOT NULL"))
+
+        away.columns.remove("cup")
+        away.connect_to(self.stage.central.url)
+        self.wait_for("at_target", self.devices)
+        away.columns.append("foam")
+        self.deploy_results.clear()
+        self.under_kills(lambda: self.deploy_results["contract"], "only the contract is left")
+        self.assert_column_has_every_value("cup")
+        self.kill_through_a_change(lambda: self.deploy_results["done"])
+        self.assertEqual(self.stage.cluster.rows("SELECT 1 FROM pours p WHERE to_jsonb(p) ? 'cup'"), [])
+
+    def add_column(self, name, devices):
+        self.end_deploy()
+        target = json.loads(self.commit(f"revision --dir migrations --add-column {name}:text --json"))["journal"]
+        self.kill_through_a_change(lambda: self.stage.cluster.rows(
+            "SELECT 1 FROM tapline.rollout WHERE target = %s", (target,)), "--widen --taps-updated")
+        self.wait_for("at_target", devices)
+        for device in devices:
+            device.columns.append(name)
+
+    def assert_column_has_every_value(self, name):
+        written = {row["client_tx_id"]: row[name] for device in self.devices for row in device.tap.committed
+                   if name in row}
+        stored = self.stage.cluster.rows(f"SELECT client_tx_id, {name} FROM pours WHERE {name} <> 'unknown'")
+        self.assertEqual(dict(stored), written)
+        return written
+
     def check_pours(self):
         stage, taps = self.stage, [device.tap for device in self.devices]
         counts = [len(tap.committed) for tap in taps]
@@ -180,15 +224,14 @@ class RolloutCampaign(DeployCase):
             stage.oracle.add_lines(tap.lines())
         stage.wait_quiet()
         verdict = stage.compare()
-        written = {row["client_tx_id"]: row["glass"] for tap in taps for row in tap.committed if "glass" in row}
+        written = self.assert_column_has_every_value("glass")
         longest_wait_s = max(tap.longest_wait_s for tap in taps)
         report(f"rollout to {FLEET}: {verdict['written']} pours, {len(written)} with a glass, {verdict['lost']} lost, "
                f"{verdict['doubled']} doubled; a tap waited at most {longest_wait_s:.2f} s; "
                f"{len(self.full.tap.errors)} errors on the full card; SIGKILLs: {dict(self.kills)}")
         self.assertTrue(verdict["ok"], json.dumps(verdict, indent=1))
         self.assertEqual(len(set(written.values())), len(taps))
-        self.assertEqual(dict(stage.cluster.rows("SELECT client_tx_id, glass FROM pours WHERE glass <> 'unknown'")),
-                         written)
+        self.assertEqual(len(set(self.assert_column_has_every_value("foam").values())), len(taps))
         self.assertEqual(stage.cluster.one("SELECT count(DISTINCT epoch) FROM tapline.receipt"), 1)
         for device in self.devices:
             allowed = {"SQLITE_FULL", "SQLITE_IOERR_SHMSIZE"} if device is self.full else set()
@@ -237,12 +280,12 @@ class RolloutCampaign(DeployCase):
                 result = json.loads(printed)
                 self.deploy_results[result["reason"] or result["outcome"]] += 1
 
-    def kill_through_a_change(self, is_through):
+    def kill_through_a_change(self, is_through, flags=""):
         """Kills `deploy` at each line of progress that it hasn't printed before."""
         self.end_deploy()
         seen = set()
         for _ in range(100):
-            self.start_deploy("--contract --timeout 0s")
+            self.start_deploy(f"--contract --timeout 0s {flags}")
             shown = ""
             for line in self.deploying.stderr:
                 shown += line
@@ -269,8 +312,8 @@ class RolloutCampaign(DeployCase):
             for device in self.devices:
                 row = self.rows[device.name]
                 self.assertTrue(row["reason"] != "failed" or device is self.bad, row)
-                if row["reason"] == "at_target":
-                    device.tap.added = {"glass": f"glass of {device.name}"}
+                if row["reason"] == "at_target" or device.tap.added:
+                    device.tap.added = {name: f"{name} of {device.name}" for name in device.columns}
             return condition()
 
         wait_until(step, 90, lambda: f"{what}: {json.dumps(self.status)}", 0.5)

@@ -56,7 +56,7 @@ class ColumnManual:
         small += self.pour(writes_size, 330, 5)
 
         self.assertEqual(self.query("SELECT count(*) FROM pours WHERE foam_ml = 5"), [(len(small),)])
-        self.assertEqual(self.glass_columns(), [["glass_ml"] for _ in self.journals])
+        self.assertEqual(self.glass_columns(), [["glass", "glass_ml"] for _ in self.journals])
         self.assertEqual(self.query("SELECT 1 FROM pours p WHERE to_jsonb(p) ? 'glass'"), [])
         self.assertEqual(dict(self.query("SELECT client_tx_id, glass_ml FROM pours")),
                          dict.fromkeys(self.oracle.pours) | dict.fromkeys(pints, 568) | dict.fromkeys(small, 330))

@@ -5,11 +5,24 @@ import os
 import pathlib
 import subprocess
 import unittest
+import uuid
 
+from . import sql
+from .live_tap import columns_of
 from .programs import clean_environment, program
 from .stage import Stage
+from .waiting import wait_until
 
 WORD = "--confirm bar-PROD-OK"
+DROP_GLASS = """DELETE FROM tapline.settling_rules WHERE name = 'column_glass';
+-- tapline: allow data_loss: it is retired
+-- tapline: allow breaks_clients: nothing reads it
+ALTER TABLE pours DROP COLUMN glass;"""
+ADD_GLASS = """ALTER TABLE pours ADD COLUMN glass text;
+INSERT INTO tapline.settling_rules (name, body) VALUES ('column_glass', $rules$
+-- Rules: column_glass
+-- Added Column: glass
+$rules$);"""
 
 
 class DeployCase(unittest.TestCase):
@@ -55,3 +68,36 @@ class DeployCase(unittest.TestCase):
         self.shell(f"tapline-central deploy --json {flags}", code)
         result = json.loads(self.stdout)
         return result["error"]["kind"] if "error" in result else result["reason"] or result["outcome"]
+
+
+class PouringCase(DeployCase):
+    """The test writes the pours itself."""
+
+    def setUp(self):
+        super().setUp()
+        self.rows = self.stage.cluster.rows
+        wait_until(lambda: len(self.rows("SELECT 1 FROM tapline.journal_report")) == 2, 60, "both report")
+
+    def pour(self, journal, count=1, **added):
+        for _ in range(count):
+            row = {"client_tx_id": str(uuid.uuid4()), "card_uid": next(iter(self.stage.bar.cards)),
+                   "tap_id": journal + 1, "duration_ms": 1, "volume_ml": 10, **added}
+            sql(self.stage.journals[journal], f"INSERT INTO pours ({', '.join(row)}) VALUES (:{', :'.join(row)})", row)
+        settled = "SELECT to_jsonb(p) FROM pours p WHERE client_tx_id = %(client_tx_id)s"
+        wait_until(lambda: self.rows(settled, row), 60, "it settles")
+        return self.rows(settled, row)[0][0]
+
+    def have(self, column):
+        """PostgreSQL, and each journal."""
+        found = self.rows("SELECT 1 FROM pg_attribute WHERE attrelid = 'pours'::regclass AND attname = %s", (column,))
+        return [bool(found), *(column in columns_of(journal) for journal in self.stage.journals)]
+
+    def write_revision(self, lineage, title, upgrade, downgrade, flags=""):
+        file = pathlib.Path(self.stage.path("revision.sql"))
+        file.write_text(f"-- tapline: upgrade\n{upgrade}\n-- tapline: downgrade\n{downgrade}\n")
+        self.commit(f"revision --lineage {lineage} -m {title} --rev-id {title} --upgrade-sql {file} {flags}")
+
+    def drop_glass_by_hand(self):
+        self.write_revision("journal", "unrecord", "ALTER TABLE pours DROP COLUMN glass;",
+                            "ALTER TABLE pours ADD COLUMN glass TEXT;")
+        self.write_revision("app", "unstore", DROP_GLASS, ADD_GLASS, "--phase contract --requires-journal unrecord")

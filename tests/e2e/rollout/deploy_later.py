@@ -1,0 +1,191 @@
+"""`deploy` in a bar's second year: retired columns, replaced cards, a team, and the bar's own Alembic."""
+
+import json
+import os
+import pwd
+import re
+import unittest
+
+from lab import sql, wait_until
+from lab.deploy_case import WORD, PouringCase
+from lab.long_run import only_long
+
+NICKNAME = "ALTER TABLE guests ADD COLUMN nickname text;", "ALTER TABLE guests DROP COLUMN nickname;"
+REPORT = "CREATE VIEW by_glass AS SELECT glass, count(*) FROM pours GROUP BY 1;", "DROP VIEW by_glass;"
+ENV_PY = """import os
+import sqlalchemy
+from alembic import context
+with sqlalchemy.create_engine(os.environ["DATABASE_URL"]).begin() as connection:
+    context.configure(connection=connection)
+    context.run_migrations()
+"""
+FIRST_PY = """from alembic import op
+revision = "0001_m1_baseline"
+down_revision = None
+def upgrade():
+    op.execute("CREATE TABLE pours (pour_id uuid)")
+"""
+SHORTER = "deploy_later.a_retired_column_waits_alone"
+
+
+class SecondYear(PouringCase):
+    def add_glass(self):
+        self.commit("init migrations")
+        self.commit("revision --add-column glass:text")
+        self.deploy("--widen")
+
+    def approve(self):
+        change = re.search(r"change approve (c\d+)", self.stderr)[1]
+        for role in "reviewer", "operator", "incident-owner":
+            self.shell(f"TAPLINE_ACTOR=ben tapline-central change approve {change} --as {role}")
+
+    def make_team(self):
+        self.make_production()
+        self.configure(f'ci_users = ["{pwd.getpwuid(os.getuid()).pw_name}"]')
+
+    def test_a_retired_column_waits_alone(self):
+        self.add_glass()
+        self.pour(0, glass="pint")
+        self.commit("revision --drop-column glass")
+        self.assertIn("1 pending (retire glass)", self.shell("tapline-central current"))
+        self.assertEqual(self.deploy(code=6), "tap_program")
+        self.assertEqual(self.deploy("--taps-updated", 6), "devices")
+        self.assertIn("wrote the retired column", self.stderr)
+
+        self.write_revision("app", "nickname", *NICKNAME)
+        self.commit("revision --add-column foam_ml:integer")
+        self.assertNotIn("warning", self.shell("tapline-central lint migrations"))
+        self.assertEqual((self.deploy("--widen --contract", 6), self.have("foam_ml")), ("devices", [True] * 3))
+        self.assertIn("It has applied nickname", json.loads(self.stdout)["changed"][0])
+        self.assertIsNone(self.pour(0, foam_ml=12.5)["foam_ml"])
+        self.assertIn("1 pour, such as 12.5", self.shell("tapline-central status --json || true"))
+
+        self.pour(0, 18)
+        self.assertEqual(self.deploy("--contract", 6), "devices")
+        self.pour(0)
+        self.assertEqual((self.deploy("--contract"), self.have("glass")), ("done", [False, True, True]))
+        self.rows("CREATE TABLE mugs (id integer PRIMARY KEY)")
+        [draft] = json.loads(self.shell("tapline-central revision -m mugs --autogenerate --json"))["revisions"]
+        self.assertNotIn("glass", (self.project / draft["file"]).read_text())
+        self.rows("DROP TABLE mugs")
+        (self.project / draft["file"]).unlink()
+        self.deploy("--undo")
+        self.assertEqual(self.rows("SELECT glass FROM pours WHERE glass IS NOT NULL"), [("pint",)])
+
+    def test_a_team_approves_the_whole_plan_before_a_journal_changes(self):
+        self.add_glass()
+        self.write_revision("app", "report", *REPORT)
+        self.deploy()
+        self.drop_glass_by_hand()
+        flags = f"{WORD} --widen --taps-updated --contract"
+        self.shell("tapline-central environment staging")
+        self.assertEqual((self.deploy(flags, 1), self.have("glass")), ("rehearsal_failed", [True] * 3))
+        self.make_team()
+        self.assertEqual(self.deploy("--dry-run", 1), "rehearsal_failed")
+        self.assertEqual(self.rows("SELECT FROM tapline.backup"), [])
+        self.assertEqual((self.deploy(flags, 1), self.have("glass")), ("rehearsal_failed", [True] * 3))
+
+        self.shell("sed -i -e '/^DELETE/i -- tapline: allow breaks_clients: unused\\nDROP VIEW by_glass;'"
+                   f" -e '$a {REPORT[0]}' migrations/app/unstore*; git commit -qam view")
+        self.assertEqual((self.deploy(flags, 6), self.have("glass")), ("approval", [True] * 3))
+        self.assertIn("unrecord in the taps' journals", self.stderr)
+        self.assertEqual(json.loads(self.stdout)["changed"], [])
+        self.approve()
+        self.assertEqual(self.deploy(f"{WORD} --widen --taps-updated", 6), "contract")
+        self.assertEqual((self.deploy(flags), self.have("glass")), ("done", [False] * 3))
+        self.assertRegex(self.shell("tapline-central change list"), r"(?s)c0002.*split")
+        self.shell("tapline-central audit verify")
+
+    def test_a_replaced_card_blocks_only_a_contract(self):
+        self.stage.agents[1].stop()
+        self.stage.journals[1] = card = self.stage.new_journal("card.db")
+        self.stage.add_agent(card, "bar-2", state_dir=self.stage.enroll("bar-2", 2), env=self.AGENT_ENV).start()
+        sql(card, "ALTER TABLE pours ADD COLUMN glass TEXT")
+        self.pour(1, glass="early")
+        self.assertIn("no rule copies", self.shell("tapline-central status --json || true"))
+        self.add_glass()
+        self.assertEqual(self.rows("SELECT glass FROM pours"), [("early",)])
+
+        self.pour(1, 20)
+        self.commit("revision --drop-column glass")
+        self.assertEqual(self.deploy("--taps-updated --contract", 6), "devices")
+        command = re.search(r"tapline-central devices retire bar-2 --journal (\w{8}).*", self.stderr)
+        self.shell(f"tapline-central reconcile --journal {command[1]}")
+        self.shell(command[0])
+        self.assertEqual((self.deploy("--contract"), self.have("glass")[0]), ("done", False))
+
+    def test_alembic_gets_ordinary_files(self):
+        self.rows("INSERT INTO tapline.setting (key, value) VALUES ('tables', 'alembic')")
+        (self.project / "db/versions").mkdir(parents=True)
+        for name, text in (("alembic.ini", "[alembic]\nscript_location = db\n"), ("db/env.py", ENV_PY),
+                           ("db/versions/first.py", FIRST_PY)):
+            (self.project / name).write_text(text)
+        self.commit("init migrations")
+        self.commit("revision --add-column foam_ml:integer")
+        self.assertEqual(self.deploy(code=6), "alembic")
+        self.shell("alembic upgrade head")
+        self.deploy("--widen")
+        self.assertEqual(self.pour(0, foam_ml=7)["foam_ml"], 7)
+
+        self.commit("revision --drop-column foam_ml")
+        self.shell("alembic upgrade head")
+        self.assertEqual((self.deploy("--taps-updated", 6), self.have("foam_ml")), ("devices", [True] * 3))
+        self.pour(0, 20)
+        self.deploy()
+        self.commit(re.search(r"run again: tapline-central (.*)", self.stderr)[1])
+        self.shell("alembic upgrade head")
+        self.assertNotIn("foam_ml", self.pour(0))
+        self.assertEqual((self.deploy(), json.loads(self.stdout)["steps"]), ("done", []))
+        self.assertEqual(self.rows("SELECT name FROM tapline.settling_rules"), [])
+
+        self.stage.cluster.rows("CREATE DATABASE without_tapline")
+        elsewhere = re.sub(r"/bar\b", "/without_tapline", self.stage.database_url)
+        self.shell(f"export DATABASE_URL='{elsewhere}'; alembic upgrade head; alembic downgrade 0001_m1_baseline")
+
+    def test_deployed_files_stay_and_an_old_central_is_refused(self):
+        self.commit("init migrations")
+        self.shell("git branch later")
+        self.commit("revision --add-column older:text")
+        self.shell("sed -i 's/Create Date: 2/Create Date: 1/' migrations/journal/*; git commit -qam earlier")
+        self.shell("git switch -q later")
+        deployed = json.loads(self.commit("revision --add-column glass:text --json"))
+        self.rows("INSERT INTO tapline.central (name, version, clock_offset_ms, database_hosts, disk_path,"
+                  " disk_free_bytes) VALUES ('spare', '0.2.0', 0, 1, '', 0)")
+        self.assertEqual((self.deploy(code=3), self.have("glass")), ("old_central", [False] * 3))
+        self.rows("UPDATE tapline.central SET stopped = true WHERE name = 'spare'")
+        self.deploy("--widen")
+        self.shell("git merge -q --no-edit main; tapline-central merge heads")
+        self.assertNotIn(deployed["journal"], self.shell("git status --short"))
+        self.assertEqual((self.deploy("--widen"), self.have("older")), ("done", [True] * 3))
+
+    @only_long(SHORTER)
+    def test_production_undoes_revisions_beside_a_side_contract(self):
+        self.add_glass()
+        self.make_team()
+        self.stage.agents[1].stop()
+        self.commit("revision --drop-column glass")
+        flags = f"{WORD} --taps-updated --contract --timeout 0s"
+        self.assertEqual(self.deploy(flags, 6), "approval")
+        self.approve()
+        self.assertEqual(self.deploy(flags, 6), "devices")
+        self.write_revision("app", "nickname", *NICKNAME)
+        self.assertEqual(self.deploy(flags, 6), "approval")
+        self.assertIn("rollback: a downgrade", self.stderr)
+        self.approve()
+        self.assertEqual(self.deploy(flags, 6), "devices")
+        self.stage.agents[1].start()
+        wait_until(lambda: ": done" in self.shell("tapline-central rollout status"), 60, "the tap is back")
+        self.assertEqual((self.deploy(flags), self.have("glass")[0]), ("done", False))
+
+        self.write_revision("app", "mugs", "CREATE TABLE mugs (id integer);", "DROP TABLE mugs;")
+        self.configure()
+        self.deploy(flags)
+        self.deploy(f"{WORD} --undo")
+        self.assertIn("is a downgrade", self.stderr)
+        self.assertEqual(self.rows("SELECT to_regclass('mugs'), count(nickname) FROM guests"), [(None, 0)])
+        self.assertFalse(self.have("glass")[0])
+        self.shell("tapline-central check && tapline-central verify-migrations --lineage app")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
