@@ -8,16 +8,16 @@ on:
       action:
         description: What to do
         type: choice
-        options: [apply, approve, run, abandon, undo]
-        default: apply
+        options: [deploy, approve, abandon, undo]
+        default: deploy
       confirm:
-        description: "apply, run, undo: the database's name followed by -PROD-OK"
+        description: "deploy, undo: the database's name followed by -PROD-OK"
         type: string
       title:
-        description: "apply: a short description; abandon: the reason"
+        description: "deploy: a short description; abandon: the reason"
         type: string
       change:
-        description: "all but apply: the change's id, such as c0007"
+        description: "approve, abandon: the change's id, such as c0007"
         type: string
       role:
         description: "approve: your role"
@@ -27,14 +27,19 @@ on:
       lose:
         description: "undo: the losses that you accept, separated by spaces"
         type: string
+      taps_updated:
+        description: "deploy, undo: no tap's program uses what this removes"
+        type: boolean
+        default: false
+      contract:
+        description: "deploy: you are watching, so a contract may run"
+        type: boolean
+        default: false
 
 permissions:
   contents: read
 
-concurrency:
-  group: production-change
-  cancel-in-progress: false
-
+# A concurrency group would cancel a queued approval when the next job arrives. The one runner takes jobs in turn.
 jobs:
   change:
     # Records and backups must outlive the job, so it runs on central's server.
@@ -55,6 +60,8 @@ jobs:
       CHANGE: ${{ inputs.change }}
       ROLE: ${{ inputs.role }}
       LOSE: ${{ inputs.lose }}
+      TAPS_UPDATED: ${{ inputs.taps_updated }}
+      CONTRACT: ${{ inputs.contract }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -69,28 +76,25 @@ jobs:
             echo "::error::Add the secret DATABASE_URL to the environment production."
             exit 2
           fi
-          if [[ ! $ACTION:$CHANGE =~ ^(apply:|(approve|run|abandon|undo):c[0-9]+)$ ]]; then
-            echo "::error::apply takes no id; the other actions need the id of a change, such as c0007."
+          if [[ ! $ACTION:$CHANGE =~ ^((deploy|undo):|(approve|abandon):c[0-9]+)$ ]]; then
+            echo "::error::approve and abandon need the id of a change, such as c0007; the other actions take none."
             exit 2
           fi
 
-      - name: Apply
-        if: inputs.action == 'apply'
+      - name: Deploy
+        if: inputs.action == 'deploy'
         env:
           DATABASE_URL: ${{ secrets.DATABASE_URL }}
         run: |
-          sudo -E tapline-central change apply --revisions "$REVISIONS" \
+          flags=()
+          [ "$TAPS_UPDATED" != true ] || flags+=(--taps-updated)
+          [ "$CONTRACT" != true ] || flags+=(--contract)
+          sudo -E tapline-central deploy --dir "$REVISIONS" "${flags[@]}" \
             ${TITLE:+"--title=$TITLE"} ${CONFIRM:+"--confirm=$CONFIRM"}
 
       - name: Approve
         if: inputs.action == 'approve'
         run: sudo -E tapline-central change approve --as "$ROLE" "$CHANGE"
-
-      - name: Run
-        if: inputs.action == 'run'
-        env:
-          DATABASE_URL: ${{ secrets.DATABASE_URL }}
-        run: sudo -E tapline-central change run "$CHANGE" --revisions "$REVISIONS" ${CONFIRM:+"--confirm=$CONFIRM"}
 
       - name: Abandon
         if: inputs.action == 'abandon'
@@ -104,8 +108,9 @@ jobs:
           DATABASE_URL: ${{ secrets.DATABASE_URL }}
         run: |
           read -ra losses <<< "$LOSE"
-          sudo -E tapline-central change undo "$CHANGE" --revisions "$REVISIONS" \
-            "${losses[@]/#/--lose=}" ${CONFIRM:+"--confirm=$CONFIRM"}
+          flags=("${losses[@]/#/--lose=}")
+          [ "$TAPS_UPDATED" != true ] || flags+=(--taps-updated)
+          sudo -E tapline-central deploy --undo --dir "$REVISIONS" "${flags[@]}" ${CONFIRM:+"--confirm=$CONFIRM"}
 
       - name: Collect the evidence
         if: always() && steps.check.outcome == 'success'
@@ -116,6 +121,9 @@ jobs:
           cd "$RUNNER_TEMP/evidence"
           report() { sudo -E tapline-central change report ${CHANGE:+"$CHANGE"} "$@"; }
           sudo -E tapline-central audit verify | tee audit.txt
+          sudo -E tapline-central rollout log > rollouts.txt
+          # One person needs no change to migrate only the journals.
+          grep -q '^0 changes' audit.txt && exit 0
           report --html > report.html
           report --json > events.json
           report >> "$GITHUB_STEP_SUMMARY"

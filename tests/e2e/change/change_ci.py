@@ -92,10 +92,10 @@ class Jobs(RekeyCase):
         self.refused("not_a_ci_user", "change", "apply", "--dir", self.files, env={"TAPLINE_ACTOR": "anna"})
         self.settings(f'ci_users = ["{USER}"]\npeople = 2\n')
         self.assertIn("Add the secret", self.dispatch("anna", 2, has_secret=False))
-        self.assertIn("need the id", self.dispatch("anna", 2, action="undo", confirm=WORD))
+        self.assertIn("need the id", self.dispatch("anna", 2, action="approve"))
 
         title = "the kegs' notes, $5 each"
-        self.dispatch("anna", 3, title=title, confirm=WORD)
+        self.dispatch("anna", 6, title=title, confirm=WORD)
         self.assertIn("ADD COLUMN note", self.evidence["report.html"])
         self.assertIn("their own plan", self.dispatch("Anna", 3, action="approve", change="c0001"))
         for actor, role in ("ben", "reviewer"), ("anna", "operator"), ("ben", "incident-owner"):
@@ -113,20 +113,20 @@ class Jobs(RekeyCase):
         self.assertIn("1 change, all records are unaltered", self.evidence["audit.txt"])
 
         self.rows("UPDATE kegs SET note = 'dented'")
-        self.assertIn("public.kegs.note", self.dispatch("ben", 3, action="undo", change="c0001", confirm=WORD))
-        self.dispatch("ben", 0, action="undo", change="c0001", confirm=WORD, lose="public.kegs.note")
+        self.assertIn("public.kegs.note", self.dispatch("ben", 3, action="undo", confirm=WORD))
+        self.dispatch("ben", 0, action="undo", confirm=WORD, lose="public.kegs.note")
         self.assertEqual(self.head(), "start")
 
     @only_long("change_ci.a_team_applies_and_undoes_a_change_with_the_workflow")
-    def test_an_outdated_change_is_abandoned_and_its_id_runs_nothing(self) -> None:
+    def test_an_outdated_change_is_abandoned_and_an_approved_one_runs(self) -> None:
         self.settings(f'ci_users = ["{USER}"]\none_person = true\n')
         self.prepared()
         self.commit(more=revision("more", "note", "CREATE TABLE more (id int);", "DROP TABLE more;"))
         self.dispatch("anna", 3, confirm=WORD)
         self.dispatch("anna", 0, action="abandon", change="c0001", title="one more revision")
         self.approved()
-        self.dispatch("anna", 3, action="run", change="c0001", confirm=WORD)
-        self.dispatch("anna", 0, action="run", change="c0002", confirm=WORD)
+        self.dispatch("anna", 0, confirm=WORD)
+        self.assertIn("c0002", self.evidence["report.html"])
         self.assertEqual(self.head(), "more")
 
     @only_long("change_ci.a_team_applies_and_undoes_a_change_with_the_workflow")
