@@ -15,6 +15,7 @@
 #include "agent/cli/support/writer_sql.hpp"
 #include "agent/journal/check.hpp"
 #include "agent/journal/revisions/verify.hpp"
+#include "common/revision/retirement.hpp"
 #include "common/revision/tap_statements.hpp"
 #include "common/strings.hpp"
 
@@ -77,7 +78,8 @@ int run_verify(const VerifyArguments& arguments) {
     const bool passed = results.empty() || !results.back().failure;
     auto list = nlohmann::json::array();
     for (journal::VerifiedRevision& result : results) {
-        if (chain.at(result.id).upgrade.statements.empty()) {
+        if (const auto& file = chain.at(result.id);
+            file.upgrade.statements.empty() && revision::retired_column(file).empty()) {
             result.notes.emplace_back("its upgrade has no SQL yet");
         }
         list.push_back(verified_json(result));

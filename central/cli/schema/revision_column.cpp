@@ -44,13 +44,16 @@ alembic::Versions find_alembic_project(const std::string& directory) {
     return alembic::find_versions(parent);
 }
 
+std::string sql_text(const revision::NewRevision& fresh) {
+    return fmt::format("upgrade:\n{}\ndowngrade:\n{}\n", fresh.sql, fresh.downgrade_sql);
+}
+
 /// Writes Alembic's revision, or returns it as text if its place isn't known.
 std::string write_alembic_revision(
     const ColumnRequest& request, revision::NewRevision fresh, std::vector<std::string>& files
 ) {
     const alembic::Versions versions = find_alembic_project(request.directory);
-    const std::string sql =
-        fmt::format("upgrade:\n{}\ndowngrade:\n{}\n", fresh.sql, fresh.downgrade_sql);
+    const std::string sql = sql_text(fresh);
     if (versions.ids.contains(fresh.id) || !request.alembic_revision.empty()) {
         return fmt::format("Alembic's revision {} must run this SQL.\n\n{}", fresh.id, sql);
     }
@@ -114,7 +117,10 @@ std::vector<std::string> write_column_pair(
             write_file(app, pair.app);
         }
         // A backend that migrates when it starts would drop the column before the taps are ready.
-        if (app.directory.empty() && request.drop && pair.retired_by.empty()) {
+        if (app.directory.empty() && pair.drops_from_journals) {
+            advice = "Put this SQL into an Alembic revision, but only when `deploy` says so.\n\n" +
+                     sql_text(pair.app);
+        } else if (app.directory.empty() && request.drop && pair.retired_by.empty()) {
             advice = fmt::format(
                 "When `deploy` says that Alembic may remove {0}, repeat this command to write that "
                 "revision.\n",
@@ -177,10 +183,15 @@ void write_column_revisions(const Context& context, const ColumnRequest& request
     const auto journal = revision::find_destination({"journal", request.directory});
     const auto app = for_alembic ? revision::Destination()
                                  : revision::find_destination({"app", request.directory});
-    auto pair =
-        request.add
-            ? migration::add_column(app.lineage, journal.lineage, *request.add)
-            : migration::drop_column(app.lineage, journal.lineage, request.drop.value_or(""));
+    // A backend that checks its version with Alembic can't start on a database with two heads.
+    const bool is_exported =
+        request.drop && !for_alembic &&
+        find_alembic_project(request.directory).ids.contains(app.lineage.bases().front());
+    auto pair = request.add
+                    ? migration::add_column(app.lineage, journal.lineage, *request.add)
+                    : migration::drop_column(
+                          app.lineage, journal.lineage, request.drop.value_or(""), is_exported
+                      );
     pair.journal.dialect = revision::Dialect::sqlite;
     place_at_heads(pair.app, app.lineage, request.message);
     place_at_heads(pair.journal, journal.lineage, request.message);
@@ -194,7 +205,9 @@ void write_column_revisions(const Context& context, const ColumnRequest& request
         pair.app.id = request.alembic_revision;
     }
 
-    std::string advice;
+    std::string advice = is_exported ? "This repository's Alembic needs a single head, so later "
+                                       "PostgreSQL revisions will wait for this contract.\n"
+                                     : "";
     const auto files = write_column_pair(request, pair, app, journal, advice);
     print(
         context,

@@ -7,6 +7,8 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/alembic_import/stubs.hpp"
 #include "common/command_line.hpp"
+#include "common/error.hpp"
+#include "common/revision/retirement.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {
@@ -17,8 +19,19 @@ void export_alembic(const Context& context, const RevisionOptions& options) {
     RevisionOptions app = options;
     app.lineage = options.lineage.empty() ? "app" : options.lineage;
     const revision::LineageSet set = app.load();
-    const auto [written, existing] =
-        alembic::export_stubs(set.front().lineage, options.targets.front());
+    const revision::Lineage& lineage = set.front().lineage;
+    if (const auto& heads = lineage.heads();
+        heads.size() > 1 && revision::main_heads(lineage, heads).size() == 1) {
+        throw Error(
+            ErrorKind::refused,
+            "multiple_heads",
+            "a retired column's contract stands on a side branch, and Alembic's `upgrade head` "
+            "fails with several heads",
+            "join them with `tapline-central merge " + joined(heads, " ") +
+                "`; later revisions then wait for that contract"
+        );
+    }
+    const auto [written, existing] = alembic::export_stubs(lineage, options.targets.front());
     print(
         context,
         {{"written", written}, {"there", existing}},

@@ -241,7 +241,8 @@ std::string why(const Blocker& blocker) {
             return "is still migrating, and may return to its previous revision";
         case Reason::writes_retired:
             return fmt::format(
-                "wrote the retired column in one of its last {} pours", pours_until_unused
+                "wrote the retired column lately, and needs {} pours in a row without it",
+                pours_until_unused
             );
         case Reason::may_hold_retired:
             return fmt::format(

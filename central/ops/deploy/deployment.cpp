@@ -28,7 +28,7 @@ std::string step_title(const Step& step, const Deployment& deployment) {
         case StepKind::alembic:
             return "You run the bar's Alembic up to " + step.target;
         case StepKind::fleet:
-            return (step.is_retirement
+            return (step.needs_updated_taps
                         ? fmt::format("Wait until no tap writes or holds {}", removed)
                         : "Wait until every journal has " + step.target) +
                    (deployment.state.manages_app || removed.empty()
@@ -191,7 +191,7 @@ Facts Deployment::read_facts(const Step& step) const {
     if (!step.removed.empty() && bar::has_rollout_tables(session)) {
         facts.has_devices = !rollout::read_journals(session).empty();
         facts.are_taps_updated |=
-            step.is_retirement && compat::are_taps_updated(session, step.target);
+            step.needs_updated_taps && compat::are_taps_updated(session, step.target);
     }
     return facts;
 }

@@ -285,8 +285,8 @@ Result await_contract(const Deployment& deployment, const Step& step) {
     deployment.person.show_blockers(blockers);
     return Stop{
         watch.overview.has(rollout::Reason::bar_open) ? "closing_time" : "devices",
-        subject + " must wait for the devices above, or until you retire them." +
-            (step.is_retirement ? " Later revisions don't wait for it." : "")};
+        subject + " must wait for the devices above. Retire one only if it is gone for good." +
+            (step.is_retirement ? " Later revisions don't wait for this." : "")};
 }
 
 Result await_all_devices(const Deployment& deployment) {

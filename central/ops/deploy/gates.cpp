@@ -22,7 +22,7 @@ Result stop_before(const Step& step, const Facts& facts) {
             )};
     }
     const bool removes =
-        !step.removed.empty() && (step.kind == StepKind::journals || step.is_retirement);
+        !step.removed.empty() && (step.kind == StepKind::journals || step.needs_updated_taps);
     if (removes && facts.has_devices && !facts.are_taps_updated) {
         return Stop{
             "tap_program",
@@ -30,8 +30,8 @@ Result stop_before(const Step& step, const Facts& facts) {
                 "This drops or renames {}, and {}. Update the program on every tap, also on those "
                 "that are offline, and add --taps-updated.",
                 printable(joined(step.removed), 1'000),
-                step.is_retirement ? "no tap's program may write that any more"
-                                   : "a tap whose program uses that would stop pouring"
+                step.needs_updated_taps ? "no tap's program may write that any more"
+                                        : "a tap whose program uses that would stop pouring"
             )};
     }
     if (step.kind != StepKind::fleet && !facts.closed_window.empty()) {

@@ -206,8 +206,8 @@ class Runner {
     void record_word_about_taps() const {
         pg::Session session = deployment_.connect();
         for (const Step& step : deployment_.steps) {
-            if (deployment_.request.taps_updated && step.is_retirement &&
-                step.kind == StepKind::fleet && bar::has_rollout_tables(session)) {
+            if (deployment_.request.taps_updated && step.needs_updated_taps &&
+                bar::has_rollout_tables(session)) {
                 rollout::record_taps_updated(session, step.target, revision::who());
             }
         }

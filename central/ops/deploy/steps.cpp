@@ -14,6 +14,14 @@ namespace tapline::deploy {
 
 namespace {
 
+Step fleet_step(const revision::Revision& required) {
+    return {
+        .kind = StepKind::fleet,
+        .target = required.id,
+        .removed = retired_names(required),
+        .needs_updated_taps = !revision::retired_column(required).empty()};
+}
+
 class StepPlanner {
   public:
     StepPlanner(const rollout::Publication& files, State state)
@@ -57,8 +65,8 @@ class StepPlanner {
         for (const std::string& id : state_.applied.empty() ? std::vector<std::string>() : ids) {
             const revision::Revision& file = *find_file(files_, step, id);
             step.is_contract = step.is_contract || file.phase == revision::Phase::contract;
-            if (journal_.find(file.requires_journal) != nullptr) {
-                steps_.push_back({StepKind::fleet, file.requires_journal});
+            if (const revision::Revision* required = journal_.find(file.requires_journal)) {
+                steps_.push_back(fleet_step(*required));
             }
         }
         state_.applied.insert(ids.begin(), ids.end());
@@ -147,13 +155,9 @@ class StepPlanner {
     }
 
     void add_retirement_gate(const revision::Revision& file) {
-        steps_.push_back(
-            {.kind = StepKind::fleet,
-             .target = file.id,
-             .removed = retired_names(file),
-             .is_retirement = true,
-             .is_left_over = journal_.position(file.id) < released_before_}
-        );
+        Step& step = steps_.emplace_back(fleet_step(file));
+        step.is_retirement = true;
+        step.is_left_over = journal_.position(file.id) < released_before_;
     }
 
     /// Alembic's contracts don't wait for the fleet, so the operator is told when they may run.

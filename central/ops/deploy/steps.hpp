@@ -25,7 +25,8 @@ struct Step {
     std::vector<std::string> removed{};  ///< what the taps' programs must no longer use
     /// It waits for, or is, a contract on a side branch. No other step needs it.
     bool is_retirement = false;
-    bool is_left_over = false;  ///< a retirement that an earlier deployment began
+    bool is_left_over = false;        ///< a retirement that an earlier deployment began
+    bool needs_updated_taps = false;  ///< it waits for a contract that drops a retired column
 };
 
 struct State {

@@ -248,7 +248,10 @@ ColumnRevisions add_column(
 }
 
 ColumnRevisions drop_column(
-    const revision::Lineage& app, const revision::Lineage& journal, const std::string& name
+    const revision::Lineage& app,
+    const revision::Lineage& journal,
+    const std::string& name,
+    bool keeps_one_head
 ) {
     check_column_name(name);
     const PourTable table = find_pour_table(app, name);
@@ -272,6 +275,7 @@ ColumnRevisions drop_column(
         mark + "-- The column stays, so that no card has to drop it before it gets a later one.";
     pair.journal.downgrade_sql = "-- The upgrade has changed nothing.";
     if (has_default(addition)) {
+        pair.drops_from_journals = true;
         pair.journal.sql = fmt::format("ALTER TABLE pours DROP COLUMN {};", name);
         pair.journal.downgrade_sql = addition + ";";
     }
@@ -289,7 +293,7 @@ ColumnRevisions drop_column(
         pair.app.downgrade_sql = add_again(alembic_type(journal, addition));
         return pair;
     }
-    pair.app.sql = mark;
+    pair.app.sql = keeps_one_head ? "" : mark;
     pair.app.downgrade_sql = add_again(to_string(table.column->type));
     retire_rules(table, name, pair);
     pair.app.sql += fmt::format(

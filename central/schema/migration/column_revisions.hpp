@@ -14,6 +14,7 @@ struct ColumnRevisions {
     /// Complete rules that stop filling a retired column. Later rules are based on them, so they
     /// can't stand on the contract's side branch. Mostly it has no SQL, and isn't written.
     revision::NewRevision rules{};
+    bool drops_from_journals = false;
     std::string retired_by{};  ///< the journal revision that has retired the column already
 };
 
@@ -22,8 +23,12 @@ struct ColumnRevisions {
 [[nodiscard]] ColumnRevisions add_column(
     const revision::Lineage& app, const revision::Lineage& journal, const std::string& name_and_type
 );
+/// With `keeps_one_head`, the contract stands on the main line.
 [[nodiscard]] ColumnRevisions drop_column(
-    const revision::Lineage& app, const revision::Lineage& journal, const std::string& name
+    const revision::Lineage& app,
+    const revision::Lineage& journal,
+    const std::string& name,
+    bool keeps_one_head
 );
 
 }  // namespace tapline::migration

@@ -142,6 +142,21 @@ class SecondYear(PouringCase):
         elsewhere = re.sub(r"/bar\b", "/without_tapline", self.stage.database_url)
         self.shell(f"export DATABASE_URL='{elsewhere}'; alembic upgrade head; alembic downgrade 0001_m1_baseline")
 
+    def test_a_backend_that_knows_the_revisions_keeps_one_head(self):
+        self.add_glass()
+        self.commit("revision --drop-column glass")
+        self.write_revision("app", "nickname", *NICKNAME)
+        self.shell("mkdir -p db/versions; touch db/env.py")
+        self.commit(re.search(r"merge \w+ \w+", self.shell("tapline-central export-alembic db", 3))[0])
+        self.commit("export-alembic db")
+        self.assertEqual(self.deploy("--contract", 6), "tap_program")
+        self.deploy("--contract --taps-updated")
+        self.commit("revision --add-column foam_ml:integer")
+        self.assertIn("single head", self.commit("revision --drop-column foam_ml"))
+        self.write_revision("app", "mugs", "CREATE TABLE mugs (id integer);", "DROP TABLE mugs;")
+        self.deploy("--contract --taps-updated --widen")
+        self.assertEqual(self.rows("TABLE alembic_version"), [("mugs",)])
+
     def test_deployed_files_stay_and_an_old_central_is_refused(self):
         self.commit("init migrations")
         self.shell("git branch later")

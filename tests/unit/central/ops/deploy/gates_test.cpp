@@ -15,7 +15,7 @@ TEST_CASE("a step waits for the first fact that it lacks") {
         .kind = StepKind::fleet,
         .target = "mark",
         .removed = {"pours.glass"},
-        .is_retirement = true};
+        .needs_updated_taps = true};
     const Step after_removal{.kind = StepKind::fleet, .target = "drop", .removed = {"pours.glass"}};
     const Facts worst{.closed_window = "tonight", .is_attended = false};
     const auto [step, facts, reason] = GENERATE_COPY(table<Step, Facts, std::string>({
