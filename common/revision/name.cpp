@@ -142,7 +142,7 @@ Name parse_name(std::string_view text) {
 }
 
 bool is_keyword(std::string_view symbol) noexcept {
-    return symbol == "head" || symbol == "heads" || symbol == "base";
+    return symbol == "head" || symbol == "heads" || symbol == "base" || symbol == main_heads_target;
 }
 
 std::string find_one(
@@ -184,6 +184,9 @@ Ids on_branch(const Lineage& lineage, const Ids& ids, const std::string& label, 
 Ids lookup(const Lineage& lineage, const Name& name) {
     if (name.symbol == "base") {
         return {};
+    }
+    if (name.symbol == main_heads_target) {
+        return main_heads(lineage, lineage.real_heads());
     }
     if (name.symbol != "head" && name.symbol != "heads") {
         return {find_one(lineage, name.symbol, name.label)};

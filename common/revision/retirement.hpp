@@ -20,6 +20,9 @@ namespace tapline::revision {
 /// Whether it is a contract that retires a column, and that no other revision needs.
 [[nodiscard]] bool is_side_contract(const Lineage& lineage, const std::string& id);
 
+/// A target like `heads`, but without the side contracts. No id or label can have this name.
+inline constexpr const char* main_heads_target = "main+heads";
+
 /// What these heads would be without the side contracts.
 [[nodiscard]] std::vector<std::string> main_heads(
     const Lineage& lineage, const std::vector<std::string>& heads

@@ -141,7 +141,7 @@ Blocked::Blocked(const Contract& contract, std::vector<Blocker> blockers)
               "nothing was changed. `tapline-central devices compat {}` shows when the controllers "
               "are ready. `tapline-central devices retire NAME --reason WHY` retires a "
               "controller. To apply only the revisions before {}, name an earlier revision as the "
-              "target",
+              "target, or run `tapline-central deploy`",
               contract.journal,
               contract.id
           )

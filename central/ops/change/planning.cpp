@@ -18,6 +18,7 @@
 #include "central/ops/change/impact/long_steps.hpp"
 #include "central/ops/change/kinds/phases.hpp"
 #include "central/ops/plan/checkout.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/carrier.hpp"
 #include "central/schema/catalog/exclusion_checks.hpp"
@@ -30,6 +31,7 @@
 #include "central/schema/preflight/settling.hpp"
 #include "central/schema/preflight/utc_values.hpp"
 #include "central/schema/revision/alone.hpp"
+#include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
 #include "central/schema/revision/own_tables.hpp"
@@ -466,6 +468,10 @@ Planned make_plan(
     plan.database = database.name;
     const LineageSet set = load_files(session, directory, plan, request);
     refuse_open_change(directory, plan, request.replaces);
+    if (std::string waiting; !request.is_whole_deployment) {
+        plan.target = revision::pass_waiting_contracts(session, set, plan.target, waiting);
+        report_lines(waiting.empty() ? "" : waiting + "\n");
+    }
     plan.environment = access::to_string(access::environment_of(session).environment);
     plan.window = read_window(session, request.from, request.until);
     plan.rows_before = heads_now(set, connect);

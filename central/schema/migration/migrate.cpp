@@ -12,6 +12,7 @@
 #include "central/schema/preflight/dry_run.hpp"
 #include "central/schema/preflight/hazards.hpp"
 #include "central/schema/preflight/utc_values.hpp"
+#include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "central/schema/revision/script.hpp"
 
@@ -119,6 +120,12 @@ revision::RunOptions Migration::with_gates(revision::RunOptions run) {
 
 revision::RunReport Migration::run(revision::LineageSet set) {
     set_ = std::move(set);
+    if (request_.direction == Direction::upgrade) {
+        std::string waiting;
+        request_.target =
+            revision::pass_waiting_contracts(session(), set_, request_.target, waiting);
+        log_ << (waiting.empty() ? "" : waiting + "\n");
+    }
     revision::RunReport report = with_repair_hint(scope_, [this] {
         return request_.direction == Direction::upgrade ? runner_.upgrade(request_.target)
                                                         : runner_.downgrade(request_.target);
@@ -140,9 +147,15 @@ nlohmann::ordered_json dry_run(
 ) {
     run.gate = preflight_gate(scope, set, request, log);
     revision::Runner runner(set, std::move(run));
+    std::string waiting;
+    const std::string target =
+        request.direction == Direction::upgrade
+            ? revision::pass_waiting_contracts(runner.session(), set, request.target, waiting)
+            : request.target;
+    log << (waiting.empty() ? "" : waiting + "\n");
     return with_repair_hint(scope, [&] {
         return preflight::dry_run_json(
-            runner.session(), set, runner.preview(request.direction, request.target)
+            runner.session(), set, runner.preview(request.direction, target)
         );
     });
 }

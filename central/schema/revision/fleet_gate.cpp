@@ -9,6 +9,7 @@
 #include "central/schema/revision/lineages/known_heads.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/revision/retirement.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::revision {
@@ -68,6 +69,43 @@ void check_contracts(
         }
     }
     compat::refuse_removal(session, removed);
+}
+
+std::string pass_waiting_contracts(
+    pg::Session& session, const LineageSet& set, const std::string& target, std::string& waiting
+) {
+    const Lineage& app = set.front().lineage;
+    const std::vector<std::string> main = main_heads(app, app.real_heads());
+    if (main == app.real_heads() || (target != "heads" && (target != "head" || main.size() > 1))) {
+        return target;
+    }
+    bool has_others = false;
+    std::vector<std::string> blocked;
+    for (const DatabaseLineage& part : set) {
+        const IdSet applied = applied_with_files(part.lineage, Ledger(session).heads(part.name));
+        for (const Revision& file : part.lineage.revisions()) {
+            const bool is_side = is_side_contract(part.lineage, file.id);
+            has_others = has_others || (!is_side && !applied.contains(file.id));
+            try {
+                if (is_side && !applied.contains(file.id)) {
+                    compat::check_fleet(session, *contract_of(part.name, file), false);
+                }
+            } catch (const Error& error) {
+                if (error.kind() != ErrorKind::refused) {
+                    throw;
+                }
+                blocked.push_back(file.id);
+            }
+        }
+    }
+    if (!has_others || blocked.empty()) {
+        return target;
+    }
+    waiting = fmt::format(
+        "the contract {} still waits for the taps, so it is left to `tapline-central deploy`",
+        joined(blocked)
+    );
+    return main_heads_target;
 }
 
 void note_minimums(pg::Session& session, const LineageSet& set, const AppliedHeads& heads) {

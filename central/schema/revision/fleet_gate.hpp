@@ -43,4 +43,10 @@ void forget_minimums(pg::Session& session, const LineageSet& set, const AppliedH
 /// Throws Error{usage, "not_in_a_script"}: a script can't ask the fleet.
 void refuse_gated(LineageName lineage, const Revision& revision, Direction direction);
 
+/// Returns main_heads_target in place of `head` or `heads` if a side contract must still wait, and
+/// other revisions are pending. `waiting` then gets a line about it.
+[[nodiscard]] std::string pass_waiting_contracts(
+    pg::Session& session, const LineageSet& set, const std::string& target, std::string& waiting
+);
+
 }  // namespace tapline::revision
