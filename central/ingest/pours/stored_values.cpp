@@ -13,7 +13,6 @@
 #include "central/ingest/pours/store.hpp"
 #include "central/ingest/settle/booking/column_value.hpp"
 #include "central/ingest/settle/booking/copy_values.hpp"
-#include "common/error.hpp"
 
 namespace tapline::pours {
 
@@ -27,13 +26,14 @@ WHERE p.kind = 'misfit' OR p.last_at > now() - interval '7 days' ORDER BY p.kind
 )sql";
 
 // $1 the last key of the previous page, $2 the page's size, $3 the values that the column needs, or
-// none if it may need any -> the page's last key, and each pour of the page whose column is empty
+// none if it may need any, $4 whether it has a default, which can hide a misfit -> the page's last
+// key, and each pour of the page whose column may lack its value
 constexpr std::string_view empty_columns_sql = R"sql(
 WITH page AS MATERIALIZED (SELECT pour_id, added FROM tapline.pour_value WHERE pour_id > $1 ORDER BY pour_id LIMIT $2)
 SELECT (SELECT max(pour_id) FROM page), e.* FROM (SELECT) one LEFT JOIN (
     SELECT bar.id, v.pour_id, v.added FROM page v CROSS JOIN LATERAL (
         SELECT p.{id}::text AS id FROM {search} JOIN {table} p ON p.{id} = s.client_tx_id
-        WHERE {has_key} AND p.{column} IS NULL LIMIT 1) bar
+        WHERE {has_key} AND (p.{column} IS NULL OR $4) LIMIT 1) bar
     WHERE cardinality($3::text[]) = 0 OR v.added ?| $3::text[]) e ON true
 )sql";
 
@@ -48,18 +48,6 @@ ON CONFLICT (name, kind) DO UPDATE SET pours = excluded.pours, example_pour_id =
 std::string empty_columns_query(
     pg::Session& session, const bar::Rules& rules, const std::string& column
 ) {
-    if (rules.search.empty()) {
-        throw Error(
-            ErrorKind::refused,
-            "rules_lack_section",
-            fmt::format(
-                "earlier values can't be copied to {}, because the rules {} can't find their pours",
-                column,
-                rules.name
-            ),
-            "add the section `search` to the rules in a revision, and deploy again"
-        );
-    }
     const std::string search = fmt::format("({}\n) AS s (pour_id, client_tx_id)", rules.search.sql);
     const sql::Write pours = bar::pour_insert(rules);
     return fmt::format(
@@ -83,6 +71,14 @@ std::int64_t fill_one_column(
 ) {
     const std::string query = empty_columns_query(session, rules, column);
     const std::string began(session.run("SELECT now()")[0].text(0));
+    const bool has_default =
+        session
+            .query(
+                "SELECT atthasdef FROM pg_attribute WHERE attrelid = $1::regclass AND attname = $2",
+                sql::quote(bar::pour_insert(rules).table),
+                column
+            )[0]
+            .boolean(0);
     pg::ArrayBuilder needed;
     if (const auto source = bar::copied_value(rules.added_columns.at(column))) {
         needed.text(*source);
@@ -98,7 +94,7 @@ std::int64_t fill_one_column(
         std::ignore = bar::use_rules(session);
         std::vector<settle::PourValues> pours;
         for (const pg::Row row :
-             session.query(query, std::string(*after), fill_page_rows, needed)) {
+             session.query(query, std::string(*after), fill_page_rows, needed, has_default)) {
             after = row.optional_text(0);
             if (!row.is_null(1)) {
                 pours.push_back(
@@ -147,7 +143,7 @@ std::map<std::string, std::int64_t> fill_added_columns(
     bar::forget_rules();
     const bar::Rules& rules = *bar::choose_rules(session).rules;
     for (const auto& [column, expression] : rules.added_columns) {
-        filled[column] = fill_one_column(session, rules, column, stops);
+        filled[column] = rules.search.empty() ? 0 : fill_one_column(session, rules, column, stops);
     }
     return filled;
 }

@@ -30,8 +30,8 @@ struct ValueProblem {
 inline constexpr std::int64_t fill_page_rows = 1'000;
 
 /// Copies stored values into each added column where that is NULL, in a transaction for each page.
-/// Returns how many pours got a value, by column. It ends early once `stops` returns true. Throws
-/// Error{refused, "rules_lack_section"} if there are values, and the rules have no `search`.
+/// Returns how many pours got a value, by column. It ends early once `stops` returns true. Rules
+/// without `search` fill nothing.
 [[nodiscard]] std::map<std::string, std::int64_t> fill_added_columns(
     pg::Session& session, const std::function<bool()>& stops
 );

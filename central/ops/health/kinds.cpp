@@ -40,7 +40,7 @@ constexpr auto kind_table = std::to_array<Kind>({
     {"gap", "gaps", "The database may have lost what was entered between {0} and {1}."},
     {"no_rules", "rules", "No pour can be charged: {0}"},
     {"history_trigger", "rules", "A trigger that records tapline.{0} is disabled or missing."},
-    {"value_misfit", "rules", "Values of {0} don't fit its column, which stays empty: {1}"},
+    {"value_misfit", "rules", "Values of {0} don't fit its column: {1}"},
     {"value_without_rule",
      "rules",
      "Taps send values of {0}, but no rule copies them to a column."},

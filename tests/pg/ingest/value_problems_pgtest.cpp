@@ -87,6 +87,8 @@ TEST_CASE_METHOD(
     std::ignore = settle::resolve_quarantined(session, waiting[1].id, {}, {"tester", "unknown"});
     CHECK(column("foam") == "7 0");
     CHECK_THAT(stored(), Catch::Contains("lots"));
+    CHECK(fill("foam") == 0);
+    CHECK_THAT(problems(), Catch::StartsWith("foam 2"));
 }
 
 TEST_CASE_METHOD(
