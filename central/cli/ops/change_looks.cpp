@@ -94,13 +94,22 @@ void abandon(const Context& context, const LookOptions& options) {
     const auto lock = options.common.lock(context, "abandon");
     change::Record record = options.common.record(context, change::Record::Trust::any);
     const change::Change found = change::fold(record);
-    change::require_waiting(found);
+    const bool is_split = found.state == change::State::split;
+    if (!is_split) {
+        change::require_waiting(found);
+    }
     record.add(change::EventKind::abandoned, {{"reason", printable(options.reason)}});
-    change::announce(context.connect_options(), record);
+    if (!is_split) {
+        change::announce(context.connect_options(), record);
+    }
     print(
         context,
         {{"change", found.id}, {"state", "abandoned"}},
-        fmt::format("{} is abandoned; none of its steps ran\n", found.id)
+        fmt::format(
+            "{} is abandoned; {}\n",
+            found.id,
+            is_split ? "its remaining steps need new approvals" : "none of its steps ran"
+        )
     );
 }
 

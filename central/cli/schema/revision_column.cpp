@@ -5,6 +5,7 @@
 
 #include "central/cli/support/journal_check.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/compat/blockers.hpp"
 #include "central/schema/alembic_import/stubs.hpp"
 #include "central/schema/migration/column_revisions.hpp"
 #include "central/schema/revision/lineages/destination.hpp"
@@ -159,6 +160,21 @@ void refuse_beside_alembic(const Context& context, const std::string& directory)
     }
 }
 
+void require_taps_ready(const Context& context, const std::string& retired_by) {
+    auto session = connect_if_possible(context, "whether the taps are ready");
+    if (session && revision::keeps_alembic(*session) &&
+        (!has_item(compat::published_revisions(*session), retired_by) ||
+         !compat::are_taps_updated(*session, retired_by) ||
+         !compat::blockers(*session, retired_by).empty())) {
+        throw Error(
+            ErrorKind::refused,
+            "fleet_behind",
+            "the column is retired already, but Alembic may not remove it yet",
+            "`tapline-central deploy` says what is left, and when to repeat this command"
+        );
+    }
+}
+
 }  // namespace
 
 bool reaches_alembic_database(const Context& context) {
@@ -197,6 +213,9 @@ void write_column_revisions(const Context& context, const ColumnRequest& request
     place_at_heads(pair.journal, journal.lineage, request.message);
     place_at_heads(pair.rules, app.lineage, "");
     if (!pair.retired_by.empty()) {
+        if (for_alembic) {
+            require_taps_ready(context, pair.retired_by);
+        }
         pair.journal.id = pair.retired_by;
         // A repeated command must find the file that it wrote.
         pair.app.id = for_alembic ? pair.retired_by : pair.app.id;

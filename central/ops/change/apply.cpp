@@ -54,7 +54,11 @@ class ApplySequence {
     ApplyResult run() {
         refuse_unconverted_history(fold(record_));
         for (const std::string& id : request_.plan.approved_in) {
-            inherit_approvals(record_, fold(Record(context_.settings.directory, id, {who_, ""})));
+            const Change whole = fold(Record(context_.settings.directory, id, {who_, ""}));
+            if (pg::Session session(context_.connect);
+                is_window_open(session, whole.planned().window)) {
+                inherit_approvals(record_, whole);
+            }
         }
         check_gates();
         // A backup can take an hour, so obstacles that it can't remove are reported first. A change

@@ -1,5 +1,6 @@
 #include "central/ops/change/trial.hpp"
 
+#include "central/db/access/grants.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/stages.hpp"
 #include "central/schema/revision/ledger.hpp"
@@ -10,6 +11,9 @@
 namespace tapline::change {
 
 TrialResult try_change(ChangeContext context, PlanRequest request) {
+    if (pg::Session session(context.connect); !access::may_change_schema(session)) {
+        return {.obstacle = "this role may not change the schema"};
+    }
     // /tmp is often kept in memory, and a dump may be large.
     const TemporaryDirectory scratch(
         process_environment()("TMPDIR").value_or("/var/tmp"), "tapline-trial"

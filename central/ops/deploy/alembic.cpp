@@ -1,6 +1,7 @@
 #include "central/ops/deploy/alembic.hpp"
 
 #include <algorithm>
+#include <map>
 
 #include <fmt/format.h>
 
@@ -12,6 +13,7 @@
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
 #include "common/error.hpp"
+#include "common/log.hpp"
 #include "common/revision/retirement.hpp"
 #include "common/strings.hpp"
 
@@ -20,8 +22,8 @@ namespace tapline::deploy {
 namespace {
 
 constexpr std::string_view store_rule_sql = R"sql(
-INSERT INTO tapline.settling_rules AS r (name, body) VALUES ($1, $2)
-ON CONFLICT (name) DO UPDATE SET body = excluded.body WHERE r.body <> excluded.body
+INSERT INTO tapline.settling_rules (name, body) VALUES ($1, $2)
+ON CONFLICT (name) DO UPDATE SET body = excluded.body
 )sql";
 
 /// The columns of the bar's table of pours. It is empty while no rules fit.
@@ -38,6 +40,62 @@ std::set<std::string> read_pour_columns(pg::Session& session) {
         }
     }
     return columns;
+}
+
+struct WantedRule {
+    std::string line;         ///< what follows `Added Column:`
+    std::size_t index = 0;    ///< of its journal revision
+    bool is_written = false;  ///< otherwise it follows from an ADD COLUMN
+};
+
+/// The newest rule for each column, of the journal revisions before `end`.
+std::map<std::string, WantedRule> wanted_rules(const rollout::Publication& files, std::size_t end) {
+    std::map<std::string, WantedRule> rules;
+    for (std::size_t i = 0; i < end; ++i) {
+        const revision::Revision& file = files.revisions.lineage.revisions()[i];
+        for (const std::string& name : file.requires_central.empty()
+                                           ? std::vector<std::string>()
+                                           : rollout::added_columns(file.upgrade)) {
+            rules[lower_case(name)] = {name, i};
+        }
+        for (const std::string& line : revision::comment_values(file, "Added Column")) {
+            rules[lower_case(trimmed(std::string_view(line).substr(0, line.find('='))))] = {
+                line, i, true};
+        }
+    }
+    return rules;
+}
+
+/// Returns the rule's SQL, after PostgreSQL has checked it.
+std::string checked_expression(
+    pg::Session& session,
+    const std::string& column,
+    const WantedRule& wanted,
+    const rollout::Publication& files
+) {
+    const std::string& file = files.revisions.lineage.revisions()[wanted.index].file;
+    const pg::Transaction rolled_back(session);
+    bar::Rules rules = *bar::use_rules(session).rules;
+    bar::read_added_column(rules, wanted.line, file);
+    try {
+        session.query("EXPLAIN " + bar::copy_columns_sql(rules, {column}, false), "{}", "{}", "{}");
+    } catch (const Error& error) {
+        // A role that may only read can still run a dry run.
+        if (error.sqlstate() != "42501") {
+            throw Error(
+                ErrorKind::refused,
+                "bad_rules",
+                fmt::format(
+                    "PostgreSQL refuses the rule for {} in {}: {}",
+                    printable(column),
+                    file,
+                    error.what()
+                ),
+                "it wasn't stored; correct its line `-- Added Column:`, and deploy again"
+            );
+        }
+    }
+    return rules.added_columns.at(column);
 }
 
 }  // namespace
@@ -92,34 +150,53 @@ void refuse_unapplied_files(pg::Session& session, const rollout::Publication& fi
     }
 }
 
-std::string sync_column_rules(pg::Session& session, const rollout::Publication& files) {
+void check_column_rules(
+    pg::Session& session, const rollout::Publication& files, std::size_t first
+) {
+    const std::set<std::string> columns = read_pour_columns(session);
+    for (const auto& [column, wanted] : wanted_rules(files, files.count)) {
+        if (wanted.index >= first && columns.contains(column)) {
+            std::ignore = checked_expression(session, column, wanted, files);
+        }
+    }
+}
+
+std::string sync_column_rules(
+    pg::Session& session, const rollout::Publication& files, std::size_t first, std::size_t end
+) {
     const std::set<std::string> columns = read_pour_columns(session);
     const bar::Rules& rules = *bar::choose_rules(session).rules;
     std::string text;
-    for (const revision::Revision& file : files.revisions.lineage.revisions()) {
-        const auto written = revision::comment_values(file, "Added Column");
-        for (const std::string& name : rollout::added_columns(file.upgrade)) {
-            const std::string column = lower_case(name);
-            const auto own = std::ranges::find_if(written, [&name](std::string_view line) {
-                return trimmed(line.substr(0, line.find('='))) == name;
-            });
-            const bar::StoredRules rule =
-                bar::column_rule(column, own == written.end() ? name : *own);
-            const bool is_copied =
-                rules.added_columns.contains(column) || rules.read_values.contains(name);
-            if (!columns.contains(column)) {
-                const pg::Result deleted =
-                    session.query("DELETE FROM tapline.settling_rules WHERE name = $1", rule.name);
-                text += deleted.affected() > 0
-                            ? fmt::format("deleted the rule that filled {}\n", column)
-                            : "";
-            } else if (own != written.end() || (!is_copied && !file.requires_central.empty())) {
-                const pg::Result stored = session.query(store_rule_sql, rule.name, rule.body);
-                text += stored.affected() > 0
-                            ? fmt::format("stored the rule that fills {}\n", column)
-                            : "";
-            }
+    for (const std::string& column : rules.missing_columns) {
+        const pg::Result deleted = session.query(
+            "DELETE FROM tapline.settling_rules WHERE name = $1", bar::column_rule(column, "").name
+        );
+        text += deleted.affected() > 0
+                    ? fmt::format("deleted the rule that filled {}\n", printable(column))
+                    : "";
+    }
+    for (const auto& [column, wanted] : wanted_rules(files, end)) {
+        const auto stored = rules.added_columns.find(column);
+        const bool is_copied =
+            stored != rules.added_columns.end() || rules.read_values.contains(column);
+        if (!columns.contains(column) || (is_copied && !wanted.is_written)) {
+            continue;
         }
+        const std::string expression = checked_expression(session, column, wanted, files);
+        if (stored != rules.added_columns.end() && stored->second == expression) {
+            continue;
+        }
+        if (is_copied && wanted.index < first) {
+            text += fmt::format(
+                "note: {} has another rule than its file. To change it, write that line in a new "
+                "journal revision\n",
+                printable(column)
+            );
+            continue;
+        }
+        const bar::StoredRules rule = bar::column_rule(column, wanted.line);
+        session.query(store_rule_sql, rule.name, rule.body);
+        text += fmt::format("stored the rule that fills {}\n", printable(column));
     }
     bar::forget_rules();
     return text;

@@ -12,10 +12,15 @@ void read_alembic_progress(pg::Session& session, const rollout::Publication& fil
 /// that nothing would apply.
 void refuse_unapplied_files(pg::Session& session, const rollout::Publication& files);
 
-/// Stores a column rule for each added column that Alembic has created, and deletes it once the
-/// column is gone. Returns a line for each change.
+/// Throws Error{refused, "bad_rules"} if PostgreSQL refuses a rule of the journal revisions from
+/// this index on. It skips the columns that don't exist yet.
+void check_column_rules(pg::Session& session, const rollout::Publication& files, std::size_t first);
+
+/// Stores the rules of the journal revisions before `end`. Those before `first` are deployed, and
+/// since their comments have no digest, they only bring back a rule that is missing. Deletes the
+/// rules whose column is gone, and returns a line for each change.
 [[nodiscard]] std::string sync_column_rules(
-    pg::Session& session, const rollout::Publication& files
+    pg::Session& session, const rollout::Publication& files, std::size_t first, std::size_t end
 );
 
 }  // namespace tapline::deploy

@@ -282,6 +282,9 @@ Result await_contract(const Deployment& deployment, const Step& step) {
     if (watch.overview.pause) {
         return watch.stop();
     }
+    deployment.person.report(
+        step.removed.empty() ? "" : printable(joined(step.removed)) + " can't go yet:\n"
+    );
     deployment.person.show_blockers(blockers);
     return Stop{
         watch.overview.has(rollout::Reason::bar_open) ? "closing_time" : "devices",

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/ingest/rollout/store.hpp"
 #include "central/ops/change/trial.hpp"
 #include "central/ops/deploy/store.hpp"
 #include "central/schema/preflight/hazards.hpp"
@@ -52,8 +53,10 @@ Reviewer::Reviewer(Deployment& deployment, const std::vector<change::Change>& ch
     pg::Session session = deployment.connect();
     const std::string undone_at = last_undo_time(session);
     for (const change::Change& each : changes) {
-        if (each.state == change::State::closed ||
-            (each.state == change::State::split && each.split_at > undone_at)) {
+        const bool is_approved = each.state == change::State::closed ||
+                                 (each.state == change::State::split && each.split_at > undone_at);
+        if (is_approved && each.planned().by_deploy &&
+            change::is_window_open(session, each.planned().window)) {
             add(each);
         } else if (!change::is_over(each.state)) {
             open_ = each;
@@ -65,26 +68,33 @@ Reviewer::Reviewer(Deployment& deployment, const std::vector<change::Change>& ch
     for (const rollout::Rollout& each : plan.rollouts) {
         const std::size_t count = each.is_rollback ? 0 : plan.ordinal_of(each.target).value_or(0);
         for (std::size_t i = 0; i < std::min(count, unchanged); ++i) {
-            reviewed_.insert(review_key(StepKind::journals, plan.chain[i].id));
+            const revision::SourceFile& file = deployment.files.revisions.files[i];
+            const auto published =
+                rollout::read_published_file(session, plan.chain[i].id).value_or("");
+            if (i < deployment.state.released || published.starts_with(file.bytes)) {
+                reviewed_.insert(review_key(StepKind::journals, plan.chain[i].id));
+            }
         }
     }
 }
 
 void Reviewer::add(const change::Change& approved) {
-    const auto add_if_unchanged =
-        [this](StepKind kind, const std::string& id, const std::string& digest) {
-            const revision::Revision* file = find_file(deployment_.files, {kind, id}, id);
-            if (file != nullptr && revision::digest(*file) == digest) {
-                reviewed_.insert(review_key(kind, id));
-            }
-        };
+    // A comment may hold a column's rule, so the digest isn't enough.
     for (const change::PlannedJournal& journal : approved.planned().journals) {
-        add_if_unchanged(StepKind::journals, journal.id, journal.digest);
+        const revision::Revision* file = deployment_.files.revisions.lineage.find(journal.id);
+        if (file != nullptr && revision::digest(*file) == journal.digest &&
+            file->upgrade.raw == journal.sql) {
+            reviewed_.insert(review_key(StepKind::journals, journal.id));
+        }
     }
-    if (approved.state == change::State::split) {
-        split_changes_.push_back(approved.id);
-        for (const change::PlannedStep& step : approved.planned().steps) {
-            add_if_unchanged(StepKind::postgresql, step.id, step.digest);
+    if (approved.state != change::State::split) {
+        return;
+    }
+    split_changes_.push_back(approved.id);
+    for (const change::PlannedStep& step : approved.planned().steps) {
+        const revision::Revision* file = find_file(deployment_.files, {}, step.id);
+        if (file != nullptr && revision::digest(*file) == step.digest) {
+            reviewed_.insert(review_key(StepKind::postgresql, step.id));
         }
     }
 }

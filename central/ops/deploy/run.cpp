@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/ops/deploy/alembic.hpp"
 #include "central/ops/deploy/fleet.hpp"
 #include "central/ops/deploy/review.hpp"
 #include "central/ops/deploy/run_undo.hpp"
@@ -97,7 +98,7 @@ class Runner {
         // What is installed gets its values, also if the taps or Alembic keep the rest waiting.
         if (!stop || stop->exit_code == 0 ||
             (stop->exit_code == waits_exit_code && !is_held_back_)) {
-            settling_.require_settling(false);
+            settling_.require_settling();
             settling_.fill_columns();
         }
         return stop ? stop : stop_if_interrupted();
@@ -171,7 +172,7 @@ class Runner {
             );
         }
         is_held_back_ = false;
-        settling_.require_settling(false);
+        settling_.require_settling();
         return std::nullopt;
     }
 
@@ -183,7 +184,7 @@ class Runner {
         }
         is_held_back_ = false;
         record();
-        settling_.require_settling(true);
+        settling_.require_settling(&step);
         return roll_out_in_stages(deployment_, step);
     }
 
@@ -238,6 +239,10 @@ Result deploy_files(Deployment& deployment) {
     deployment.person.report(deployment.plan_text());
     if (deployment.site) {
         name_pending_devices(deployment);
+    }
+    if (deployment.site && !deployment.state.manages_app && !deployment.state.applied.empty()) {
+        pg::Session session = deployment.connect();
+        check_column_rules(session, deployment.files, deployment.state.released);
     }
     if (!deployment.request.dry_run) {
         return Runner(deployment, changes).run();

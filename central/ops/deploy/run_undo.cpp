@@ -195,7 +195,7 @@ Result undo_deployment(Deployment& deployment) {
             return stop;
         }
     }
-    settling.require_settling(false);
+    settling.require_settling();
     settling.fill_columns();
     if (!deployment.state.manages_app) {
         deployment.person.report(

@@ -53,7 +53,8 @@ bool has_column_rules(const Deployment& deployment) {
 
 }  // namespace
 
-SettlingGuard::SettlingGuard(const Deployment& deployment) : deployment_(deployment) {
+SettlingGuard::SettlingGuard(const Deployment& deployment)
+    : deployment_(deployment), deployed_(deployment.state.released) {
     pg::Session session = deployment.connect();
     try {
         note_rules(session);
@@ -99,7 +100,7 @@ void SettlingGuard::grant_rights() const {
     }
 }
 
-void SettlingGuard::require_settling(bool taps_follow) {
+void SettlingGuard::require_settling(const Step* rollout) {
     pg::Session session = deployment_.connect();
     can_settle_ = false;
     if (!level::has(session, level::Feature::settling)) {
@@ -108,7 +109,13 @@ void SettlingGuard::require_settling(bool taps_follow) {
     try {
         bar::forget_rules();
         if (!deployment_.state.manages_app && bar::has_rollout_tables(session)) {
-            deployment_.person.report(sync_column_rules(session, deployment_.files));
+            const std::size_t end =
+                rollout == nullptr
+                    ? deployed_
+                    : deployment_.files.revisions.lineage.position(rollout->target) + 1;
+            deployment_.person.report(
+                sync_column_rules(session, deployment_.files, std::exchange(deployed_, end), end)
+            );
         }
         grant_rights();
         note_rules(session);
@@ -124,7 +131,7 @@ void SettlingGuard::require_settling(bool taps_follow) {
         }
         can_settle_ = true;
     } catch (const Error& error) {
-        if (taps_follow || error.kind() != ErrorKind::refused ||
+        if (rollout != nullptr || error.kind() != ErrorKind::refused ||
             !running_centrals(session).empty()) {
             throw;
         }
@@ -140,6 +147,12 @@ void SettlingGuard::fill_columns() {
     // Until then, a central may still settle a pour without the new rule.
     std::this_thread::sleep_until(rules_known_at_);
     pg::Session session = deployment_.connect();
+    if (last_.rules->search.empty() && !last_.rules->added_columns.empty()) {
+        deployment_.person.warn(
+            "warning: earlier values aren't filled in, because the settling rules have no section "
+            "`search` to find their pours\n"
+        );
+    }
     for (const auto& [column, pours] :
          pours::fill_added_columns(session, [this] { return deployment_.is_interrupted(); })) {
         if (pours > 0) {

@@ -15,9 +15,10 @@ class SettlingGuard {
     void refuse_old_centrals() const;
 
     /// Stores the rules that Alembic's revisions lack, grants what the rules need, and checks them.
-    /// Throws Error{refused, "bad_rules" | "missing_grants" | "unknown_schema"}, but only warns if
-    /// no central is running and `taps_follow` is false.
-    void require_settling(bool taps_follow);
+    /// `rollout` is the step for the journals that starts next, if any. Throws Error{refused,
+    /// "bad_rules" | "missing_grants" | "unknown_schema"}, but only warns if there is no such step
+    /// and no central is running.
+    void require_settling(const Step* rollout = nullptr);
 
     void grant_rights() const;
 
@@ -28,6 +29,7 @@ class SettlingGuard {
     void note_rules(pg::Session& session);
 
     const Deployment& deployment_;
+    std::size_t deployed_;  ///< how many journal revisions have had their rules stored
     bar::Chosen last_{};
     std::chrono::steady_clock::time_point rules_known_at_{};
     bool can_settle_ = false;

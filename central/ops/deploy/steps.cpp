@@ -249,11 +249,14 @@ std::string removal_warnings(const rollout::Publication& files, const State& sta
     }
     for (const revision::Revision& file : files.app.revisions()) {
         const auto& children = files.app.children(file.id);
-        if (files.revisions.lineage.find(file.requires_journal) != nullptr && !children.empty() &&
-            !file.revises.empty() && !state.applied.contains(file.id)) {
+        const revision::Revision* required = files.revisions.lineage.find(file.requires_journal);
+        // `--drop-column` puts its contract on the main line only if a backend needs a single head.
+        if (required != nullptr && revision::retired_column(*required).empty() &&
+            !children.empty() && !file.revises.empty() && !state.applied.contains(file.id)) {
             text += fmt::format(
-                "warning: {} follows the contract {}, so it too waits for every tap. If that "
-                "matters and no database has it yet, write `Revises: {}` in it\n",
+                "warning: {} follows the contract {}, so it too waits for every tap. If no "
+                "database has it yet, write `Revises: {}` in it, "
+                "and add the line `-- Retired Column: NAME` to the contract's upgrade\n",
                 files.app.at(children.front()).file,
                 file.id,
                 joined(file.revises)

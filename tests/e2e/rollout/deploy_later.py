@@ -35,7 +35,7 @@ class SecondYear(PouringCase):
         self.deploy("--widen")
 
     def approve(self):
-        change = re.search(r"change approve (c\d+)", self.stderr)[1]
+        change = re.search(r"change approve (c\d+)", self.stdout + self.stderr)[1]
         for role in "reviewer", "operator", "incident-owner":
             self.shell(f"TAPLINE_ACTOR=ben tapline-central change approve {change} --as {role}")
 
@@ -52,6 +52,8 @@ class SecondYear(PouringCase):
         self.assertEqual(self.deploy("--taps-updated", 6), "devices")
         self.assertIn("wrote the retired column", self.stderr)
 
+        self.write_revision("app", "hotfix", "CREATE TABLE fixes (id integer);", "DROP TABLE fixes;")
+        self.assertIn("still waits for the taps", self.shell("tapline-central upgrade"))
         self.write_revision("app", "nickname", *NICKNAME)
         self.commit("revision --add-column foam_ml:integer")
         self.assertNotIn("warning", self.shell("tapline-central lint migrations"))
@@ -92,8 +94,10 @@ class SecondYear(PouringCase):
         self.assertEqual(json.loads(self.stdout)["changed"], [])
         self.approve()
         self.assertEqual(self.deploy(f"{WORD} --widen --taps-updated", 6), "contract")
+        self.shell("tapline-central change abandon c0002 --reason 'not this week'")
+        self.assertEqual(self.deploy(flags, 6), "approval")
+        self.approve()
         self.assertEqual((self.deploy(flags), self.have("glass")), ("done", [False] * 3))
-        self.assertRegex(self.shell("tapline-central change list"), r"(?s)c0002.*split")
         self.shell("tapline-central audit verify")
 
     def test_a_replaced_card_blocks_only_a_contract(self):
@@ -124,10 +128,18 @@ class SecondYear(PouringCase):
         self.commit("revision --add-column foam_ml:integer")
         self.assertEqual(self.deploy(code=6), "alembic")
         self.shell("alembic upgrade head")
+        set_rule = "sed -i 's/Added Column: .*/Added Column: foam_ml{}/' migrations/journal/*"
+        self.shell(set_rule.format(" = mistyped"))
+        self.assertEqual((self.deploy(code=3), self.rows("TABLE tapline.settling_rules")), ("bad_rules", []))
+        self.shell(set_rule.format(""))
         self.deploy("--widen")
+        self.shell(set_rule.format(" = 1000"))
+        self.assertIn("new journal revision", self.shell("tapline-central deploy"))
         self.assertEqual(self.pour(0, foam_ml=7)["foam_ml"], 7)
+        self.shell(set_rule.format(""))
 
         self.commit("revision --drop-column foam_ml")
+        self.shell("tapline-central revision --drop-column foam_ml", 3)
         self.shell("alembic upgrade head")
         self.assertEqual((self.deploy("--taps-updated", 6), self.have("foam_ml")), ("devices", [True] * 3))
         self.pour(0, 20)
@@ -183,10 +195,12 @@ class SecondYear(PouringCase):
         self.assertEqual(self.deploy(flags, 6), "approval")
         self.approve()
         self.assertEqual(self.deploy(flags, 6), "devices")
+        self.assertRegex(self.shell("tapline-central change list"), r"c0001.*split")
         self.write_revision("app", "nickname", *NICKNAME)
-        self.assertEqual(self.deploy(flags, 6), "approval")
-        self.assertIn("rollback: a downgrade", self.stderr)
+        self.shell("tapline-central change apply", 3)
+        self.assertIn("rollback: a downgrade", self.stdout)
         self.approve()
+        self.shell(f"tapline-central change apply {WORD}")
         self.assertEqual(self.deploy(flags, 6), "devices")
         self.stage.agents[1].start()
         wait_until(lambda: ": done" in self.shell("tapline-central rollout status"), 60, "the tap is back")
