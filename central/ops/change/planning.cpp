@@ -380,11 +380,16 @@ Json describe_statements(
     return statements;
 }
 
-std::string plan_sql(const LineageSet& set, const std::vector<revision::PartStep>& steps) {
+std::string plan_sql(
+    const LineageSet& set, const std::vector<revision::PartStep>& steps, const Plan& plan
+) {
     std::string text;
     for (const auto& step : steps) {
         const auto& revision = set[step.part].lineage.at(step.step.id);
         text += fmt::format("-- {} ({})\n{}\n", step.step.id, revision.file, revision.upgrade.raw);
+    }
+    for (const PlannedJournal& journal : plan.journals) {
+        text += fmt::format("-- {} (SQLite, in the taps' journals)\n{}\n", journal.id, journal.sql);
     }
     return text;
 }
@@ -401,6 +406,29 @@ std::string default_title(
         messages.push_back(file.message.empty() ? file.id : file.message);
     }
     return messages.empty() ? "record the current schema" : first_few(messages, 2, "; ");
+}
+
+[[noreturn]] void refuse_empty_plan(const Plan& plan) {
+    throw Error(
+        ErrorKind::refused,
+        "nothing_to_do",
+        fmt::format(
+            "the database {} has {} already",
+            plan.database,
+            plan.target == "heads" ? "every revision" : plan.target
+        ),
+        "nothing was planned"
+    );
+}
+
+PlannedSettings planned_settings(const Settings& settings) {
+    return {
+        settings.smoke,
+        settings.freeze_role,
+        settings.app_role,
+        settings.gateway_role,
+        settings.page_role,
+        settings.keep_frozen};
 }
 
 }  // namespace
@@ -482,16 +510,7 @@ Planned make_plan(
     const auto steps = steps_to_target(plan, set, plan.begins_at);
     const bool changes_mode = plan.keeps_alembic != revision::keeps_alembic(session);
     if (steps.empty() && request.stamp.empty() && !changes_mode && !request.is_whole_deployment) {
-        throw Error(
-            ErrorKind::refused,
-            "nothing_to_do",
-            fmt::format(
-                "the database {} has {} already",
-                database.name,
-                request.target == "heads" ? "every revision" : request.target
-            ),
-            "nothing was planned"
-        );
+        refuse_empty_plan(plan);
     }
     plan.title = printable(request.title.empty() ? default_title(set, steps, plan) : request.title);
     refuse_templates(set, steps);
@@ -513,23 +532,13 @@ Planned make_plan(
     plan.database_bytes = session.run("SELECT pg_database_size(current_database())")[0].integer(0);
     check_roles(session, settings);
     check_carry(session, settings.carry);
-    plan.settings = {
-        settings.smoke,
-        settings.freeze_role,
-        settings.app_role,
-        settings.gateway_role,
-        settings.page_role,
-        settings.keep_frozen};
+    plan.settings = planned_settings(settings);
     plan.writes = written_tables(session, made.statements);
     place_long_steps(session, set, steps, made.statements, plan);
     place_phases(set, steps, plan);
     plan.heads_text = backup::heads_of(session);
     plan.digest = digest_of(plan);
-    made.sql = plan_sql(set, steps);
-    for (const PlannedJournal& journal : plan.journals) {
-        made.sql +=
-            fmt::format("-- {} (SQLite, in the taps' journals)\n{}\n", journal.id, journal.sql);
-    }
+    made.sql = plan_sql(set, steps, plan);
     return made;
 }
 

@@ -397,6 +397,25 @@ void add_recorded_details(
     add_rollback_attempts(change, status);
 }
 
+struct NextCommands {
+    std::string run;
+    std::string resume;
+    std::string undo;
+};
+
+NextCommands next_commands(const Change& change, Audience audience) {
+    const bool is_script = audience == Audience::script;
+    const std::string undo =
+        is_undone_by_deploy(change)
+            ? "`deploy --undo`"
+            : fmt::format("`change {} {}`", is_script ? "recover" : "undo", change.id);
+    if (change.plan && change.plan->by_deploy) {
+        return {"`deploy`", "`deploy`", undo};
+    }
+    const std::string run = fmt::format("`change run {}`", change.id);
+    return {run, is_script ? run : "`change apply` (or " + run + ")", undo};
+}
+
 }  // namespace
 
 std::string after_failed_rehearsal(const std::string& id) {
@@ -440,14 +459,7 @@ std::string next_of(const Change& change, bool interrupted, Audience audience) {
             change.id
         );
     }
-    const bool is_script = audience == Audience::script;
-    const bool by_deploy = change.plan && change.plan->by_deploy;
-    const std::string run = by_deploy ? "`deploy`" : fmt::format("`change run {}`", change.id);
-    const std::string resume = is_script || by_deploy ? run : "`change apply` (or " + run + ")";
-    const std::string undo =
-        is_undone_by_deploy(change)
-            ? "`deploy --undo`"
-            : fmt::format("`change {} {}`", is_script ? "recover" : "undo", change.id);
+    const auto [run, resume, undo] = next_commands(change, audience);
     if (interrupted) {
         return fmt::format("{} resumes the change, and {} rolls it back", resume, undo);
     }

@@ -74,6 +74,22 @@ void check_directory(const std::string& directory) {
     revision::check_required_journals(revision::load_with_journal({"", directory}));
 }
 
+/// Those that were applied or reverted since the deployment read its state.
+std::vector<std::string> read_moved_revisions(const Deployment& deployment) {
+    pg::Session session = deployment.connect();
+    std::vector<std::string> moved;
+    for (const revision::DatabaseLineage& part : deployment.lineages) {
+        const auto now =
+            revision::applied_with_files(part.lineage, revision::Ledger(session).heads(part.name));
+        for (const revision::Revision& file : part.lineage.revisions()) {
+            if (now.contains(file.id) != deployment.state.applied.contains(file.id)) {
+                moved.push_back(file.id);
+            }
+        }
+    }
+    return moved;
+}
+
 }  // namespace
 
 void Deployment::read() {
@@ -151,17 +167,7 @@ std::vector<std::string> Deployment::read_changed() const {
     }
     std::vector<std::string> moved;
     try {
-        pg::Session session = connect();
-        for (const revision::DatabaseLineage& part : lineages) {
-            const auto now = revision::applied_with_files(
-                part.lineage, revision::Ledger(session).heads(part.name)
-            );
-            for (const revision::Revision& file : part.lineage.revisions()) {
-                if (now.contains(file.id) != state.applied.contains(file.id)) {
-                    moved.push_back(file.id);
-                }
-            }
-        }
+        moved = read_moved_revisions(*this);
     } catch (const Error&) {
         moved.clear();
     }
