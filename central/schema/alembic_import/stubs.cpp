@@ -167,6 +167,15 @@ Versions find_versions(const fs::path& root) {
     }
     revision::IdSet parents;
     Versions versions{fs::proximate(found.front()), {}, declared_ids(found.front(), &parents)};
+    // A file whose id couldn't be read may be the real head.
+    std::size_t scripts = 0;
+    for (const fs::directory_entry& entry : fs::directory_iterator(found.front())) {
+        const fs::path name = entry.path().filename();
+        scripts += name.extension() == ".py" && name != "__init__.py" ? 1U : 0U;
+    }
+    if (scripts != versions.ids.size()) {
+        return versions;
+    }
     std::ranges::set_difference(versions.ids, parents, std::back_inserter(versions.heads));
     return versions;
 }

@@ -4,6 +4,7 @@ import json
 import os
 import pwd
 import re
+import shutil
 import unittest
 
 from lab import sql, wait_until
@@ -102,12 +103,15 @@ class SecondYear(PouringCase):
 
     def test_a_replaced_card_blocks_only_a_contract(self):
         self.stage.agents[1].stop()
+        shutil.rmtree(self.stage.path("bar-2.state"))
         self.stage.journals[1] = card = self.stage.new_journal("card.db")
         self.stage.add_agent(card, "bar-2", state_dir=self.stage.enroll("bar-2", 2), env=self.AGENT_ENV).start()
         sql(card, "ALTER TABLE pours ADD COLUMN glass TEXT")
         self.pour(1, glass="early")
         self.assertIn("no rule copies", self.shell("tapline-central status --json || true"))
+        self.rows("INSERT INTO tapline.controller (name, status) VALUES ('garden', 'pending')")
         self.add_glass()
+        self.assertIn("devices approve garden", self.stderr)
         self.assertEqual(self.rows("SELECT glass FROM pours"), [("early",)])
 
         self.pour(1, 20)
@@ -125,6 +129,9 @@ class SecondYear(PouringCase):
                            ("db/versions/first.py", FIRST_PY)):
             (self.project / name).write_text(text)
         self.commit("init migrations")
+        self.assertIn("Save this as", self.shell("touch db/versions/unreadable.py;"
+                                                 " tapline-central revision --add-column glass:text"))
+        self.shell("rm db/versions/unreadable.py migrations/journal/*")
         self.commit("revision --add-column foam_ml:integer")
         self.assertEqual(self.deploy(code=6), "alembic")
         self.shell("alembic upgrade head")
