@@ -27,7 +27,7 @@ const sql::StatementInfo& analysis_of(const SqlStatement& section) {
                : by_text.emplace(section.sql, sql::analyze(section.sql)).first->second;
 }
 
-sql::Write pour_insert(const Rules& rules) {
+sql::Write find_pour_insert(const Rules& rules) {
     // A WITH clause may fill other tables too. The INSERT of the pours returns the new rows and
     // skips duplicates; among equals it is the first.
     const auto& writes = analysis_of(rules.book).writes;
@@ -39,10 +39,15 @@ sql::Write pour_insert(const Rules& rules) {
     if (insert == writes.end() || insert->kind != sql::Write::Kind::insert) {
         return {};
     }
-    if (insert->columns.empty()) {
+    return *insert;
+}
+
+sql::Write pour_insert(const Rules& rules) {
+    sql::Write insert = find_pour_insert(rules);
+    if (!insert.table.name.empty() && insert.columns.empty()) {
         throw_no_column_list(rules);
     }
-    return *insert;
+    return insert;
 }
 
 void require_pour_insert(const Rules& rules) {

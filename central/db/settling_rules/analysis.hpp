@@ -13,6 +13,8 @@ namespace tapline::bar {
 /// doesn't parse or has no INSERT of its own; PostgreSQL then decides whether stored rules work.
 /// Throws Error{data, "bad_rules"} if the INSERT has no column list.
 [[nodiscard]] sql::Write pour_insert(const Rules& rules);
+/// The same, but it accepts an INSERT without a column list, as earlier rules may have.
+[[nodiscard]] sql::Write find_pour_insert(const Rules& rules);
 
 /// For new rules: also throws if there is no such INSERT.
 void require_pour_insert(const Rules& rules);

@@ -370,7 +370,7 @@ const Rules* adapt_to_database(
         joined(rules.denied_sections),
         joined(rules.denied_operator_sections)
     );
-    const std::string prefix = pour_insert(rules).table.text() + ".";
+    const std::string prefix = find_pour_insert(rules).table.text() + ".";
     for (const auto& [name, type] : schema.types) {
         std::string_view column = name;
         if (take_prefix(column, prefix) && (rules.added_columns.contains(std::string(column)) ||

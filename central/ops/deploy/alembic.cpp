@@ -32,7 +32,7 @@ std::set<std::string> read_pour_columns(pg::Session& session) {
     const auto fit = bar::usable(situation.rules, situation.schema);
     std::set<std::string> columns;
     if (const auto* const* rules = std::get_if<const bar::Rules*>(&fit)) {
-        const std::string prefix = bar::pour_insert(**rules).table.text() + ".";
+        const std::string prefix = bar::find_pour_insert(**rules).table.text() + ".";
         for (const auto& [name, type] : situation.schema.types) {
             if (std::string_view column = name; take_prefix(column, prefix)) {
                 columns.emplace(column);
