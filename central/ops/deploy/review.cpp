@@ -47,7 +47,7 @@ void lint_pending(const Deployment& deployment) {
 
 Reviewer::Reviewer(Deployment& deployment, const std::vector<change::Change>& changes)
     : deployment_(deployment) {
-    if (!deployment.is_production() || deployment.request.dry_run) {
+    if (deployment.request.dry_run) {
         return;
     }
     pg::Session session = deployment.connect();
@@ -62,7 +62,7 @@ Reviewer::Reviewer(Deployment& deployment, const std::vector<change::Change>& ch
             open_ = each;
         }
     }
-    // A rollout that has begun was approved then, or began under an earlier release.
+    // A rollout that has begun was reviewed then, or began under an earlier release.
     const rollout::Plan plan = read_published(session);
     const std::size_t unchanged = rollout::count_unchanged(plan, deployment.files);
     for (const rollout::Rollout& each : plan.rollouts) {
@@ -119,7 +119,9 @@ bool Reviewer::is_approved_alone(const Step& step) const {
 
 Result Reviewer::review(std::span<const Step> rest) {
     if (!deployment_.is_production()) {
-        return rehearse(rest);
+        const bool has_begun = rest.front().kind == StepKind::journals &&
+                               review_before(rest, reviewed_).journals.empty();
+        return has_begun ? Result() : rehearse(rest);
     }
     const bool one_person = deployment_.context().settings.one_person;
     // The open change may have been approved with other journal revisions than today's.

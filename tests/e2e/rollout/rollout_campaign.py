@@ -175,7 +175,8 @@ class RolloutCampaign(DeployCase):
     def retire_and_add(self):
         """A tap that is away holds back only the contract. Its program goes on writing both columns."""
         away = self.of("offline")[0]
-        self.deploy_flags = "--widen --taps-updated --timeout 2s"
+        self.configure('one_person = true\n[deploy]\nstages = ["100%"]')
+        self.deploy_flags = "--taps-updated --timeout 2s"
         self.add_column("cup", self.devices)
         self.under_kills(lambda: self.stage.cluster.rows("SELECT 1 FROM pours WHERE cup IS NOT NULL"), "cups arrive")
         away.connect_to(self.unreachable)
@@ -202,7 +203,7 @@ class RolloutCampaign(DeployCase):
         self.end_deploy()
         target = json.loads(self.commit(f"revision --dir migrations --add-column {name}:text --json"))["journal"]
         self.kill_through_a_change(lambda: self.stage.cluster.rows(
-            "SELECT 1 FROM tapline.rollout WHERE target = %s", (target,)), "--widen --taps-updated")
+            "SELECT 1 FROM tapline.rollout WHERE target = %s", (target,)), "--taps-updated")
         self.wait_for("at_target", devices)
         for device in devices:
             device.columns.append(name)
