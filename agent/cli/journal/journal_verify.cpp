@@ -78,8 +78,8 @@ int run_verify(const VerifyArguments& arguments) {
     const bool passed = results.empty() || !results.back().failure;
     auto list = nlohmann::json::array();
     for (journal::VerifiedRevision& result : results) {
-        if (const auto& file = chain.at(result.id);
-            file.upgrade.statements.empty() && revision::retired_column(file).empty()) {
+        if (const auto& each = chain.at(result.id);
+            each.upgrade.statements.empty() && revision::retired_column(each).empty()) {
             result.notes.emplace_back("its upgrade has no SQL yet");
         }
         list.push_back(verified_json(result));
