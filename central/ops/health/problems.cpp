@@ -305,7 +305,6 @@ void add_stuck_devices(const rollout::Overview& overview, std::vector<Problem>& 
 }
 
 Problem value_problem(const pours::ValueProblem& found, When now) {
-    constexpr std::int64_t day_s = 86'400;
     Problem problem{
         found.is_misfit ? "value_misfit" : "value_without_rule",
         found.name,
