@@ -135,7 +135,7 @@ const change::ChangeContext& Deployment::context() const {
 }
 
 bool Deployment::is_interrupted() const {
-    return context().work.stop != nullptr && *context().work.stop;
+    return site && site->work.stop != nullptr && *site->work.stop;
 }
 
 std::string Deployment::plan_text() const {

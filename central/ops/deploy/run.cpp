@@ -101,7 +101,7 @@ class Runner {
             settling_.require_settling();
             settling_.fill_columns();
         }
-        return stop ? stop : stop_if_interrupted();
+        return stop;
     }
 
   private:
@@ -132,27 +132,34 @@ class Runner {
             return stop;
         }
         record_word_about_taps();
-        Facts facts = deployment_.read_facts(step);
         if (step.kind == StepKind::fleet || step.kind == StepKind::alembic) {
-            const Result stop = stop_before(step, facts);
+            const Result stop = stop_before(step, deployment_.read_facts(step));
             return stop ? stop : await_contract(deployment_, step);
         }
         is_held_back_ = true;
-        // People approve before the window opens.
-        const std::string window =
-            deployment_.is_production() ? std::exchange(facts.closed_window, "") : "";
-        Result stop = stop_before(step, facts);
-        if (!stop && !step.target.empty()) {
-            stop = reviewer_.review(rest);
-        }
-        facts.closed_window = window.empty() ? window : deployment_.read_facts(step).closed_window;
-        facts.is_attended = stop || !step.is_contract || is_attended(step);
-        if (stop = stop ? stop : stop_before(step, facts); stop) {
+        if (auto stop = pass_gates(rest)) {
             return stop;
         }
         step.is_left_over = false;
         return step.kind == StepKind::postgresql ? migrate_postgresql(rest)
                                                  : migrate_journals(step);
+    }
+
+    Result pass_gates(std::span<Step> rest) {
+        const Step& step = rest.front();
+        Facts facts = deployment_.read_facts(step);
+        // People approve before the window opens.
+        const bool approves_early =
+            deployment_.is_production() && !std::exchange(facts.closed_window, "").empty();
+        if (auto stop = stop_before(step, facts)) {
+            return stop;
+        }
+        if (auto stop = step.target.empty() ? Result() : reviewer_.review(rest)) {
+            return stop;
+        }
+        facts.closed_window = approves_early ? deployment_.read_facts(step).closed_window : "";
+        facts.is_attended = !step.is_contract || is_attended(step);
+        return stop_before(step, facts);
     }
 
     Result migrate_postgresql(std::span<const Step> rest) {
@@ -281,6 +288,10 @@ Stop run(Deployment& deployment) {
     deployment.read();
     const Result stop =
         deployment.request.undo ? undo_deployment(deployment) : deploy_files(deployment);
+    // The fill of the added columns may have been cut short.
+    if ((!stop || stop->exit_code == 0) && deployment.is_interrupted()) {
+        return {"interrupted", "It was interrupted, and may not have finished. Run it again."};
+    }
     return stop.value_or(Stop{"", success_text(deployment), 0});
 }
 

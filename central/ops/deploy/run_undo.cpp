@@ -168,6 +168,12 @@ Result undo_deployment(Deployment& deployment) {
         }
     }
     if (deployment.steps.empty()) {
+        // An earlier undo may have been interrupted while it filled a column that came back.
+        if (!deployment.request.dry_run) {
+            SettlingGuard settling(deployment);
+            settling.require_settling();
+            settling.fill_columns();
+        }
         return std::nullopt;
     }
     deployment.person.report(deployment.plan_text() + undo_losses_text(deployment, plan.losses));

@@ -1,10 +1,13 @@
 """`deploy` in a bar's second year: retired columns, replaced cards, a team, and the bar's own Alembic."""
 
+import contextlib
 import json
 import os
 import pwd
 import re
 import shutil
+import signal
+import subprocess
 import unittest
 
 from lab import sql, wait_until
@@ -26,6 +29,10 @@ down_revision = None
 def upgrade():
     op.execute("CREATE TABLE pours (pour_id uuid)")
 """
+RULES_WITHOUT_SEARCH = """-- Rules: own
+-- Based On: bar_0001
+-- tapline: pours
+SELECT pour_id, tap_id, guest_id, keg_id, volume_ml, amount_charged, poured_at, created_at FROM pours"""
 SHORTER = "deploy_later.a_retired_column_waits_alone"
 
 
@@ -85,7 +92,7 @@ class SecondYear(PouringCase):
         self.assertEqual((self.deploy(flags, 1), self.have("glass")), ("rehearsal_failed", [True] * 3))
         self.make_team()
         self.assertEqual(self.deploy("--dry-run", 1), "rehearsal_failed")
-        self.assertEqual(self.rows("SELECT FROM tapline.backup"), [])
+        self.assertEqual(self.rows("SELECT 1 FROM tapline.backup"), [])
         self.assertEqual((self.deploy(flags, 1), self.have("glass")), ("rehearsal_failed", [True] * 3))
 
         self.shell("sed -i -e '/^DELETE/i -- tapline: allow breaks_clients: unused\\nDROP VIEW by_glass;'"
@@ -191,6 +198,47 @@ class SecondYear(PouringCase):
         self.shell("git merge -q --no-edit main; tapline-central merge heads")
         self.assertNotIn(deployed["journal"], self.shell("git status --short"))
         self.assertEqual((self.deploy("--widen"), self.have("older")), ("done", [True] * 3))
+
+    def test_what_was_left_out_is_said(self):
+        self.add_glass()
+        self.pour(0, glass="pint")
+        self.write_revision("app", "nickname", *NICKNAME)
+        self.rows("CREATE ROLE reader LOGIN IN ROLE pg_read_all_data")
+        reader = re.sub(r"//[^@]*@", "//reader@", self.stage.database_url)
+        said = self.shell(f"DATABASE_URL='{reader}' tapline-central deploy --dry-run")
+        self.assertIn("NOT REHEARSED: nickname in PostgreSQL, because this role may not", said)
+        self.deploy()
+
+        with contextlib.closing(self.stage.cluster.connect()) as blocker:
+            blocker.cursor().execute("BEGIN; LOCK tapline.pour_value")
+            undo = subprocess.Popen(["tapline-central", "deploy", "--undo"], cwd=self.project, env=self.environment,
+                                    stdin=subprocess.DEVNULL)
+            self.addCleanup(undo.kill)
+            waiting = "SELECT 1 FROM pg_locks WHERE NOT granted AND relation = 'tapline.pour_value'::regclass"
+            wait_until(lambda: self.rows(waiting), 60, "the undo waits")
+            undo.send_signal(signal.SIGINT)
+        self.assertEqual(undo.wait(60), 6)
+        self.rows("UPDATE pours SET glass = NULL")
+        self.deploy("--undo")
+        self.assertEqual(self.rows("SELECT glass FROM pours"), [("pint",)])
+
+        self.rows("INSERT INTO tapline.settling_rules (name, body) VALUES ('own', %s)", (RULES_WITHOUT_SEARCH,))
+        self.assertIn("no section `search`", self.shell("tapline-central deploy"))
+
+    @only_long(SHORTER)
+    def test_approvals_end_with_their_window(self):
+        self.add_glass()
+        self.make_team()
+        self.commit("revision --drop-column glass")
+        [(until,)] = self.rows("SELECT to_json(date_trunc('second', now()) + interval '90 s') #>> '{}'")
+        flags = f"{WORD} --taps-updated --contract --timeout 0s"
+        self.pour(0, glass="pint")
+        self.assertEqual(self.deploy(f"{flags} --until {until}", 6), "approval")
+        self.approve()
+        self.assertEqual(self.deploy(f"{flags} --until {until}", 6), "devices")
+        self.pour(0, 20)
+        wait_until(lambda: self.rows("SELECT 1 WHERE now() > %s::timestamptz", (until,)), 120, "the window ends")
+        self.assertEqual((self.deploy(flags, 6), self.have("glass")[0]), ("approval", True))
 
     @only_long(SHORTER)
     def test_production_undoes_revisions_beside_a_side_contract(self):
