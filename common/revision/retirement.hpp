@@ -10,6 +10,10 @@
 
 namespace tapline::revision {
 
+/// A few pours without a value may be chance, so it takes this many to show that a tap has stopped
+/// writing a column.
+inline constexpr int pours_until_unused = 20;
+
 /// The values of the section's comments of the form `-- KEY: VALUE`.
 [[nodiscard]] std::vector<std::string> comment_values(const Revision& file, std::string_view key);
 

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "agent/journal/file/database.hpp"
+#include "common/revision/retirement.hpp"
 
 namespace tapline::journal {
 
@@ -16,13 +17,13 @@ using ColumnNames = std::set<std::string>;
 
 /// The tap's habits are inferred from this many of its newest pours.
 inline constexpr int recent_pours = 200;
-/// A few pours without a value may be chance, so it takes this many to show that a tap has stopped.
-inline constexpr int pours_until_unused = 20;
 
 [[nodiscard]] ColumnNames user_columns(Database& database);
 
 /// The columns that the tap's INSERT seems to name. It would fail without them.
-[[nodiscard]] ColumnNames columns_in_use(Database& database, int min_pours = pours_until_unused);
+[[nodiscard]] ColumnNames columns_in_use(
+    Database& database, int min_pours = revision::pours_until_unused
+);
 
 /// An SQL expression for the column's default, "NULL" if it has none.
 [[nodiscard]] std::string default_of(Database& database, const std::string& column);

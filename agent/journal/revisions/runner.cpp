@@ -54,7 +54,7 @@ constexpr int search_time_factor = 300;
                   "Install a tap program that doesn't write this column. A rollout continues by "
                   "itself after {} or more pours, or sooner if writer_statements has the new "
                   "INSERT.",
-                  pours_until_unused
+                  revision::pours_until_unused
               )
             : fmt::format("{} Or first install a program that writes neither name.", rename_advice)
     );

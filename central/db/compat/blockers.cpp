@@ -139,9 +139,6 @@ LATERAL (SELECT CASE WHEN r.journal_id IS NULL THEN 0
 WHERE b.reason IS NOT NULL ORDER BY r.name, r.journal_id
 )sql";
 
-/// An agent waits for as many before it drops a column.
-constexpr std::int64_t pours_until_unused = 20;
-
 constexpr std::string_view retiring_body_sql =
     "SELECT body FROM tapline.user_revision WHERE revision = $1 AND body LIKE '%Retired Column%'";
 
@@ -242,7 +239,7 @@ std::string why(const Blocker& blocker) {
         case Reason::writes_retired:
             return fmt::format(
                 "wrote the retired column lately, and needs {} pours in a row without it",
-                pours_until_unused
+                revision::pours_until_unused
             );
         case Reason::may_hold_retired:
             return fmt::format(
@@ -329,7 +326,7 @@ std::vector<Blocker> blockers(pg::Session& session, const std::string& required)
                   with_user_reports(session, user_blockers_sql),
                   required,
                   published_retirement(session, required),
-                  pours_until_unused
+                  revision::pours_until_unused
               )
             : session.query(streams(session) + fleet_sql(blockers_sql), required);
     for (const pg::Row row : rows) {
