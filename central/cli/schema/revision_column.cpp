@@ -6,7 +6,7 @@
 #include "central/cli/support/journal_check.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/compat/blockers.hpp"
-#include "central/schema/alembic_import/stubs.hpp"
+#include "central/schema/alembic_import/scripts.hpp"
 #include "central/schema/migration/column_revisions.hpp"
 #include "central/schema/revision/lineages/destination.hpp"
 #include "central/schema/revision/lineages/journal_lineage.hpp"
