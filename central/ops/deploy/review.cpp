@@ -16,7 +16,7 @@ namespace tapline::deploy {
 
 namespace {
 
-/// Without a rehearsal that has timed the locks, every hazard counts.
+/// Without a rehearsal that has timed the locks, only those on a developer's small tables pass.
 void lint_pending(const Deployment& deployment) {
     const revision::Lineage& app = deployment.files.app;
     if (!deployment.state.manages_app) {
@@ -29,12 +29,17 @@ void lint_pending(const Deployment& deployment) {
     const revision::AppliedHeads heads{stands_for_bar ? app.bases() : app.heads_of(applied)};
     const revision::LineageSet set{deployment.lineages.front()};
     std::ostringstream findings;
+    std::optional<pg::Session> session;
+    if (deployment.site && !stands_for_bar && !deployment.is_production()) {
+        session.emplace(deployment.context().connect);
+    }
     try {
         preflight::refuse_hazards(
             set,
             heads,
             revision::plan_set(set, heads, revision::Direction::upgrade, "heads"),
-            findings
+            findings,
+            session ? &*session : nullptr
         );
     } catch (const Error&) {
         deployment.person.warn(findings.str());

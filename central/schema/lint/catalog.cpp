@@ -335,7 +335,16 @@ void Catalog::try_out(const std::function<void()>& changes) {
     update_links();
 }
 
+bool Catalog::is_partitioned(std::string_view table) const noexcept {
+    const Relation* const found = relation(table);
+    return found != nullptr && !found->partition_key.empty();
+}
+
 void Catalog::mark_in_use() {
+    has_history =
+        has_history || std::ranges::any_of(std::as_const(relations), [](const auto& entry) {
+            return entry.second.fresh;
+        });
     for (auto* each : relations.take_changed()) {
         each->fresh = false;
         for (Column& column : each->columns) {

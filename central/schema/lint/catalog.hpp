@@ -152,6 +152,7 @@ struct Catalog {
     /// Everything else that the file at hand has made: "function f", "trigger t on pours" …; also
     /// "no index i" for one that it has dropped.
     std::set<std::string, std::less<>> fresh_objects;
+    bool has_history = false;  ///< an earlier file has created tables
 
     [[nodiscard]] const Relation* relation(std::string_view name) const noexcept;
     [[nodiscard]] Relation* relation(std::string_view name);
@@ -159,6 +160,7 @@ struct Catalog {
     Relation& assume_relation(const std::string& name);
     /// Not made by the file at hand; what isn't known counts as existing.
     [[nodiscard]] bool existing(std::string_view relation_name) const noexcept;
+    [[nodiscard]] bool is_partitioned(std::string_view table) const noexcept;
     /// Existing, or filled by the file at hand from a whole table.
     [[nodiscard]] bool holds_rows(std::string_view relation_name) const noexcept;
     /// Existing, and a column that the file at hand hasn't added.

@@ -100,7 +100,8 @@ void judge_new_constraint(
         s.find(
             Hazard::index_build_under_lock,
             object,
-            "its index is built while nobody can read or write the table"
+            "its index is built while nobody can read or write the table",
+            safe_key_build(s.catalog, table)
         );
         s.grows_with("table " + table);
         if (added.filled() && !added.generated && !is_volatile(added.default_value, s.catalog)) {

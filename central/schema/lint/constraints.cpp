@@ -99,7 +99,10 @@ void judge_built_constraint(Statement& s, const std::string& table, const Constr
     s.find(
         Hazard::index_build_under_lock,
         object,
-        "its index is built while nobody can read or write the table"
+        "its index is built while nobody can read or write the table",
+        added.kind == ConstraintKind::exclusion
+            ? "an exclusion constraint has no weaker form; add it at a quiet time"
+            : safe_key_build(s.catalog, table)
     );
     if (!s.catalog.all_blank(table, added.columns) || added.kind == ConstraintKind::primary_key) {
         s.find(

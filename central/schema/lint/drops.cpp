@@ -80,7 +80,7 @@ void drop_table(Statement& s, const std::string& name, bool cascade) {
             Hazard::blocks_reads_and_writes,
             "table " + parent,
             "dropping a partition takes ACCESS EXCLUSIVE on the whole table",
-            "DETACH PARTITION … CONCURRENTLY first"
+            safe_detach(s.catalog, parent)
         );
     }
     if (s.catalog.existing(name)) {
@@ -123,7 +123,9 @@ void drop_index(Statement& s, const std::string& name, bool concurrent) {
             object,
             "nobody can use the index's table from when DROP INDEX requests its lock until the "
             "transaction ends",
-            "DROP INDEX CONCURRENTLY in a revision with transaction=off"
+            s.catalog.is_partitioned(table)
+                ? "a partitioned index has no weaker form; keep the revision short"
+                : "DROP INDEX CONCURRENTLY in a revision with transaction=off"
         );
     }
     if (existing && guards && !fresh && !s.made_again(object)) {
@@ -188,6 +190,12 @@ void forget_dropped(
     }
 }
 
+/// Only for kinds that hold no rows of their own, and if lint has seen the earlier revisions.
+bool is_absent(const Catalog& catalog, const std::string& word, const std::string& name) {
+    return catalog.has_history && !catalog.relations.contains(name) &&
+           !catalog.functions.contains(name) && (word.ends_with("view") || word == "function");
+}
+
 /// TRUNCATE … CASCADE empties each table that refers to an emptied one.
 std::vector<std::string> emptied_by_cascade(const Catalog& catalog, Node relations) {
     std::vector<std::string> tables;
@@ -239,14 +247,27 @@ void judge_drop(Statement& s, Node node) {
     const std::string word = object_word(type);
     const bool cascade = node["behavior"].text() == "DROP_CASCADE";
     const bool on_table = word == "trigger" || word == "policy" || word == "rule";
-    if (cascade && !on_table) {
-        std::vector<std::string> names;
-        for (const Node object : node["objects"].items()) {
-            names.push_back(target_of(object, false).name);
+    std::vector<Node> objects;
+    std::vector<std::string> names;
+    for (const Node object : node["objects"].items()) {
+        std::string name = target_of(object, false).name;
+        if (node["missing_ok"].flag() && is_absent(s.catalog, word, name)) {
+            s.find(
+                Hazard::breaks_clients,
+                fmt::format("{} {}", word, name),
+                "no revision creates it, so this matters only if it was made by hand",
+                "check that the database has no such object",
+                Severity::warn
+            );
+        } else {
+            objects.push_back(object);
+            names.push_back(std::move(name));
         }
+    }
+    if (cascade && !on_table) {
         judge_cascade(s, word, names);
     }
-    for (const Node object : node["objects"].items()) {
+    for (const Node object : objects) {
         const Target target = target_of(object, on_table);
         if (type == "OBJECT_TABLE") {
             drop_table(s, target.name, cascade);

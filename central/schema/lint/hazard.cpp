@@ -162,6 +162,12 @@ constexpr std::array policies = {
         warn,
         "no hazard is known, but a person has to review it",
         "write the statements out, or have the block reviewed"},
+    HazardPolicy{
+        Hazard::empty_upgrade,
+        "empty_upgrade",
+        warn,
+        "once it is applied, SQL that is added to it never runs",
+        "write its SQL, or delete the file"},
 };
 
 constexpr bool in_order() {

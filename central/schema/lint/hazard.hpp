@@ -34,6 +34,7 @@ enum class Hazard : std::uint8_t {
     settling_rules_broken,
     breaks_function,
     cannot_be_checked,
+    empty_upgrade,
 };
 
 /// block: stops the bar, loses data, breaks clients or can't run. warn: the lesser.

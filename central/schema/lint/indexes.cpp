@@ -26,11 +26,6 @@ bool option(Node options, std::string_view name) {
     return false;
 }
 
-bool is_partitioned(const Catalog& catalog, const std::string& table) {
-    const Relation* const relation = catalog.relation(table);
-    return relation != nullptr && !relation->partition_key.empty();
-}
-
 /// Equal expressions have equal fingerprints, wherever they are in the text.
 std::string fingerprint(Node expression) {
     std::string text;
@@ -109,7 +104,7 @@ void judge_build(Statement& s, Node node, const std::string& table, const std::s
     const bool only_parent =
         !node["relation"]["inh"].flag() &&
         (relation == nullptr || (relation->access_method.empty() && !relation->from_query) ||
-         is_partitioned(s.catalog, table));
+         s.catalog.is_partitioned(table));
     const bool is_table = relation == nullptr || relation->kind == RelationKind::table;
     if (only_parent) {
         return;  // ON ONLY builds nothing
@@ -121,7 +116,10 @@ void judge_build(Statement& s, Node node, const std::string& table, const std::s
             fmt::format(
                 "nobody can {} {} while every row is read", is_table ? "write to" : "refresh", table
             ),
-            "CREATE INDEX CONCURRENTLY in a revision with transaction=off"
+            s.catalog.is_partitioned(table)
+                ? "CREATE INDEX ON ONLY the table, build each partition's index by itself, and "
+                  "attach those with ALTER INDEX … ATTACH PARTITION"
+                : "CREATE INDEX CONCURRENTLY in a revision with transaction=off"
         );
     }
     s.grows_with("table " + table);
@@ -198,7 +196,7 @@ void judge_reindex(Statement& s, Node node) {
     const auto index = s.catalog.indexes.find(name);
     const std::string table =
         is_index && index != s.catalog.indexes.end() ? index->second.table : name;
-    if (concurrent || !single || is_partitioned(s.catalog, table)) {
+    if (concurrent || !single || s.catalog.is_partitioned(table)) {
         s.refuse_in_transaction(
             object, concurrent ? "REINDEX CONCURRENTLY" : "REINDEX of many tables"
         );
@@ -230,7 +228,7 @@ void judge_reindex(Statement& s, Node node) {
 
 void judge_cluster(Statement& s, Node node) {
     const std::string table = relation_name(node["relation"]);
-    if (table.empty() || is_partitioned(s.catalog, table)) {
+    if (table.empty() || s.catalog.is_partitioned(table)) {
         s.refuse_in_transaction("database", "CLUSTER of many tables");
     }
     if (!table.empty() && !s.catalog.existing(table)) {
@@ -285,7 +283,9 @@ void judge_refresh(Statement& s, Node node) {
         Hazard::blocks_reads_and_writes,
         object,
         "nobody can read it until its query finishes",
-        "REFRESH MATERIALIZED VIEW CONCURRENTLY, which needs a unique index"
+        node["skipData"].flag()
+            ? "leave WITH NO DATA out, or keep the revision short"
+            : "REFRESH MATERIALIZED VIEW CONCURRENTLY, which needs a unique index"
     );
     if (node["skipData"].flag()) {
         s.find(Hazard::breaks_clients, object, "reading it fails until it is refreshed with data");

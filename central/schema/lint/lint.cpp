@@ -320,6 +320,17 @@ Report lint_revision(Catalog& catalog, const revision::Revision& revision) {
     Report report = lint_section(
         catalog, revision.upgrade, {revision.file, Direction::upgrade, is_sealed(revision)}
     );
+    if (revision.upgrade.statements.empty() && revision.revises.size() < 2 &&
+        report.findings.empty()) {
+        report.findings.push_back(
+            {.file = revision.file,
+             .line = revision.upgrade.line,
+             .hazard = Hazard::empty_upgrade,
+             .object = "revision " + revision.id,
+             .message = "the upgrade has no statement",
+             .safe_way = std::string(policy(Hazard::empty_upgrade).safe_way)}
+        );
+    }
     catalog.try_out([&] {
         report.append(
             lint_section(catalog, revision.downgrade, {revision.file, Direction::downgrade})

@@ -182,6 +182,7 @@ void attach(Statement& s, const std::string& parent, Node def) {
 
 void detach(Statement& s, const std::string& parent, Node def) {
     const std::string partition = relation_name(def["name"]);
+    const char* const safe_way = safe_detach(s.catalog, parent);
     for (const std::string& ancestor : with_ancestors(s.catalog, parent)) {
         copy_indexes(s.catalog, ancestor, partition);
         const auto& keys = s.catalog.relation(ancestor)->constraints;
@@ -196,7 +197,7 @@ void detach(Statement& s, const std::string& parent, Node def) {
                     Hazard::full_scan_under_lock,
                     "table " + linked,
                     "it is searched for rows that refer to the partition",
-                    "DETACH PARTITION … CONCURRENTLY in a revision with transaction=off"
+                    safe_way
                 );
                 s.grows_with("table " + linked);
             }
@@ -226,7 +227,7 @@ void detach(Statement& s, const std::string& parent, Node def) {
             Hazard::blocks_reads_and_writes,
             "table " + parent,
             "nobody can use any partition until the transaction ends",
-            "DETACH PARTITION … CONCURRENTLY in a revision with transaction=off"
+            safe_way
         );
     }
 }
@@ -260,6 +261,20 @@ void judge_new_partition(
     }
     judge_default_partition(s, parent, bound);
     note_partition(s, parent_name, partition, bound);
+}
+
+const char* safe_detach(const Catalog& catalog, const std::string& parent) {
+    const Relation* const table = catalog.relation(parent);
+    return table == nullptr || table->default_partition.empty()
+               ? "DETACH PARTITION … CONCURRENTLY in a revision with transaction=off"
+               : "beside a default partition there is no weaker form; keep the revision short";
+}
+
+const char* safe_key_build(const Catalog& catalog, const std::string& table) {
+    return catalog.is_partitioned(table)
+               ? "add the same key to each partition first, where an index can be built without "
+                 "the lock; the table's key then only attaches them"
+               : "";
 }
 
 }  // namespace tapline::lint

@@ -117,6 +117,10 @@ void judge_add_constraint(Statement&, const std::string& table, Node constraint)
 void judge_validate_constraint(Statement&, const std::string& table, const std::string& name);
 void judge_drop_constraint(Statement&, const std::string& table, const std::string& name);
 void judge_partition_command(Statement&, const std::string& table, Node command);
+/// PostgreSQL forbids the CONCURRENTLY forms on some partitioned tables. Empty: the policy's
+/// advice.
+[[nodiscard]] const char* safe_detach(const Catalog& catalog, const std::string& parent);
+[[nodiscard]] const char* safe_key_build(const Catalog& catalog, const std::string& table);
 void judge_new_partition(
     Statement&, const std::string& parent, const std::string& partition, Node bound
 );

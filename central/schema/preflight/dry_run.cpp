@@ -25,7 +25,7 @@ constexpr std::size_t max_shown_sql_bytes = 100;
 
 // If two tables have one name, the one on the search path comes last and counts.
 constexpr std::string_view table_stats_sql = R"sql(
-SELECT t.name, pg_total_relation_size(c.oid), c.reltuples::bigint,
+SELECT t.name, coalesce((SELECT sum(pg_total_relation_size(relid)) FROM pg_partition_tree(c.oid)), pg_total_relation_size(c.oid))::bigint, c.reltuples::bigint,
     (SELECT count(DISTINCT l.pid) FROM pg_locks l
      WHERE l.relation = c.oid AND l.granted AND l.pid <> pg_backend_pid()
      AND l.database = (SELECT d.oid FROM pg_database d WHERE d.datname = current_database()))

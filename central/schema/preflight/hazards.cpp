@@ -8,8 +8,10 @@
 #include <nlohmann/json.hpp>
 
 #include "central/db/sql/text.hpp"
+#include "central/schema/lint/duration_hazards.hpp"
 #include "central/schema/lint/lint.hpp"
 #include "central/schema/lint/settling_rules.hpp"
+#include "central/schema/preflight/dry_run.hpp"
 #include "central/schema/revision/user_sql.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -31,6 +33,35 @@ void print_findings(const lint::Report& report, std::ostream& log) {
             finding.message,
             finding.safe_way
         );
+    }
+}
+
+/// Reading or rewriting this much takes well below the default lock limit.
+constexpr std::int64_t max_small_bytes = 8 << 20;
+
+/// step: of dry_run_json(). A table that doesn't exist yet has no size.
+std::int64_t locked_bytes(const nlohmann::ordered_json& step) {
+    std::map<std::string, std::int64_t> tables;
+    for (const auto& statement : step.at("statements")) {
+        for (const auto& lock : statement.at("locks")) {
+            tables[lock.at("table").get<std::string>()] = lock.value("bytes", std::int64_t{0});
+        }
+    }
+    std::int64_t bytes = 0;
+    for (const auto& [table, size] : tables) {
+        bytes += size;
+    }
+    return bytes;
+}
+
+void allow_quick_locks(const revision::Revision& step, lint::Report& report) {
+    const lint::DurationHazards hazards(step.upgrade);
+    for (lint::Finding& finding : report.findings) {
+        if (finding.file == step.file && finding.severity == lint::Severity::block &&
+            hazards.contains(finding.hazard, finding.line)) {
+            finding.severity = lint::Severity::warn;
+            finding.message += "; production allows that only below lock_limit_ms";
+        }
     }
 }
 
@@ -127,9 +158,18 @@ void refuse_hazards(
     const revision::LineageSet& set,
     const revision::AppliedHeads& applied,
     const std::vector<revision::PartStep>& steps,
-    std::ostream& log
+    std::ostream& log,
+    pg::Session* session
 ) {
-    const lint::Report report = upgrade_findings(set, applied, steps);
+    lint::Report report = upgrade_findings(set, applied, steps);
+    if (session != nullptr && report.blocks()) {
+        const auto planned = dry_run_json(*session, set, {applied, steps}).at("steps");
+        for (std::size_t i = 0; i < steps.size(); ++i) {
+            if (locked_bytes(planned.at(i)) <= max_small_bytes) {
+                allow_quick_locks(set[steps[i].part].lineage.at(steps[i].step.id), report);
+            }
+        }
+    }
     print_findings(report, log);
     if (!report.blocks()) {
         return;

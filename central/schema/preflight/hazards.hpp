@@ -28,12 +28,14 @@ namespace tapline::preflight {
 
 /// Prints every finding to `log`. A lineage at base is let through: in an empty database nothing
 /// can be stopped or lost.
+/// With a `session`, locks on small tables are only noted, as production's lock limit allows them.
 /// Throws Error{refused, "lint"} when a finding blocks.
 void refuse_hazards(
     const revision::LineageSet& set,
     const revision::AppliedHeads& applied,
     const std::vector<revision::PartStep>& steps,
-    std::ostream& log
+    std::ostream& log,
+    pg::Session* session = nullptr
 );
 
 /// Tables of the bar that the step's downgrade drops, by its own SQL, as it is written. catalog:

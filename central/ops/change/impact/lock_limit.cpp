@@ -1,15 +1,8 @@
 #include "central/ops/change/impact/lock_limit.hpp"
 
-#include <array>
-#include <set>
-#include <utility>
-
 #include <fmt/format.h>
 
-#include "central/db/sql/parse_tree.hpp"
-#include "central/schema/lint/catalog.hpp"
-#include "central/schema/lint/expression.hpp"
-#include "central/schema/lint/hazard.hpp"
+#include "central/schema/lint/duration_hazards.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 
@@ -25,89 +18,18 @@ FROM (VALUES ('statement_timeout', $1::bigint), ('lock_timeout', ($1::bigint + 1
     ('idle_in_transaction_session_timeout', $2::bigint)) AS timeouts (name, ms)
 )sql";
 
-constexpr std::array lock_hazards{
-    lint::Hazard::full_scan_under_lock,
-    lint::Hazard::index_build_under_lock,
-    lint::Hazard::blocks_writes,
-    lint::Hazard::blocks_reads_and_writes,
-    lint::Hazard::slow_work_under_lock,
-    lint::Hazard::validate_in_same_transaction};
-constexpr std::array row_writing_hazards{
-    lint::Hazard::table_rewrite, lint::Hazard::whole_table_write};
-
-/// Pairs of table and column.
-using NewColumnNames = std::set<std::pair<std::string, std::string>>;
-
-/// A cast with a length or precision cuts values silently, so it counts as a computation.
-bool has_computing_using_clause(sql::Node command) {
-    sql::Node value = command["def"]["raw_default"];
-    if (value.is("TypeCast") && !value["typeName"]["typmods"]) {
-        value = value["arg"];
-    }
-    return value && (!value.is("ColumnRef") || lint::column_of(value) != command["name"].text());
-}
-
-bool may_overwrite_values(sql::Node statement, const NewColumnNames& added) {
-    bool found = !statement || statement.is("DoStmt");
-    sql::walk(statement, [&](std::string_view key, sql::Node node) {
-        if (key == "UpdateStmt") {
-            for (const sql::Node target : node["targetList"].items()) {
-                found =
-                    found ||
-                    !added.contains({lint::relation_name(node["relation"]), target["name"].text()});
-            }
-        }
-        found = found || key == "MergeStmt" || (key == "onConflictClause" && node["targetList"]) ||
-                (key == "AlterTableCmd" && node["subtype"].text() == "AT_AlterColumnType" &&
-                 has_computing_using_clause(node));
-        return !found;
-    });
-    return found;
-}
-
-/// No rehearsal can clear these statements, because they may destroy values that arrive after it.
-std::set<int> overwriting_lines(const revision::Section& section) {
-    std::set<int> lines;
-    NewColumnNames added;
-    for (const revision::Statement& statement : section.statements) {
-        const sql::Tree tree = sql::Tree::parse(statement.text);
-        const sql::Node node = tree.problem() ? sql::Node() : tree.statement();
-        if (may_overwrite_values(node, added)) {
-            const int last =
-                statement.line + static_cast<int>(std::ranges::count(statement.text, '\n'));
-            for (int line = statement.line; line <= last; ++line) {
-                lines.insert(line);
-            }
-        }
-        if (node.is("RenameStmt")) {
-            added.clear();
-        }
-        for (const sql::Node command : node["cmds"].items()) {
-            if (command["subtype"].text() == "AT_AddColumn" && !command["missing_ok"].flag()) {
-                added.emplace(
-                    lint::relation_name(node["relation"]), command["def"]["colname"].text()
-                );
-            }
-        }
-    }
-    return lines;
-}
-
 }  // namespace
 
 void place_under_lock_limit(const revision::Revision& step, std::int64_t limit_ms, Plan& plan) {
-    if (limit_ms == 0 || !step.upgrade.transaction || !step.upgrade.batches.empty()) {
+    if (limit_ms == 0) {
         return;
     }
-    const std::set<int> overwriting = overwriting_lines(step.upgrade);
+    const lint::DurationHazards hazards(step.upgrade);
     for (Json& finding : plan.findings) {
         const auto hazard = lint::parse_hazard(finding.value("hazard", ""));
-        if (!hazard || finding.value("file", "") != step.file ||
-            finding.value("severity", "") != "block") {
-            continue;
-        }
-        if (has_item(lock_hazards, *hazard) || (has_item(row_writing_hazards, *hazard) &&
-                                                !overwriting.contains(finding.value("line", 0)))) {
+        if (hazard && finding.value("file", "") == step.file &&
+            finding.value("severity", "") == "block" &&
+            hazards.contains(*hazard, finding.value("line", 0))) {
             finding[limited_step_key] = step.id;
             plan.lock_limit_ms = limit_ms;
         }
