@@ -191,7 +191,7 @@ Runner::Preview Runner::preview(Direction direction, const std::string& target) 
     AppliedHeads heads = applied();
     refuse_unknown(heads);
     for (std::size_t i = 0; i < set_.size(); ++i) {
-        check_digests(ledger_, set_[i], heads[i]);
+        check_digests(ledger_, set_[i], heads[i], direction);
     }
     std::vector<PartStep> steps = plan_set(set_, heads, direction, target, applied_elsewhere());
     check_half_done(steps);

@@ -15,6 +15,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/revision/digest.hpp"
+#include "common/revision/file.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::revision {
@@ -269,6 +270,20 @@ std::map<std::string, std::string> Ledger::digests(LineageName lineage) {
     return known;
 }
 
+std::string Ledger::digest_with_logged_downgrade(Revision file, const std::string& applied) {
+    const pg::Result logged = session_.query(
+        "SELECT downgrade_sql FROM tapline.revision_log WHERE revision_id = $1 AND digest = $2 "
+        "AND downgrade_sql IS NOT NULL LIMIT 1",
+        file.id,
+        applied
+    );
+    if (!logged.empty()) {
+        file.downgrade =
+            parse_section(logged[0].text(0), file.dialect, Direction::downgrade, file.file);
+    }
+    return digest(file);
+}
+
 void Ledger::write(const LogEntry& entry) {
     log_entry(session_, {"write_revision_log", write_log_sql}, entry);
     pg::flush(session_);
@@ -289,14 +304,19 @@ void Ledger::record(const LogEntry& entry) {
 }
 
 void check_digests(
-    Ledger& ledger, const DatabaseLineage& lineage, const std::vector<std::string>& heads
+    Ledger& ledger,
+    const DatabaseLineage& lineage,
+    const std::vector<std::string>& heads,
+    Direction direction
 ) {
     const std::vector<std::string> known_heads = heads_with_files(lineage.lineage, heads);
     const std::map<std::string, std::string> digests = ledger.digests(lineage.name);
     for (const std::string& id : lineage.lineage.with_ancestors(known_heads)) {
         const Revision& revision = lineage.lineage.at(id);
         const auto applied = digests.find(id);
-        if (applied != digests.end() && applied->second != digest(revision)) {
+        if (applied != digests.end() && applied->second != digest(revision) &&
+            (direction == Direction::upgrade ||
+             applied->second != ledger.digest_with_logged_downgrade(revision, applied->second))) {
             throw Error(
                 ErrorKind::refused,
                 "digest_changed",

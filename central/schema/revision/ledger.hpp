@@ -71,6 +71,11 @@ class Ledger {
     /// database that Alembic made) are absent.
     [[nodiscard]] std::map<std::string, std::string> digests(LineageName lineage);
 
+    /// The digest that the file would have with the downgrade that was logged with `applied`.
+    [[nodiscard]] std::string digest_with_logged_downgrade(
+        Revision file, const std::string& applied
+    );
+
     void write(const LogEntry& entry);
     /// Logs the new notices as rows of the lineage `notice`, with the text in the column `error`.
     void write_notices(const Step& step, NoticeList& notices);
@@ -92,9 +97,13 @@ inline constexpr std::int64_t runner_lock_key = 32758232781516389;
 [[nodiscard]] bool is_migration_running(pg::Session& session);
 
 /// Throws Error{refused, "digest_changed"} when a file of an applied revision isn't the one that
-/// was applied. heads: of the version table; ids without a file are left to the planner.
+/// was applied. heads: of the version table; ids without a file are left to the planner. Before a
+/// downgrade, the downgrade sections may differ, because that is when their faults show.
 void check_digests(
-    Ledger& ledger, const DatabaseLineage& lineage, const std::vector<std::string>& heads
+    Ledger& ledger,
+    const DatabaseLineage& lineage,
+    const std::vector<std::string>& heads,
+    Direction direction = Direction::upgrade
 );
 
 }  // namespace tapline::revision
