@@ -204,7 +204,7 @@ void run_check(Context& context, const CatalogOptions& options) {
         std::ranges::all_of(findings, catalog::is_comment_only) ? 0 : negative_finding;
     tell_about_comments(findings);
     tell_about_tables(findings);
-    if (const std::string others = findings.empty() ? "" : pg::exclusion_advice(session);
+    if (const std::string others = findings.empty() ? "" : catalog::exclusion_advice(session);
         !others.empty()) {
         std::cerr << trimmed(others) << '\n';
     }

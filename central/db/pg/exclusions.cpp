@@ -73,7 +73,7 @@ constexpr std::string_view foreign_objects_sql = R"sql(
 , others AS (
     SELECT * FROM named WHERE NOT pg_has_role(owner, 'USAGE') AND (classid, objid) NOT IN (TABLE excluded)
         AND name <> 'schema public')
-SELECT DISTINCT to_json(name)::text FROM others o
+SELECT DISTINCT name FROM others o
 WHERE NOT EXISTS (SELECT FROM others s WHERE s.objid = o.namespace AND s.objid <> o.objid)
     -- A role that doesn't own the bar is merely the wrong one.
     AND (SELECT pg_has_role(datdba, 'USAGE') FROM pg_database WHERE datname = current_database())
@@ -81,9 +81,9 @@ WHERE NOT EXISTS (SELECT FROM others s WHERE s.objid = o.namespace AND s.objid <
 ORDER BY 1 LIMIT 50
 )sql";
 
-ArrayBuilder like_patterns(const Session& session) {
+ArrayBuilder like_patterns(const std::vector<std::string>& globs) {
     ArrayBuilder patterns;
-    for (const std::string& pattern : split_at(session.variable(exclude_variable), '\n')) {
+    for (const std::string& pattern : globs) {
         std::string like;
         for (const char c : pattern) {
             like += c == '_' || c == '%' || c == '\\' ? "\\" : "";
@@ -94,8 +94,10 @@ ArrayBuilder like_patterns(const Session& session) {
     return patterns;
 }
 
-Result query_excluded(Session& session, std::string_view sql) {
-    ArrayBuilder patterns = like_patterns(session);
+Result query_excluded(
+    Session& session, const std::vector<std::string>& globs, std::string_view sql
+) {
+    ArrayBuilder patterns = like_patterns(globs);
     return session.query(fmt::format("{}{}", excluded_objects_sql, sql), patterns);
 }
 
@@ -127,14 +129,23 @@ ConnectOptions excluding(ConnectOptions options, const std::vector<std::string>&
     return options;
 }
 
+std::vector<std::string> exclude_patterns(const Session& session) {
+    const std::string text = session.variable(exclude_variable);
+    return text.empty() ? std::vector<std::string>() : split_at(text, '\n');
+}
+
 Exclusions read_exclusions(Session& session) {
+    return read_exclusions(session, exclude_patterns(session));
+}
+
+Exclusions read_exclusions(Session& session, const std::vector<std::string>& patterns) {
     Exclusions found;
-    if (session.variable(exclude_variable).empty()) {
+    if (patterns.empty()) {
         return found;
     }
     std::string names;
     decode_into(
-        query_excluded(session, exclusions_sql)[0],
+        query_excluded(session, patterns, exclusions_sql)[0],
         names,
         found.catalogs,
         found.objects,
@@ -147,21 +158,26 @@ Exclusions read_exclusions(Session& session) {
 }
 
 bool is_excluded_name(Session& session, const std::string& name) {
-    ArrayBuilder patterns = like_patterns(session);
+    ArrayBuilder patterns = like_patterns(exclude_patterns(session));
     return session.query("SELECT $1::text LIKE ANY ($2::text[])", name, patterns)[0].boolean(0);
 }
 
-std::string exclusion_advice(Session& session) {
-    const std::vector<std::string> names =
-        first_column(query_excluded(session, foreign_objects_sql));
-    if (names.empty()) {
-        return {};
+std::vector<std::string> objects_of_others(Session& session) {
+    return first_column(query_excluded(session, exclude_patterns(session), foreign_objects_sql));
+}
+
+std::string unmatched_patterns_text(Session& session) {
+    std::string text;
+    for (const std::string& pattern : exclude_patterns(session)) {
+        if (read_exclusions(session, {pattern}).names.empty()) {
+            text += fmt::format(
+                "warning: '{}' in schema.exclude matches nothing; write names as `check` prints "
+                "them\n",
+                pattern
+            );
+        }
     }
-    return fmt::format(
-        "\n  Other roles own some objects. To leave out those that the bar doesn't need, add them "
-        "under [schema] in central.toml (docs/hosted.md):\n  exclude = [{}]",
-        joined(names)
-    );
+    return text;
 }
 
 }  // namespace tapline::pg

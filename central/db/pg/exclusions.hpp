@@ -24,14 +24,21 @@ struct Exclusions {
     std::string relations = "{}";  ///< those in pg_class
 };
 
-/// Runs no statement if the session has no patterns.
+[[nodiscard]] std::vector<std::string> exclude_patterns(const Session& session);
+
+/// Runs no statement if there are no patterns.
 [[nodiscard]] Exclusions read_exclusions(Session& session);
+[[nodiscard]] Exclusions read_exclusions(
+    Session& session, const std::vector<std::string>& patterns
+);
 
 /// Whether a pattern matches this name, even if no such object exists.
 [[nodiscard]] bool is_excluded_name(Session& session, const std::string& name);
 
-/// Advice to append to a hint. It lists what other roles own and nothing excludes, and is empty if
-/// there is no such object.
-[[nodiscard]] std::string exclusion_advice(Session& session);
+/// Up to 50 objects that other roles own and that nothing excludes.
+[[nodiscard]] std::vector<std::string> objects_of_others(Session& session);
+
+/// A line for each of the session's patterns that matches no object.
+[[nodiscard]] std::string unmatched_patterns_text(Session& session);
 
 }  // namespace tapline::pg

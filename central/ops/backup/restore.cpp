@@ -11,6 +11,7 @@
 #include "central/ops/backup/sums.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/schema/catalog/compare.hpp"
+#include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/catalog/portability.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/scratch.hpp"
@@ -239,7 +240,7 @@ TrialCopy restore_for_trial(
             refuse_unmet_needs(
                 manifest,
                 trial_needs(store, manifest, there.connect, place.purpose),
-                pg::exclusion_advice(live)
+                catalog::exclusion_advice(live)
             );
         }
         throw;

@@ -154,7 +154,7 @@ class Summing {
 /// pg_dump would name only the first table, and no way around it.
 void require_readable(pg::Session& session, const pg::Exclusions& excluded) {
     const auto tables = pg::first_column(session.query(unreadable_tables_sql, excluded.relations));
-    const std::string advice = tables.empty() ? "" : pg::exclusion_advice(session);
+    const std::string advice = tables.empty() ? "" : catalog::exclusion_advice(session);
     if (!advice.empty()) {
         throw Error(
             ErrorKind::pg,

@@ -14,6 +14,7 @@
 #include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/held_taps.hpp"
 #include "central/ops/plan/revision_copy.hpp"
+#include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/preflight/dry_run.hpp"
 #include "central/schema/preflight/hazards.hpp"
@@ -489,7 +490,7 @@ class GateEvaluator {
             found.empty() ? "the schema matches its revisions" : few(found),
             "fix the schema (`check --sql`), or plan again with --accept "
             "'OBJECT=WHY' for each difference to keep" +
-                (found.empty() ? "" : pg::exclusion_advice(session_))};
+                (found.empty() ? "" : catalog::exclusion_advice(session_))};
     }
 
     Gate fleet() {

@@ -216,7 +216,7 @@ AppliedHeads stamped(
             ),
             "nothing was planned; fix the schema, or accept the differences to keep: --accept "
             "'OBJECT=REASON'" +
-                pg::exclusion_advice(session)
+                catalog::exclusion_advice(session)
         );
     }
     AppliedHeads heads = rows;

@@ -8,6 +8,7 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ops/change/apply.hpp"
 #include "central/ops/change/restore_gate.hpp"
+#include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/revision/digest.hpp"
 
@@ -47,7 +48,7 @@ bool check_ownership(pg::Session& session, Problems& problems) {
             fmt::format(
                 "the role {} doesn't own the database and all its tables", result[0].text(0)
             ),
-            fmt::format("connect as their owner ({}){}", *owners, pg::exclusion_advice(session))
+            fmt::format("connect as their owner ({}){}", *owners, catalog::exclusion_advice(session))
         );
     }
     return !owners;

@@ -11,6 +11,7 @@
 #include "central/db/settling_rules/fit.hpp"
 #include "central/db/sql/effects.hpp"
 #include "central/db/sql/parse_tree.hpp"
+#include "central/schema/catalog/snapshot_file.hpp"
 #include "central/schema/revision/exclusion_guard.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -47,6 +48,22 @@ SELECT min(pg_describe_object(p.tableoid, p.oid, 0))
 FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace JOIN unnest($2::text[], $3::text[]) AS given (schema, name) ON given.name = p.proname
 WHERE given.schema IN ('', n.nspname) GROUP BY given.schema, given.name HAVING bool_and(p.oid = ANY ($1::oid[])) ORDER BY 1
 )sql";
+
+// $1 and $2 the excluded objects. These uses are only likely, so they don't stop who excludes the
+// objects by hand: a table that refers to the bar's, and a name in a remaining function's body.
+constexpr std::string_view likely_needed_sql = R"sql(
+WITH excluded AS (SELECT * FROM unnest($1::oid[], $2::oid[]) AS x (classid, objid))
+SELECT 1 FROM pg_constraint k WHERE contype = 'f' AND conrelid = ANY ($2::oid[]) AND confrelid <> ALL ($2::oid[])
+UNION ALL
+SELECT 1 FROM pg_proc f, LATERAL regexp_split_to_table(lower(f.prosrc), '\W+') AS word
+WHERE f.oid >= 16384 AND (f.tableoid, f.oid) NOT IN (TABLE excluded) AND f.pronamespace::regnamespace::text <> 'tapline'
+    AND NOT EXISTS (SELECT FROM pg_depend d WHERE (d.classid, d.objid) = (f.tableoid, f.oid) AND d.deptype = 'e')
+    AND word IN (SELECT lower(relname) FROM pg_class WHERE (tableoid, oid) IN (TABLE excluded)
+        UNION SELECT lower(proname) FROM pg_proc GROUP BY 1 HAVING bool_and((tableoid, oid) IN (TABLE excluded)))
+LIMIT 1
+)sql";
+constexpr std::string_view toml_list_sql =
+    "SELECT string_agg(to_json(name)::text, ', ') FROM unnest($1::text[]) AS name";
 
 std::vector<std::string> excluded_among(
     pg::Session& session, const pg::Exclusions& excluded, const sql::StatementInfo& used
@@ -100,21 +117,76 @@ sql::StatementInfo named_objects(const std::string& statement) {
     return named;
 }
 
-}  // namespace
-
-pg::Exclusions checked_exclusions(pg::Session& session) {
-    pg::Exclusions excluded = pg::read_exclusions(session);
-    if (excluded.names.empty()) {
-        return excluded;
-    }
+std::vector<std::string> uses_of(
+    pg::Session& session, const pg::Exclusions& excluded, const sql::StatementInfo& settling
+) {
     std::vector<std::string> uses;
-    for (const std::string& table : excluded_among(session, excluded, used_by_settling(session))) {
+    for (const std::string& table : excluded_among(session, excluded, settling)) {
         uses.push_back("settling uses " + table);
     }
     for (const pg::Row use :
          session.query(needed_exclusions_sql, excluded.catalogs, excluded.objects)) {
         uses.emplace_back(use.text(0));
     }
+    return uses;
+}
+
+/// Returns the session's patterns, and after them those candidates that nothing else needs.
+std::vector<std::string> add_unneeded(pg::Session& session, std::vector<std::string> candidates) {
+    constexpr int max_passes = 3;
+    const revision::LineageSet app = revision::load_lineages({{}, revision::LineageName::app});
+    const auto standard = find_snapshot({}, app.front().name, app.front().lineage.heads());
+    const sql::StatementInfo settling = used_by_settling(session);
+    std::vector<std::string> patterns = pg::exclude_patterns(session);
+    const auto try_to_add = [&](const std::string& name) {
+        std::vector<std::string> more = patterns;
+        more.push_back(name);
+        const pg::Exclusions excluded = pg::read_exclusions(session, more);
+        if ((standard && standard->catalog.objects.contains(name)) ||
+            !uses_of(session, excluded, settling).empty() ||
+            !session.query(likely_needed_sql, excluded.catalogs, excluded.objects).empty()) {
+            return false;
+        }
+        patterns = std::move(more);
+        return true;
+    };
+    // An object can go only after those that use it.
+    for (int pass = 0; pass < max_passes; ++pass) {
+        if (std::erase_if(candidates, try_to_add) == 0) {
+            break;
+        }
+    }
+    return patterns;
+}
+
+}  // namespace
+
+std::string exclusion_advice(pg::Session& session) {
+    const std::vector<std::string> others = pg::objects_of_others(session);
+    if (others.empty()) {
+        return {};
+    }
+    const std::vector<std::string> patterns = add_unneeded(session, others);
+    if (patterns == pg::exclude_patterns(session)) {
+        return {};
+    }
+    pg::ArrayBuilder list;
+    for (const std::string& pattern : patterns) {
+        list.text(pattern);
+    }
+    return fmt::format(
+        "\n  Other roles own objects that the bar doesn't seem to use. To leave them out, also of "
+        "backups, set this under [schema] in central.toml (docs/hosted.md):\n  exclude = [{}]",
+        session.query(toml_list_sql, list)[0].text(0)
+    );
+}
+
+pg::Exclusions checked_exclusions(pg::Session& session) {
+    pg::Exclusions excluded = pg::read_exclusions(session);
+    if (excluded.names.empty()) {
+        return excluded;
+    }
+    const std::vector<std::string> uses = uses_of(session, excluded, used_by_settling(session));
     if (!uses.empty()) {
         throw Error(
             ErrorKind::refused,

@@ -19,4 +19,8 @@ void refuse_excluded_names(
     const std::string& statement
 );
 
+/// Advice to append to a hint: the whole setting, with what other roles own and the bar doesn't
+/// need. It is empty if there is no such object.
+[[nodiscard]] std::string exclusion_advice(pg::Session& session);
+
 }  // namespace tapline::catalog
