@@ -17,6 +17,7 @@
 #include "central/db/pg/private_server.hpp"
 #include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/autogenerate/repair.hpp"
+#include "central/schema/catalog/accepted_rules.hpp"
 #include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/catalog/finding_json.hpp"
@@ -204,10 +205,13 @@ void run_check(Context& context, const CatalogOptions& options) {
         std::ranges::all_of(findings, catalog::is_comment_only) ? 0 : negative_finding;
     tell_about_comments(findings);
     tell_about_tables(findings);
-    if (const std::string others = findings.empty() ? "" : catalog::exclusion_advice(session);
+    const std::string rules = context.json ? "" : catalog::rule_advice(findings);
+    if (const std::string others =
+            findings.empty() ? "" : rules + catalog::exclusion_advice(session);
         !others.empty()) {
         std::cerr << trimmed(others) << '\n';
     }
+    std::cerr << pg::unmatched_patterns_text(session);
     tell_about_owners(findings, result.owners);
     if (!advice.empty()) {
         std::cerr << "note: " << advice << '\n';

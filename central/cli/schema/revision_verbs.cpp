@@ -17,6 +17,7 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/access/environment.hpp"
 #include "central/db/access/grants.hpp"
+#include "central/schema/catalog/accepted_rules.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/migration/migrate.hpp"
 #include "central/schema/migration/stamp.hpp"
@@ -177,9 +178,10 @@ void refuse_stamp(Context& context, const preflight::Parity& parity) {
     const std::string message = fmt::format(
         "the schema doesn't match these revisions: {}", counted(findings.size(), "difference")
     );
-    constexpr const char* hint =
+    const std::string hint =
         "nothing was stamped; fix the schema, stamp another revision, or accept the differences to "
-        "keep: --accept 'OBJECT=REASON' for each";
+        "keep: --accept 'OBJECT=REASON' for each" +
+        catalog::rule_advice(findings);
     if (context.json) {
         print(
             context,

@@ -7,7 +7,10 @@
 #include "central/schema/autogenerate/model/mentions.hpp"
 #include "central/schema/autogenerate/row_checks.hpp"
 #include "central/schema/autogenerate/wanted.hpp"
+#include "central/schema/catalog/maintenance.hpp"
 #include "central/schema/catalog/privileges.hpp"
+#include "central/schema/catalog/recorded_schema.hpp"
+#include "central/schema/catalog/replay.hpp"
 #include "central/schema/catalog/snapshot_file.hpp"
 #include "common/error.hpp"
 #include "common/revision/retirement.hpp"
@@ -65,6 +68,14 @@ void assume_populated(Schema& schema, const Schema& other) {
             object.attributes.erase("populated");
         }
     }
+}
+
+bool has_same_objects(catalog::Catalog recorded, catalog::Catalog replayed) {
+    drop_own_objects(recorded.objects);
+    catalog::ignore_maintenance(recorded, replayed);
+    return std::ranges::all_of(catalog::compare(recorded, replayed), [](const auto& finding) {
+        return finding.change == catalog::Change::changed;
+    });
 }
 
 Wanted read_wanted_schema(const AutogenerateInput& input, const pg::ConnectOptions& connect) {
@@ -126,26 +137,42 @@ class Autogeneration {
     }
 
   private:
-    /// Runs the revisions in a scratch database. A role that may not create one needs their
-    /// snapshot.
+    /// Runs the revisions in a scratch database. If that is impossible or gives other objects than
+    /// the database's recorded schema, the draft isn't tried.
     Schema read_head() {
-        const revision::Destination& destination = input_.destination;
+        std::optional<catalog::Snapshot> known = find_recorded_head();
+        const bool needs_trial = input_.first.revises.empty() || !input_.renames.stated.empty();
         try {
-            trial_.emplace(destination, wanted_.heads, connect_, wanted_.owners);
+            trial_.emplace(input_.destination, wanted_.heads, connect_, wanted_.owners);
+            Schema head = trial_->read();
+            if (needs_trial || !known || has_same_objects(known->catalog, head)) {
+                return trial_->with_dependencies(std::move(head));
+            }
+            trial_.reset();
+        } catch (const catalog::ReplayError&) {
+            if (needs_trial || !known) {
+                throw;
+            }
         } catch (const Error& error) {
-            if (error.code() != "scratch_database" || input_.first.revises.empty() ||
-                !input_.renames.stated.empty()) {
+            if (error.code() != "scratch_database" || needs_trial) {
                 throw;
             }
-            auto snapshot =
-                catalog::find_snapshot(destination.root, destination.name, wanted_.heads);
-            if (!snapshot || snapshot->catalog.server_major != wanted_.schema.server_major) {
+            const revision::Destination& destination = input_.destination;
+            known = known
+                        ? known
+                        : catalog::find_snapshot(destination.root, destination.name, wanted_.heads);
+            if (!known || known->catalog.server_major != wanted_.schema.server_major) {
                 throw;
             }
-            drop_own_objects(snapshot->catalog.objects);
-            return with_estimated_dependencies(std::move(snapshot->catalog));
         }
-        return trial_->with_dependencies(trial_->read());
+        drop_own_objects(known->catalog.objects);
+        return with_estimated_dependencies(std::move(known->catalog));
+    }
+
+    [[nodiscard]] std::optional<catalog::Snapshot> find_recorded_head() const {
+        pg::Session session(connect_);
+        const revision::LineageSet set{{input_.destination.name, input_.destination.lineage}};
+        return catalog::find_recorded_schema(session, set, {wanted_.heads}, 0);
     }
 
     Renamed renamed(const Schema& head) {

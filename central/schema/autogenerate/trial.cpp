@@ -4,6 +4,7 @@
 
 #include "central/schema/autogenerate/model/dependencies.hpp"
 #include "central/schema/catalog/read.hpp"
+#include "central/schema/catalog/replay.hpp"
 #include "common/error.hpp"
 
 namespace tapline::draft {
@@ -43,18 +44,23 @@ void Trial::start(const std::vector<DraftFile>& files) {
         return;
     }
     runner_.reset();
-    scratch_.emplace(server_);
+    catalog::run_replay(server_, [this](catalog::Placement placement) {
+        scratch_.emplace(server_, placement);
+        revision::Runner replay(
+            set_, {.connect = scratch_->connect(), .skips_failing_writes = true}
+        );
+        for (const auto& dependency : destination_.dependencies) {
+            for (const std::string& id : dependency.lineage.heads()) {
+                replay.upgrade(id);
+            }
+        }
+        for (const std::string& id : parents_) {
+            replay.upgrade(id);
+        }
+    });
     runner_.emplace(
         set_, revision::RunOptions{.connect = scratch_->connect(), .discard_rows = true}
     );
-    for (const auto& dependency : destination_.dependencies) {
-        for (const std::string& id : dependency.lineage.heads()) {
-            runner_->upgrade(id);
-        }
-    }
-    for (const std::string& id : parents_) {
-        runner_->upgrade(id);
-    }
     at_parents_ = true;
 }
 

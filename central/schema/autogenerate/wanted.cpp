@@ -8,6 +8,7 @@
 #include "central/schema/autogenerate/model/dependencies.hpp"
 #include "central/schema/autogenerate/trial.hpp"
 #include "central/schema/catalog/accepted.hpp"
+#include "central/schema/catalog/accepted_rules.hpp"
 #include "central/schema/catalog/names.hpp"
 #include "central/schema/revision/lineages/revision_file.hpp"
 #include "central/schema/revision/scratch_run.hpp"
@@ -205,7 +206,8 @@ void leave_out_accepted(Wanted& wanted, const Schema& head) {
     }
     Schema& schema = wanted.schema;
     ObjectNames extra;
-    std::vector<std::string> left_out;
+    const std::set<std::string> rules = catalog::AcceptedRules(wanted.accepted).apply(head, schema);
+    std::vector<std::string> left_out(rules.begin(), rules.end());
     for (const catalog::Finding& finding : catalog::compare(head, schema)) {
         const std::string& name = finding.object;
         // Another program's object stays out even after that program has changed it.

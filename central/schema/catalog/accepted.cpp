@@ -5,6 +5,8 @@
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
+#include "central/schema/catalog/accepted_rules.hpp"
+#include "central/schema/catalog/read.hpp"
 
 namespace tapline::catalog {
 
@@ -44,10 +46,31 @@ AcceptedDifferences read_accepted(pg::Session& session) {
     return accepted;
 }
 
+std::vector<Finding> accept_rules(
+    const std::set<std::string>& objects,
+    const pg::ConnectOptions& connect,
+    AcceptedDifferences& accepted
+) {
+    std::vector<Finding> rules;
+    const Catalog live =
+        std::ranges::any_of(objects, is_rule_name) ? read_catalog(connect) : Catalog();
+    for (const std::string& name : objects) {
+        if (auto rule = is_rule_name(name) ? find_rule(name, live) : std::nullopt) {
+            accepted.emplace(name, rule_key(*rule));
+            rules.push_back(std::move(*rule));
+        }
+    }
+    return rules;
+}
+
 void write_accepted(
     pg::Session& session, const std::vector<Acceptance>& accepted, const std::string& who
 ) {
     for (const Acceptance& one : accepted) {
+        if (is_rule_name(one.finding.object)) {
+            session.query(write_sql, one.finding.object, rule_key(one.finding), one.reason, who);
+            continue;
+        }
         // Older programs know only the first, and only the second fits a restored copy.
         for (const std::string& key : {digest(one.finding), parsed_digest(one.finding)}) {
             session.query(write_sql, one.finding.object, key, one.reason, who);

@@ -13,6 +13,13 @@ namespace tapline::catalog {
 /// Empty without the table. Throws as pg::Session.
 [[nodiscard]] AcceptedDifferences read_accepted(pg::Session& session);
 
+/// Adds the rules among `objects` to `accepted`, without storing them, and returns their findings.
+std::vector<Finding> accept_rules(
+    const std::set<std::string>& objects,
+    const pg::ConnectOptions& connect,
+    AcceptedDifferences& accepted
+);
+
 struct Acceptance {
     Finding finding;
     std::string reason;

@@ -15,8 +15,8 @@ namespace tapline::catalog {
 /// Not thread-safe.
 class Cache {
   public:
-    /// A change needs the live schema, its copy's, and the expected ones before and after it.
-    static constexpr std::size_t max_entries = 4;
+    /// A change needs the live schema, its copy's and the expected one, each before and after it.
+    static constexpr std::size_t max_entries = 6;
 
     /// The key must cover everything that the result of `make` depends on. With an empty key
     /// nothing is remembered. The entry that was used longest ago makes room for a new one.

@@ -17,6 +17,28 @@ std::set<std::string> attribute_names(const Attributes& expected, const Attribut
     return names;
 }
 
+Objects with_parts(const Objects& objects, std::set<std::string> names) {
+    Objects found;
+    while (!names.empty()) {
+        std::set<std::string> parts;
+        for (const auto& [name, object] : objects) {
+            if (names.contains(name)) {
+                found.emplace(name, object);
+            } else if (names.contains(object.of) && !found.contains(name)) {
+                parts.insert(name);
+            }
+        }
+        names = std::move(parts);
+    }
+    return found;
+}
+
+void drop_with_parts(Objects& objects, std::set<std::string> names) {
+    for (const auto& [name, object] : with_parts(objects, std::move(names))) {
+        objects.erase(name);
+    }
+}
+
 Parts split(Catalog whole) {
     Parts parts;
     parts.tapline = {whole.server_major, whole.owners, {}};

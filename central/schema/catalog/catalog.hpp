@@ -41,6 +41,10 @@ struct Object {
 /// `public.` is left out, other schemas are written, names that aren't plain are quoted.
 using Objects = std::map<std::string, Object>;
 
+/// The named objects that exist, and their parts at every level.
+[[nodiscard]] Objects with_parts(const Objects& objects, std::set<std::string> names);
+void drop_with_parts(Objects& objects, std::set<std::string> names);
+
 /// The roles that `@owner` stands for: those that own most of what each lineage made.
 struct Owners {
     std::string app;

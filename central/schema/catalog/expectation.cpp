@@ -6,13 +6,15 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/catalog/accepted_rules.hpp"
 #include "central/schema/catalog/cache.hpp"
 #include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/catalog/maintenance.hpp"
 #include "central/schema/catalog/portability.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/recognise.hpp"
-#include "central/schema/catalog/scratch.hpp"
+#include "central/schema/catalog/recorded_schema.hpp"
+#include "central/schema/catalog/replay.hpp"
 #include "central/schema/catalog/scratch_server.hpp"
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/own_tables.hpp"
@@ -20,6 +22,7 @@
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
 #include "common/revision/errors.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::catalog {
 
@@ -32,7 +35,7 @@ bool at_base(const revision::AppliedHeads& heads) {
 }
 
 struct Expected {
-    LineageName lineage;
+    std::size_t index;
     std::optional<Snapshot> snapshot;
 };
 
@@ -49,7 +52,7 @@ std::vector<Expected> read_snapshots(
         if (!heads[i].empty() && (!options.only || *options.only == name)) {
             const bool has_one = !own_tables || name == LineageName::app;
             expected.push_back(
-                {name, has_one ? find_snapshot(options.directory, name, heads[i]) : std::nullopt}
+                {i, has_one ? find_snapshot(options.directory, name, heads[i]) : std::nullopt}
             );
         }
     }
@@ -74,47 +77,13 @@ bool snapshot_applies(const Snapshot& snapshot, const Catalog& live, const Check
            !has_scratch_server(options.connect);
 }
 
-Catalog replay_revisions(
-    const revision::LineageSet& set,
-    const revision::AppliedHeads& heads,
-    const pg::ConnectOptions& server,
-    const std::function<void(const revision::Notice&)>& on_notice
-) {
-    pg::Session live(server);
-    const bool own_tables = revision::has_own_tables(live);
-    const ScratchDatabase scratch(server);
-    const auto beside_own_tables = [&](std::size_t i) {
-        return own_tables && set[i].name == LineageName::tapline && !heads[i].empty();
-    };
-    // First, because one runner at a time works on a database.
-    for (std::size_t i = 0; i < set.size(); ++i) {
-        if (beside_own_tables(i)) {
-            revision::begin_with_own_tables({.connect = scratch.connect()}, heads[i].front());
-        }
-    }
-    if (!own_tables && set.front().name == LineageName::tapline) {
-        // Our triggers need the bar's tables, even though those aren't compared.
-        const revision::LineageSet app = revision::load_lineages({std::nullopt, LineageName::app});
-        revision::Runner(app, {.connect = scratch.connect()}).upgrade("heads");
-    }
-    revision::Runner runner(set, {.connect = scratch.connect(), .on_notice = on_notice});
-    for (std::size_t i = 0; i < set.size(); ++i) {
-        for (const std::string& id : heads[i]) {
-            if (!beside_own_tables(i)) {
-                runner.upgrade(id);
-            }
-        }
-    }
-    return read_catalog(runner.session());
-}
-
 Catalog replay_once(
     const revision::LineageSet& set,
     const revision::AppliedHeads& heads,
     const CheckOptions& options,
     bool own_tables
 ) {
-    const auto replay = [&] { return replay_revisions(set, heads, options.connect, {}); };
+    const auto replay = [&] { return replay_revisions(set, heads, options.connect); };
     if (options.cache == nullptr) {
         return replay();
     }
@@ -137,70 +106,58 @@ void complete_snapshots(
 ) {
     // Our own revisions run last and make nothing of the bar's, so they needn't run for its sake.
     if (const auto& ours = expected.back().snapshot;
-        expected.back().lineage == LineageName::tapline && ours && ours->built_in) {
+        set[expected.back().index].name == LineageName::tapline && ours && ours->built_in) {
         heads.back().clear();
     }
     std::optional<Parts> built;
-    for (auto& [name, snapshot] : expected) {
-        if (snapshot) {
+    for (Expected& each : expected) {
+        if (each.snapshot) {
             continue;
         }
         if (!built) {
             built = split(replay_once(set, heads, options, own_tables));
         }
-        snapshot = Snapshot{{}, {}, std::move(built->of(name))};
+        each.snapshot = Snapshot{{}, {}, std::move(built->of(set[each.index].name))};
     }
 }
 
-}  // namespace
+/// The setting may have changed since the schema was recorded.
+void drop_excluded(Catalog& recorded, const Catalog& live, const pg::Exclusions& excluded) {
+    std::set<std::string> names(excluded.names.begin(), excluded.names.end());
+    for (std::string_view schema : excluded.names) {
+        if (!take_prefix(schema, "schema ")) {
+            continue;
+        }
+        const std::string qualifier = fmt::format(" {}.", schema);
+        for (const auto& [name, object] : recorded.objects) {
+            if (name.find(qualifier) != std::string::npos && !live.objects.contains(name)) {
+                names.insert(name);
+            }
+        }
+    }
+    drop_with_parts(recorded.objects, std::move(names));
+}
 
-Catalog build_expected(
-    const revision::LineageSet& set,
-    const revision::AppliedHeads& heads,
-    const pg::ConnectOptions& server
+/// Another major version prints some objects differently, and only a replay can tell how.
+void respell(
+    Catalog& recorded, const Catalog& live, const std::function<std::optional<Catalog>()>& replay
 ) {
-    return replay_revisions(set, heads, server, {});
+    std::vector<Finding> findings = compare(recorded, live);
+    std::erase_if(findings, std::not_fn(may_depend_on_version));
+    const Catalog replayed = findings.empty() ? Catalog() : replay().value_or(Catalog());
+    for (const Finding& finding : findings) {
+        if (const auto there = replayed.objects.find(finding.object);
+            there != replayed.objects.end()) {
+            recorded.objects[finding.object] = there->second;
+        }
+    }
 }
 
-std::vector<Snapshot> make_snapshots(
-    const revision::LineageSet& set, const pg::ConnectOptions& server
+/// Returns the version rows. Throws unless a lineage that is to be compared is at a known revision.
+revision::AppliedHeads compared_heads(
+    const revision::LineageSet& set, const CheckOptions& options, revision::Runner& runner
 ) {
-    revision::AppliedHeads heads;
-    for (const revision::DatabaseLineage& one : set) {
-        heads.push_back(one.lineage.heads());
-    }
-    std::string undone;
-    const auto on_notice = [&](const revision::Notice& notice) {
-        if (notice.severity == revision::undone_severity) {
-            undone = to_string(notice);
-        }
-        if (notice.severity == revision::undone_severity || notice.severity == "SKIPPED") {
-            fmt::print(stderr, "{}\n", to_string(notice));
-        }
-    };
-    Parts parts = split(replay_revisions(set, heads, server, on_notice));
-    if (!undone.empty()) {
-        throw Error(
-            ErrorKind::refused,
-            "cluster_wide",
-            "the snapshot would lack changes to the schema: " + undone,
-            "change roles in a statement of their own (docs/revision-file.md#roles)"
-        );
-    }
-    std::vector<Snapshot> snapshots;
-    for (std::size_t i = 0; i < set.size(); ++i) {
-        if (!heads[i].empty()) {
-            snapshots.push_back(
-                {std::string(to_string(set[i].name)), heads[i], std::move(parts.of(set[i].name))}
-            );
-        }
-    }
-    return snapshots;
-}
-
-std::vector<Finding> check_database(const revision::LineageSet& set, const CheckOptions& options) {
-    revision::Runner runner(set, {.connect = options.connect});
-    const revision::AppliedHeads heads = options.heads ? *options.heads : runner.applied();
+    revision::AppliedHeads heads = options.heads ? *options.heads : runner.applied();
     if (at_base(heads)) {
         throw revision::VersionTableError(
             ErrorKind::refused,
@@ -229,7 +186,74 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
         );
     }
     runner.refuse_unknown(compared);
-    checked_exclusions(runner.session());
+    return heads;
+}
+
+}  // namespace
+
+std::optional<Catalog> try_replay(
+    const revision::LineageSet& set,
+    revision::AppliedHeads heads,
+    std::size_t index,
+    const CheckOptions& options
+) {
+    pg::Session session(options.connect);
+    const bool own_tables = revision::has_own_tables(session);
+    if (!own_tables && index + 1 < set.size()) {
+        heads.back().clear();
+    }
+    try {
+        return split(replay_once(set, heads, options, own_tables)).of(set[index].name);
+    } catch (const ReplayError&) {
+        return std::nullopt;
+    } catch (const revision::StatementError&) {
+        return std::nullopt;
+    }
+}
+
+std::vector<Snapshot> make_snapshots(
+    const revision::LineageSet& set, const pg::ConnectOptions& server
+) {
+    revision::AppliedHeads heads;
+    for (const revision::DatabaseLineage& one : set) {
+        heads.push_back(one.lineage.heads());
+    }
+    std::string undone;
+    const auto on_notice = [&](const revision::Notice& notice) {
+        if (notice.severity == revision::undone_severity) {
+            undone = to_string(notice);
+        }
+        if (notice.severity == revision::undone_severity || notice.severity == "SKIPPED" ||
+            notice.severity == revision::failed_write_severity) {
+            fmt::print(stderr, "{}\n", to_string(notice));
+        }
+    };
+    Parts parts = split(replay_revisions(set, heads, server, on_notice));
+    if (!undone.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "cluster_wide",
+            "the snapshot would lack changes to the schema: " + undone,
+            "change roles in a statement of their own (docs/revision-file.md#roles)"
+        );
+    }
+    std::vector<Snapshot> snapshots;
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        if (!heads[i].empty()) {
+            snapshots.push_back(
+                {std::string(to_string(set[i].name)), heads[i], std::move(parts.of(set[i].name))}
+            );
+        }
+    }
+    return snapshots;
+}
+
+std::vector<ComparedSchemas> read_compared_schemas(
+    const revision::LineageSet& set, const CheckOptions& options
+) {
+    revision::Runner runner(set, {.connect = options.connect});
+    const revision::AppliedHeads heads = compared_heads(set, options, runner);
+    const pg::Exclusions excluded = checked_exclusions(runner.session());
     // While the server prints, this side reads the files.
     const bool own_tables = revision::has_own_tables(runner.session());
     std::future<std::vector<Expected>> reading = std::async(std::launch::async, [&] {
@@ -237,20 +261,40 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
     });
     Parts live = split(read_cached_catalog(options.connect, options.cache));
     std::vector<Expected> expected = reading.get();
-    for (auto& [name, snapshot] : expected) {
-        if (snapshot && !snapshot_applies(*snapshot, live.of(name), options)) {
-            snapshot.reset();
+    for (Expected& each : expected) {
+        const Catalog& found = live.of(set[each.index].name);
+        if (auto recorded = find_recorded_schema(runner.session(), set, heads, each.index)) {
+            drop_excluded(recorded->catalog, found, excluded);
+            if (!recorded->is_for(found.server_major)) {
+                respell(recorded->catalog, found, [&] {
+                    return try_replay(set, heads, each.index, options);
+                });
+            }
+            each.snapshot = std::move(recorded);
+        } else if (each.snapshot && !snapshot_applies(*each.snapshot, found, options)) {
+            each.snapshot.reset();
         }
     }
     complete_snapshots(expected, set, heads, options, own_tables);
+    std::vector<ComparedSchemas> sides;
+    sides.reserve(expected.size());
+    for (auto& [index, snapshot] : expected) {
+        sides.push_back({index, std::move(snapshot->catalog), std::move(live.of(set[index].name))});
+    }
+    return sides;
+}
+
+std::vector<Finding> check_database(const revision::LineageSet& set, const CheckOptions& options) {
     std::vector<Finding> findings;
-    for (auto& [name, snapshot] : expected) {
-        Catalog& found = live.of(name);
-        ignore_maintenance(snapshot->catalog, found);
+    AcceptedRules rules(options.accepted);
+    std::set<std::string> used_rules;
+    for (auto& [index, expected, found] : read_compared_schemas(set, options)) {
+        used_rules.merge(rules.apply(expected, found));
+        ignore_maintenance(expected, found);
         if (options.look) {
-            options.look(snapshot->catalog, found);
+            options.look(expected, found);
         }
-        for (Finding& finding : compare(snapshot->catalog, found)) {
+        for (Finding& finding : compare(expected, found)) {
             if (is_version_table(finding)) {
                 continue;
             }
@@ -260,6 +304,9 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
                 options.stands(finding);
             }
         }
+    }
+    for (const std::string& rule : options.stands ? used_rules : std::set<std::string>()) {
+        options.stands({rule, Change::added, {}, {}});
     }
     std::sort(findings.begin(), findings.end(), [](const Finding& a, const Finding& b) {
         return a.object < b.object;
@@ -285,7 +332,7 @@ std::vector<Finding> left_behind(
     heads[index] = set[index].lineage.heads();
     std::optional<Snapshot> made = find_snapshot(options.directory, name, heads[index]);
     if (!made || !made->is_for(found.server_major)) {
-        Parts built = split(build_expected(set, heads, options.connect));
+        Parts built = split(replay_revisions(set, heads, options.connect));
         made = Snapshot{{}, {}, std::move(built.of(name))};
     }
     // With a directory of other files the bar's tables are still the bar's.

@@ -1,4 +1,4 @@
-// Builds the expected schema at given heads, from snapshots or by running the revisions.
+// Builds the expected schema at given heads, from its record, a snapshot or a replay.
 #pragma once
 
 #include <filesystem>
@@ -12,14 +12,6 @@
 #include "central/schema/revision/lineages/lineage_set.hpp"
 
 namespace tapline::catalog {
-
-/// Runs the revisions up to `heads` (in the order of the set) in a scratch database on that server,
-/// and reads what they made. Throws as Runner, ScratchDatabase and read_catalog.
-[[nodiscard]] Catalog build_expected(
-    const revision::LineageSet& set,
-    const revision::AppliedHeads& heads,
-    const pg::ConnectOptions& server
-);
 
 /// One per lineage of the set that has heads: what `snapshot` writes.
 [[nodiscard]] std::vector<Snapshot> make_snapshots(
@@ -44,20 +36,40 @@ struct CheckOptions {
     Cache* cache = nullptr;
 };
 
-/// The live database against the snapshots of the revisions that it stands at; where there is none,
+struct ComparedSchemas {
+    std::size_t index = 0;  ///< of the lineage in the set
+    Catalog expected;
+    Catalog found;
+};
+
+/// The two sides of each lineage that check_database() compares, before anything is ignored.
+[[nodiscard]] std::vector<ComparedSchemas> read_compared_schemas(
+    const revision::LineageSet& set, const CheckOptions& options
+);
+
+/// What the revisions of one lineage make in an empty database; nullopt if they can't run there.
+[[nodiscard]] std::optional<Catalog> try_replay(
+    const revision::LineageSet& set,
+    revision::AppliedHeads heads,
+    std::size_t index,
+    const CheckOptions& options
+);
+
+/// The live database against the recorded schema or else the snapshots of the revisions that it
+/// stands at; where there is none,
 /// or it was made on another server major or perhaps under other settings, against a scratch
 /// database on the same server. A lineage that isn't applied at all isn't compared, and version
 /// tables never are. Changes nothing. set: all lineages, also with `only`: revisions of one may
 /// depend on the other's. Throws Error{refused, "no_revision"} when none that is compared is at any
 /// revision, Error{refused, "unknown_revision"} when one that is compared is at an id that no file
-/// has; else as build_expected.
+/// has; else as replay_revisions.
 [[nodiscard]] std::vector<Finding> check_database(
     const revision::LineageSet& set, const CheckOptions& options
 );
 
 /// What a stamp of base denies: objects of the live database that this lineage's revisions make, by
 /// the files of the set or the built-in ones. Somebody else's tables aren't among them. Throws as
-/// build_expected.
+/// replay_revisions.
 [[nodiscard]] std::vector<Finding> left_behind(
     const revision::LineageSet& set, std::size_t index, const CheckOptions& options
 );

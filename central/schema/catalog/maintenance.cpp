@@ -36,20 +36,6 @@ bool is_rotated_partition(const Object& table, const Objects& side, const Object
     return false;
 }
 
-void drop_with_parts(Objects& objects, std::set<std::string> names) {
-    while (!names.empty()) {
-        std::set<std::string> parts;
-        std::erase_if(objects, [&](const auto& entry) {
-            const bool is_part = names.contains(entry.second.of);
-            if (is_part) {
-                parts.insert(entry.first);
-            }
-            return is_part || names.contains(entry.first);
-        });
-        names = std::move(parts);
-    }
-}
-
 void drop_partitions(Objects& side, const Objects& other) {
     std::set<std::string> rotated;
     for (const auto& [name, object] : side) {

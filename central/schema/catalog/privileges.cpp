@@ -46,8 +46,6 @@ std::string word_of(char letter) {
     return std::string("privilege ") + letter;
 }
 
-using Grants = std::map<std::string, std::set<std::string>>;
-
 Grants parse(std::string_view acl, std::string_view owner) {
     Grants grants;
     while (!acl.empty()) {
@@ -94,6 +92,28 @@ std::optional<std::string> privileges_text(
     if (grants == parse(standard, owner)) {
         return std::nullopt;
     }
+    return grants_text(grants);
+}
+
+std::string standard_text(std::string_view standard, std::string_view owner) {
+    return grants_text(parse(standard, owner));
+}
+
+Grants parse_grants(std::string_view text) {
+    Grants grants;
+    for (const std::string& entry : split_at(text, ';')) {
+        const std::size_t colon = entry.rfind(':');
+        if (colon == std::string::npos) {
+            continue;
+        }
+        for (const std::string& word : split_at(entry.substr(colon + 1), ',')) {
+            grants[std::string(trimmed(entry.substr(0, colon)))].emplace(trimmed(word));
+        }
+    }
+    return grants;
+}
+
+std::string grants_text(const Grants& grants) {
     std::string text;
     for (const auto& [grantee, words] : grants) {
         text += fmt::format("{}{}: {}", text.empty() ? "" : "; ", grantee, joined(words));

@@ -1,6 +1,7 @@
 // PostgreSQL's access lists as words, relative to the role that owns the schema. Pure.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -29,5 +30,15 @@ using GrantedRoles = std::set<std::string, std::less<>>;
     std::string_view owner,
     const GrantedRoles& granted = {}
 );
+
+/// The text for a NULL list.
+[[nodiscard]] std::string standard_text(std::string_view standard, std::string_view owner);
+
+/// The privileges of each role, in words.
+using Grants = std::map<std::string, std::set<std::string>>;
+
+/// These two convert from and to the text of privileges_text().
+[[nodiscard]] Grants parse_grants(std::string_view text);
+[[nodiscard]] std::string grants_text(const Grants& grants);
 
 }  // namespace tapline::catalog

@@ -143,8 +143,9 @@ void Reader::link(const Columns& columns, const pg::Row& row, Object& object) co
 }
 
 void Reader::add_roles(
-    const Columns& columns, const pg::Row& row, const std::string& owner, Attributes& into
+    const Columns& columns, const pg::Row& row, const std::string& owner, Object& object
 ) const {
+    Attributes& into = object.attributes;
     const std::string prefix = columns.prefix < 0 ? "" : text_at(row, columns.prefix) + " ";
     if (columns.owner >= 0 && !row.is_null(columns.owner)) {
         into[prefix + "owner"] = role_word(row.text(columns.owner), owner);
@@ -154,6 +155,8 @@ void Reader::add_roles(
             privileges_text(row.text(columns.acl), text_at(row, columns.standard), owner, granted_);
         if (text) {
             into[prefix + "privileges"] = *text;
+            object.details["standard " + prefix + "privileges"] =
+                standard_text(text_at(row, columns.standard), owner);
         }
     }
     if (columns.roles >= 0 && !row.is_null(columns.roles)) {
@@ -187,7 +190,7 @@ void Reader::add_row(const Columns& columns, const pg::Row& row) {
     Object& object = catalog_.objects[key_of(columns, row, owner)];
     object.home = home;
     link(columns, row, object);
-    add_roles(columns, row, owner, object.attributes);
+    add_roles(columns, row, owner, object);
     const std::string prefix = text_at(row, columns.prefix);
     for (const auto& [column, name] : columns.attributes) {
         if (!row.is_null(column)) {

@@ -51,7 +51,7 @@ class Reader {
     [[nodiscard]] const std::string& owner_of(const std::string& home) const;
     void link(const Columns& columns, const pg::Row& row, Object& object) const;
     void add_roles(
-        const Columns& columns, const pg::Row& row, const std::string& owner, Attributes& into
+        const Columns& columns, const pg::Row& row, const std::string& owner, Object& object
     ) const;
 
     Catalog& catalog_;

@@ -5,8 +5,11 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/catalog/accepted_rules.hpp"
 #include "central/schema/catalog/maintenance.hpp"
 #include "central/schema/catalog/read.hpp"
+#include "central/schema/catalog/recorded_schema.hpp"
+#include "central/schema/catalog/replay.hpp"
 #include "central/schema/catalog/scratch.hpp"
 #include "central/schema/catalog/snapshot_file.hpp"
 #include "central/schema/revision/execute.hpp"
@@ -39,16 +42,22 @@ class Walk {
 
     Catalog at(const Ids& heads) {
         const IdSet wanted = set_[index_].lineage.with_ancestors(heads);
-        if (!scratch_ ||
-            !std::includes(wanted.begin(), wanted.end(), there_.begin(), there_.end())) {
-            runner_.reset();
-            scratch_.emplace(server_);
-            runner_.emplace(set_, revision::RunOptions{.connect = scratch_->connect()});
-        }
-        for (const std::string& id : heads) {
-            runner_->upgrade(id);
-        }
-        there_ = wanted;
+        run_replay(server_, [&](Placement placement) {
+            if (!scratch_ || placement != Placement::anywhere ||
+                !std::includes(wanted.begin(), wanted.end(), there_.begin(), there_.end())) {
+                runner_.reset();
+                scratch_.emplace(server_, placement);
+                runner_.emplace(
+                    set_,
+                    revision::RunOptions{
+                        .connect = scratch_->connect(), .skips_failing_writes = true}
+                );
+            }
+            there_ = wanted;
+            for (const std::string& id : heads) {
+                runner_->upgrade(id);
+            }
+        });
         return std::move(split(read_catalog(runner_->session())).of(set_[index_].name));
     }
 
@@ -64,6 +73,7 @@ class Walk {
 Likeness compare_with(
     const Ids& heads, Catalog expected, Catalog live, const AcceptedDifferences& accepted
 ) {
+    AcceptedRules(accepted).apply(expected, live);
     ignore_maintenance(expected, live);
     Likeness likeness;
     likeness.heads = heads;
@@ -159,12 +169,27 @@ std::vector<Likeness> likenesses(
     }
     Walk walk(set, index, options.connect);
     std::vector<Likeness> all{compare_with({}, nothing_made(live), live, options.accepted)};
+    pg::Session session(options.connect);
+    revision::AppliedHeads applied;
+    for (const revision::DatabaseLineage& part : set) {
+        applied.push_back(revision::Ledger(session).heads(part.name));
+    }
+    const bool has_recorded = known && find_recorded_schema(session, set, applied, index);
     for (const Ids& heads : states) {
-        std::optional<Snapshot> snapshot = find_snapshot(options.directory, set[index].name, heads);
-        Catalog expected = snapshot && snapshot->is_for(live.server_major)
-                               ? std::move(snapshot->catalog)
-                               : walk.at(heads);
-        all.push_back(compare_with(heads, std::move(expected), live, options.accepted));
+        applied[index] = heads;
+        std::optional<Snapshot> snapshot = find_recorded_schema(session, set, applied, index);
+        snapshot = snapshot ? snapshot : find_snapshot(options.directory, set[index].name, heads);
+        try {
+            Catalog expected = snapshot && snapshot->is_for(live.server_major)
+                                   ? std::move(snapshot->catalog)
+                                   : walk.at(heads);
+            all.push_back(compare_with(heads, std::move(expected), live, options.accepted));
+        } catch (const ReplayError&) {
+            // Nothing is recorded between the steps of a change, nor for pending revisions.
+            if (!has_recorded || heads == rows) {
+                throw;
+            }
+        }
     }
     return all;
 }

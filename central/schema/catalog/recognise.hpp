@@ -50,7 +50,7 @@ struct LikenessOptions {
 /// heads where there are several, and at the version rows. In the order of the files. Where there
 /// is no snapshot, or it is of another server major, the revisions are run in a scratch database on
 /// the same server, once each where they are one line. live: the lineage's part. Changes nothing in
-/// the live database. set: both lineages. Throws as build_expected.
+/// the live database. set: both lineages. Throws as replay_revisions.
 [[nodiscard]] std::vector<Likeness> likenesses(
     const revision::LineageSet& set,
     std::size_t index,

@@ -89,8 +89,10 @@ std::string describe_scratch_origin(const pg::ConnectOptions& server) {
     return text;
 }
 
-ScratchDatabase::ScratchDatabase(const pg::ConnectOptions& home) : server_(home) {
-    const std::string why = why_no_scratch(home);
+ScratchDatabase::ScratchDatabase(const pg::ConnectOptions& home, Placement placement)
+    : server_(home) {
+    const std::string why =
+        placement == Placement::anywhere ? why_no_scratch(home) : "this role lacks a right there";
     pg::Session live(home);
     std::string role;
     if (!why.empty()) {

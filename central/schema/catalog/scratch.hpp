@@ -28,12 +28,16 @@ inline constexpr ScratchKind scratch_restored{"tapline_restored", std::chrono::h
 /// in two such databases if their descriptions are equal.
 [[nodiscard]] std::string describe_scratch_origin(const pg::ConnectOptions& server);
 
+enum class Placement { anywhere, private_server };
+
 class ScratchDatabase {
   public:
     /// A scratch_schema database with the locale, settings and role of `home`. It is on a private
     /// server if the live one can't hold it. Throws Error{refused, "scratch_database"} if neither
     /// can, else as pg::Session.
-    explicit ScratchDatabase(const pg::ConnectOptions& home);
+    explicit ScratchDatabase(
+        const pg::ConnectOptions& home, Placement placement = Placement::anywhere
+    );
     /// An empty database beside `server`. `locale` is of read_locale; empty means that of `server`.
     /// With an `owner` it stands in for another server's, and sorts by bytes if the locale is
     /// missing.

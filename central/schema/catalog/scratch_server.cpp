@@ -84,12 +84,16 @@ std::string why_no_scratch(const pg::ConnectOptions& home) {
 }
 
 bool has_scratch_server(const pg::ConnectOptions& home) {
+    return has_private_server(home) || why_no_scratch(home).empty();
+}
+
+bool has_private_server(const pg::ConnectOptions& home) {
     const int major = pg::Session(home).server_version() / 10'000;
     try {
         static_cast<void>(pg::postgres_programs(std::to_string(major)));
         return true;
     } catch (const Error&) {
-        return why_no_scratch(home).empty();
+        return false;
     }
 }
 

@@ -20,6 +20,9 @@ namespace tapline::catalog {
 /// Whether the live server or a private one can hold a scratch database.
 [[nodiscard]] bool has_scratch_server(const pg::ConnectOptions& home);
 
+/// Whether this machine has the server programs of that version.
+[[nodiscard]] bool has_private_server(const pg::ConnectOptions& home);
+
 /// It needs room for a whole database, and /tmp is often memory.
 [[nodiscard]] std::filesystem::path private_server_parent();
 

@@ -185,31 +185,62 @@ fs::path snapshot_directory(const fs::path& directory, revision::LineageName lin
     return (fs::is_directory(own) ? own : directory) / "snapshots";
 }
 
+namespace {
+
+/// A file in the directory, an embedded one, or neither.
+struct SnapshotPlace {
+    fs::path file{};
+    std::string_view embedded{};
+};
+
+SnapshotPlace locate_snapshot(
+    const std::optional<fs::path>& directory, revision::LineageName lineage, const std::string& name
+) {
+    if (directory && (fs::is_directory(*directory / revision::to_string(lineage)) ||
+                      !revision::has_lineage_folders(*directory))) {
+        const fs::path file = snapshot_directory(*directory, lineage) / name;
+        if (fs::exists(file)) {
+            return {file};
+        }
+        // The bar's directory has none of ours, which are the built-in ones then.
+        if (lineage == revision::LineageName::app) {
+            return {};
+        }
+    }
+    for (const revision::EmbeddedFile& file : embedded_snapshots(lineage)) {
+        if (file.name == name) {
+            return {{}, file.body};
+        }
+    }
+    return {};
+}
+
+}  // namespace
+
 std::optional<Snapshot> find_snapshot(
     const std::optional<fs::path>& directory,
     revision::LineageName lineage,
     const std::vector<std::string>& heads
 ) {
     const std::string name = snapshot_file_name(heads);
-    if (directory && (fs::is_directory(*directory / revision::to_string(lineage)) ||
-                      !revision::has_lineage_folders(*directory))) {
-        const fs::path file = snapshot_directory(*directory, lineage) / name;
-        if (fs::exists(file)) {
-            return parse_snapshot(read_snapshot_file(file), file.string());
-        }
-        // The bar's directory has none of ours, which are the built-in ones then.
-        if (lineage == revision::LineageName::app) {
-            return std::nullopt;
-        }
+    const auto [file, embedded] = locate_snapshot(directory, lineage, name);
+    if (!file.empty()) {
+        return parse_snapshot(read_snapshot_file(file), file.string());
     }
-    for (const revision::EmbeddedFile& file : embedded_snapshots(lineage)) {
-        if (file.name == name) {
-            Snapshot snapshot = parse_snapshot(file.body, fmt::format("the built-in {}", name));
-            snapshot.built_in = true;
-            return snapshot;
-        }
+    if (embedded.empty()) {
+        return std::nullopt;
     }
-    return std::nullopt;
+    Snapshot snapshot = parse_snapshot(embedded, fmt::format("the built-in {}", name));
+    snapshot.built_in = true;
+    return snapshot;
+}
+
+bool has_built_in_snapshot(
+    const std::optional<fs::path>& directory,
+    revision::LineageName lineage,
+    const std::vector<std::string>& heads
+) {
+    return !locate_snapshot(directory, lineage, snapshot_file_name(heads)).embedded.empty();
 }
 
 void write_snapshot(const fs::path& file, const Snapshot& snapshot) {

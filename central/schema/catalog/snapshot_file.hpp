@@ -65,6 +65,13 @@ struct Snapshot {
     const std::vector<std::string>& heads
 );
 
+/// Whether find_snapshot() would return an embedded one.
+[[nodiscard]] bool has_built_in_snapshot(
+    const std::optional<std::filesystem::path>& directory,
+    revision::LineageName lineage,
+    const std::vector<std::string>& heads
+);
+
 /// Whole or not at all: written beside it, synced, renamed. Throws Error{storage,
 /// "snapshot_write"}.
 void write_snapshot(const std::filesystem::path& file, const Snapshot& snapshot);

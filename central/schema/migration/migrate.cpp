@@ -8,13 +8,16 @@
 
 #include "central/db/access/environment.hpp"
 #include "central/db/level/schema_level.hpp"
+#include "central/schema/catalog/accepted.hpp"
 #include "central/schema/migration/version_mismatch.hpp"
 #include "central/schema/preflight/dry_run.hpp"
 #include "central/schema/preflight/hazards.hpp"
+#include "central/schema/preflight/live_data.hpp"
 #include "central/schema/preflight/utc_values.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "central/schema/revision/script.hpp"
+#include "common/one_line.hpp"
 
 namespace tapline::migration {
 
@@ -55,10 +58,10 @@ auto preflight_gate(
                 if (steps.empty()) {
                     return;
                 }
-                if (!request.is_rehearsed) {
-                    preflight::refuse_hazards(set, applied, steps, log);
-                }
                 pg::Session session(scope.connect);
+                if (!request.is_rehearsed) {
+                    preflight::refuse_hazards(set, applied, steps, log, &session);
+                }
                 preflight::refuse_ambiguous_zones(session, set, steps);
                 warn_about_alembic(session, set, steps, log);
             } else if (!request.discard_rows) {
@@ -108,6 +111,8 @@ revision::RunOptions Migration::with_gates(revision::RunOptions run) {
         preflight_gate(scope_, set_, request_, log_)(applied, steps);
         if (is_new_) {
             bootstrap_as_dev(session(), set_);
+        } else if (request_.direction == Direction::upgrade && !steps.empty()) {
+            try_recording([&] { begin_recording(applied, steps); });
         }
     };
     run.inside = [this](pg::Session& in_step, const std::string& /*step*/, bool done) {
@@ -116,6 +121,32 @@ revision::RunOptions Migration::with_gates(revision::RunOptions run) {
         }
     };
     return run;
+}
+
+/// A replay costs `check` less than a record costs every upgrade, so it is preferred if it will do.
+void Migration::begin_recording(
+    const revision::AppliedHeads& applied, const std::vector<revision::PartStep>& steps
+) {
+    if (applied.front().empty()) {
+        return;
+    }
+    if (catalog::find_recorded_schema(session(), set_, applied, 0) ||
+        preflight::possible_live_data_use(set_, steps, catalog::read_accepted(session())) ==
+            preflight::LiveDataUse::any) {
+        recorder_.emplace(set_, scope_.check_options(), preflight::heads_after(applied, steps));
+    }
+}
+
+/// The upgrade doesn't depend on the record.
+void Migration::try_recording(const std::function<void()>& work) {
+    try {
+        work();
+    } catch (const Error& error) {
+        log_ << fmt::format(
+            "note: the expected schema isn't recorded, so `check` will replay the revisions: {}\n",
+            printable_message(error.what())
+        );
+    }
 }
 
 revision::RunReport Migration::run(revision::LineageSet set) {
@@ -130,6 +161,9 @@ revision::RunReport Migration::run(revision::LineageSet set) {
         return request_.direction == Direction::upgrade ? runner_.upgrade(request_.target)
                                                         : runner_.downgrade(request_.target);
     });
+    if (recorder_) {
+        try_recording([this] { recorder_->record(); });
+    }
     if (is_new_) {
         access::mark_as_dev(session());
         log_ << "this database is new and counts as dev. Before it serves a bar, run: "

@@ -5,6 +5,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include "central/schema/catalog/schema_recorder.hpp"
 #include "central/schema/migration/scope.hpp"
 #include "central/schema/revision/execute.hpp"
 
@@ -37,6 +38,10 @@ class Migration {
 
   private:
     [[nodiscard]] revision::RunOptions with_gates(revision::RunOptions run);
+    void begin_recording(
+        const revision::AppliedHeads& applied, const std::vector<revision::PartStep>& steps
+    );
+    void try_recording(const std::function<void()>& work);
 
     Scope scope_;
     Request request_;
@@ -44,6 +49,7 @@ class Migration {
     revision::LineageSet set_;
     bool is_new_ = false;
     bool beside_alembic_ = false;
+    std::optional<catalog::SchemaRecorder> recorder_;
     revision::Runner runner_;
 };
 

@@ -6,6 +6,7 @@
 #include "central/schema/catalog/portability.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/recognise.hpp"
+#include "central/schema/catalog/replay.hpp"
 #include "central/schema/catalog/scratch.hpp"
 #include "central/schema/revision/lineages/plan_set.hpp"
 #include "central/schema/revision/notices.hpp"
@@ -21,9 +22,13 @@ namespace {
 /// Runs single steps in a scratch database, without the checks of revision::Runner.
 class RoundTripRunner {
   public:
-    RoundTripRunner(const revision::LineageSet& set, const pg::ConnectOptions& server)
+    RoundTripRunner(
+        const revision::LineageSet& set,
+        const pg::ConnectOptions& server,
+        catalog::Placement placement
+    )
         : set_(set),
-          scratch_(server),
+          scratch_(server, placement),
           session_(scratch_.connect()),
           heads_(set.size()),
           state_(scratch_.connect(), session_) {
@@ -32,7 +37,8 @@ class RoundTripRunner {
         options_.on_notice = [this](const revision::Notice& notice) {
             const bool is_undone = notice.severity == revision::undone_severity;
             undone_ = undone_ || is_undone;
-            if ((is_undone || notice.severity == "SKIPPED") &&
+            if ((is_undone || notice.severity == "SKIPPED" ||
+                 notice.severity == revision::failed_write_severity) &&
                 !has_item(skipped_, to_string(notice))) {
                 skipped_.push_back(to_string(notice));
             }
@@ -57,22 +63,29 @@ class RoundTripRunner {
         prepare_early_tables(step);
         const catalog::Catalog before = catalog::read_catalog(session_);
         run(step.part, step.step);
-        if (result.reversible) {
-            const catalog::Catalog up = catalog::read_catalog(session_);
-            run(step.part, down);
-            result.after_down = catalog::compare(before, catalog::read_catalog(session_));
-            if (!result.after_down.empty()) {
-                return result;  // The second upgrade would only fail on the leftovers.
+        try {
+            if (result.reversible) {
+                const catalog::Catalog up = catalog::read_catalog(session_);
+                run(step.part, down);
+                result.after_down = catalog::compare(before, catalog::read_catalog(session_));
+                if (!result.after_down.empty()) {
+                    return result;  // The second upgrade would only fail on the leftovers.
+                }
+                run(step.part, step.step);
+                result.after_again = catalog::compare(up, catalog::read_catalog(session_));
             }
-            run(step.part, step.step);
-            result.after_again = catalog::compare(up, catalog::read_catalog(session_));
+        } catch (const revision::StatementError& error) {
+            // The upgrade has run here, so the empty database isn't the cause.
+            throw revision::with_hint(error, error.hint());
         }
         return result;
     }
 
     void apply(const revision::PartStep& step) {
         prepare_early_tables(step);
+        options_.skips_failing_writes = true;
         run(step.part, step.step);
+        options_.skips_failing_writes = false;
     }
 
     [[nodiscard]] catalog::Catalog schema() { return catalog::read_catalog(session_); }
@@ -168,17 +181,16 @@ SnapshotComparison compare_with_snapshot(
     return result;
 }
 
-}  // namespace
-
-Verification verify(
+Verification verify_in(
     const Scope& scope,
     const revision::LineageSet& set,
     const std::string& from,
-    const std::function<void(const RoundTrip&)>& on_revision
+    const std::function<void(const RoundTrip&)>& on_revision,
+    catalog::Placement placement
 ) {
     const auto steps = steps_from_base(set, "heads");
     const revision::IdSet earlier = revisions_before(set, from);
-    RoundTripRunner runner(set, scope.connect);
+    RoundTripRunner runner(set, scope.connect, placement);
     Verification result;
     bool stopped = false;
     for (const revision::PartStep& step : steps) {
@@ -209,6 +221,34 @@ Verification verify(
         }
     }
     std::ranges::sort(result.drift, {}, &catalog::Finding::object);
+    return result;
+}
+
+}  // namespace
+
+Verification verify(
+    const Scope& scope,
+    const revision::LineageSet& set,
+    const std::string& from,
+    const std::function<void(const RoundTrip&)>& on_revision
+) {
+    revision::IdSet reported;
+    const auto report_once = [&](const RoundTrip& trip) {
+        if (reported.insert(trip.lineage + " " + trip.id).second) {
+            on_revision(trip);
+        }
+    };
+    Verification result;
+    try {
+        catalog::run_replay(scope.connect, [&](catalog::Placement placement) {
+            result = verify_in(scope, set, from, report_once, placement);
+        });
+    } catch (const catalog::ReplayError& error) {
+        throw revision::with_hint(
+            error,
+            error.hint() + ". --first with a later revision passes over a failing INSERT or UPDATE"
+        );
+    }
     return result;
 }
 

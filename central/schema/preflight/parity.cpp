@@ -112,9 +112,10 @@ Parity compare_before_stamp(
     check.heads = heads;
     RepairSql sql;
     sql.attach(check);
-    std::vector<catalog::Finding> findings;
+    std::vector<catalog::Finding> findings =
+        catalog::accept_rules(accepted_objects(accept), connect, check.accepted);
     if (std::any_of(heads.begin(), heads.end(), [](const auto& ids) { return !ids.empty(); })) {
-        findings = catalog::check_database(set, check);
+        std::ranges::move(catalog::check_database(set, check), std::back_inserter(findings));
     }
     for (const std::size_t index : at_base) {
         std::ranges::move(catalog::left_behind(set, index, check), std::back_inserter(findings));

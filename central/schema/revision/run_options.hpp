@@ -62,6 +62,7 @@ struct RunOptions {
     /// Gets each notice that `say` gets, while its statement runs. It must not use the session.
     std::function<void(const Notice&)> on_notice{};
     bool guards_exclusions = false;  ///< see exclusion_guard.hpp
+    bool skips_failing_writes = false;  ///< see ScratchRun::run()
 };
 
 }  // namespace tapline::revision

@@ -1,5 +1,7 @@
 #include "central/schema/revision/scratch_run.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/db/pg/exclusions.hpp"
@@ -120,7 +122,23 @@ Omission create_extension(
     return {};
 }
 
+bool only_writes_rows(const std::string& statement) {
+    const sql::Tree tree = sql::Tree::parse(statement);
+    const sql::Node node = tree.problem() ? sql::Node() : tree.statement();
+    return node.is("InsertStmt") || node.is("UpdateStmt") || node.is("DeleteStmt") ||
+           node.is("MergeStmt");
+}
+
 }  // namespace
+
+bool may_lack_live_data(const Error& error) {
+    // Violated constraints, bad values, raised exceptions, and unknown objects of several kinds.
+    constexpr std::string_view prefixes[] = {
+        "21", "22", "23", "P0", "3F000", "42P01", "42703", "42704", "42883"};
+    return std::ranges::any_of(prefixes, [&error](std::string_view prefix) {
+        return error.sqlstate().starts_with(prefix);
+    });
+}
 
 void inherit_database_owner(pg::Session& source, pg::ConnectOptions& scratch) {
     for (const pg::Row row : source.run(other_owner_sql)) {
@@ -159,7 +177,24 @@ void ScratchRun::adopt_owner() {
     object_owner_ = session_.variable(object_owner_variable);
 }
 
-Omission ScratchRun::run(const std::string& sql) {
+Omission ScratchRun::run(const std::string& sql, bool skips_failing_writes) {
+    if (!skips_failing_writes || database_ != Database::schema || !only_writes_rows(sql)) {
+        return run_statement(sql);
+    }
+    try {
+        pg::Savepoint savepoint(session_);
+        Omission omission = run_statement(sql);
+        savepoint.release();
+        return omission;
+    } catch (const Error& error) {
+        if (!may_lack_live_data(error)) {
+            throw;
+        }
+        return {split_at(error.what(), '\n').front(), failed_write_severity};
+    }
+}
+
+Omission ScratchRun::run_statement(const std::string& sql) {
     if (database_ == Database::live) {
         session_.run(sql);
         return {};

@@ -7,6 +7,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/schema/revision/cluster_wide.hpp"
+#include "common/error.hpp"
 #include "common/revision/lineage.hpp"
 
 namespace tapline::revision {
@@ -16,6 +17,12 @@ void inherit_database_owner(pg::Session& source, pg::ConnectOptions& scratch);
 
 /// The severity of the notice that a scratch database lacks a statement's changes to the schema.
 inline constexpr std::string_view undone_severity = "UNDONE";
+
+/// The same for a write that needs rows or tables which a scratch database lacks.
+inline constexpr std::string_view failed_write_severity = "FAILED";
+
+/// Whether the live database's rows or objects could make the failed statement pass.
+[[nodiscard]] bool may_lack_live_data(const Error& error);
 
 struct Omission {
     std::string message{};  ///< Empty if nothing was left out.
@@ -29,8 +36,9 @@ class ScratchRun {
 
     /// Runs a statement in the caller's transaction, unchanged if the database is live. Returns
     /// what was left out. Throws Error{refused, "cluster_wide"} if the statement needs a
-    /// role that is missing, or if a rehearsal would have to leave something out.
-    [[nodiscard]] Omission run(const std::string& sql);
+    /// role that is missing, or if a rehearsal would have to leave something out. Who wants only
+    /// the schema may skip an INSERT, UPDATE, DELETE or MERGE that fails for lack of the live data.
+    [[nodiscard]] Omission run(const std::string& sql, bool skips_failing_writes = false);
 
     [[nodiscard]] bool is_live() const noexcept { return database_ == Database::live; }
 
@@ -41,6 +49,7 @@ class ScratchRun {
     enum class Database { live, schema, rehearsal };
 
     void adopt_owner();
+    [[nodiscard]] Omission run_statement(const std::string& sql);
     /// Undoes the statement if it changed anything outside this database.
     [[nodiscard]] Omission run_confined(const std::string& sql);
 

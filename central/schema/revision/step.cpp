@@ -230,7 +230,8 @@ void StepRunner::run_sql(const Statement& statement) {
         with_notices(statement.line, [&] {
             if (lineage_.name != LineageName::app) {
                 session_.run(statement.text);
-            } else if (auto skipped = state_.scratch->run(statement.text);
+            } else if (auto skipped =
+                           state_.scratch->run(statement.text, options_.skips_failing_writes);
                        !skipped.message.empty()) {
                 report(statement.line, skipped.severity, std::move(skipped.message));
             }

@@ -38,6 +38,9 @@ struct RunState {
     NoticeList notices;                 ///< Those of the latest step.
 };
 
+/// Throws Error{refused, "half_done_changed"} unless the file can go on from there.
+void require_resumable(const HalfDone& begun, const Revision& revision);
+
 class StepRunner {
   public:
     /// All must outlive it. heads: of the version table before the step.

@@ -127,6 +127,25 @@ std::string_view whole(std::string_view digest) {
 
 }  // namespace
 
+void require_resumable(const HalfDone& begun, const Revision& revision) {
+    const std::string now = digest_by_pieces(
+        revision, revision.section(begun.direction), pieces_of(revision, begun.direction)
+    );
+    if (whole(begun.digest) != whole(now) && !may_be_corrected(begun, now)) {
+        throw Error(
+            ErrorKind::refused,
+            "half_done_changed",
+            fmt::format(
+                "{} is partly applied (since {}), and that part of the file was changed",
+                revision.file,
+                begun.began_at
+            ),
+            "restore the file as it was when the run began (version control has it), finish "
+            "it, and put the change into a new revision"
+        );
+    }
+}
+
 void StepRunner::run_pieces() {
     session_statements_ = session_statements(section_);
     // A refusal here leaves nothing half done.
@@ -209,19 +228,7 @@ HalfDone StepRunner::begin_or_resume() {
     at.direction = step_.direction;
     at.digest = digest_by_pieces(revision_, section_, pieces_);
     if (auto known = half_done_.find(lineage_.name, step_.id)) {
-        if (whole(known->digest) != whole(at.digest) && !may_be_corrected(*known, at.digest)) {
-            throw Error(
-                ErrorKind::refused,
-                "half_done_changed",
-                fmt::format(
-                    "{} is partly applied (since {}), and that part of the file was changed",
-                    revision_.file,
-                    known->began_at
-                ),
-                "restore the file as it was when the run began (version control has it), finish "
-                "it, and put the change into a new revision"
-            );
-        }
+        require_resumable(*known, revision_);
         if (known->before == batch_failed) {
             known->before.clear();
             if (known->digest != at.digest) {
