@@ -13,6 +13,7 @@
 #include "central/cli/support/interrupt.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/level/schema_level.hpp"
+#include "central/db/pg/exclusions.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/ingest/fleet/backups.hpp"
 #include "central/ops/backup/restore.hpp"
@@ -99,16 +100,21 @@ void take(Context& context, const BackupFileOptions& options) {
     };
     backup::TakeOptions how{revision::who(), "", options.note};
     // Before the dump, which may take an hour: a copy that has no place is told at once.
-    auto trial = options.no_verify ? nullptr : options.common.trial_server(context);
+    const auto trial =
+        options.no_verify ? std::nullopt : std::optional(options.common.trial_place(context));
+    if (pg::Session session(work.connect); !pg::exclude_patterns(session).empty()) {
+        std::cerr << pg::unmatched_patterns_text(session);
+    }
     auto old = remove_expired(context, store, options.common);
     Manifest made = backup::take(store, work, how);
     const auto missing = missing_for_rebuild(store, made.id);
     try {
         if (trial) {
             const int jobs = options.common.jobs(context);
-            made = backup::verify(store, made, work, trial->place(), jobs, how.who).manifest;
+            made = backup::verify(store, made, work, *trial, jobs, how.who).manifest;
         }
     } catch (const Error&) {
+        std::cerr << fmt::format("{} is kept, and marked as NOT verified\n", made.id);
         // The dump may be sound, and the server may be about to fail.
         if (!*work.stop && !context.settings().backup.copy_command.empty()) {
             static_cast<void>(copy_backups(context, store));
@@ -149,9 +155,8 @@ void verify(Context& context, const BackupFileOptions& options) {
     const auto missing = missing_for_rebuild(store, options.id);
     announce_copy_command(context);
     const int jobs = options.common.jobs(context);
-    auto trial = options.common.trial_server(context);
-    made = backup::verify(store, made, backup_work(context), trial->place(), jobs, revision::who())
-               .manifest;
+    const backup::TrialPlace place = options.common.trial_place(context);
+    made = backup::verify(store, made, backup_work(context), place, jobs, revision::who()).manifest;
     const Json copies = copy_backups(context, store);
     made.copied_at = store.read(made.id).copied_at;
     Json json = manifest_json(made);

@@ -46,15 +46,14 @@ int BackupOptions::jobs(const Context& context) const {
     return job_count > 0 ? job_count : static_cast<int>(context.settings().backup.jobs);
 }
 
-std::unique_ptr<backup::TrialServer> BackupOptions::trial_server(const Context& context) const {
-    const backup::Work work = backup_work(context);
+backup::TrialPlace BackupOptions::trial_place(const Context& context) const {
     std::string url;
     if (!scratch_url.empty()) {
         url = pg::database_url_from_flag(scratch_url, "--scratch-url").url;
     } else if (const auto& set = context.settings().backup.scratch_url; !set.empty()) {
         url = pg::parse_database_url(set, "scratch_url in the configuration file").url;
     }
-    return std::make_unique<backup::TrialServer>(work.connect, url, work.say);
+    return backup::choose_trial_place(backup_work(context), url);
 }
 
 backup::Work backup_work(const Context& context) {

@@ -26,7 +26,7 @@ struct BackupOptions {
     [[nodiscard]] std::chrono::hours keep(const Context& context) const;
     [[nodiscard]] int jobs(const Context& context) const;
     /// For copies of backups of the verb's database.
-    [[nodiscard]] std::unique_ptr<backup::TrialServer> trial_server(const Context& context) const;
+    [[nodiscard]] backup::TrialPlace trial_place(const Context& context) const;
 };
 
 /// On the verb's database; lines for people go where progress goes, and Ctrl-C ends it cleanly.

@@ -94,13 +94,7 @@ change::ChangeContext ChangeOptions::site(const Context& context) const {
     site.run.guards_exclusions = true;
     site.run.stop = site.work.stop;
     site.report_error = [](const Error& error) { std::cerr << render_error(program_name, error); };
-    site.open_scratch_server = [this, &context] {
-        const std::shared_ptr<backup::TrialServer> server = backups.trial_server(context);
-        const auto connect = [server](const catalog::ScratchDatabase& copy) {
-            return server->as_at_home(copy);
-        };
-        return change::ScratchServer{server->place(), connect};
-    };
+    site.choose_trial_place = [this, &context] { return backups.trial_place(context); };
     return site;
 }
 

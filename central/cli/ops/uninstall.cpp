@@ -72,13 +72,13 @@ RehearsedBackup back_up_and_rehearse(const Context& context, const UninstallOpti
     const BackupOptions& backups = options.change.backups;
     const backup::Store store = backups.store(context);
     const backup::Work work = options.change.site(context).work;
-    const auto server = backups.trial_server(context);
+    const backup::TrialPlace place = backups.trial_place(context);
     // The backup of a change is kept for a year.
     const backup::TakeOptions how{revision::who(), "uninstall", "tapline's last records"};
     const backup::Manifest taken = backup::take(store, work, how);
     const backup::TrialCopy copy =
-        backup::verify(store, taken, work, server->place(), backups.jobs(context), how.who);
-    pg::Session session(server->as_at_home(*copy.database));
+        backup::verify(store, taken, work, place, backups.jobs(context), how.who);
+    pg::Session session(backup::as_at_home(work.connect, copy));
     return {taken.id, store.dump(taken.id).string(), setup::rehearse_uninstall(session)};
 }
 

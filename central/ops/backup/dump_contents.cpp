@@ -30,14 +30,25 @@ SELECT format('--exclude-table=%I.%I', n.nspname, c.relname) FROM pg_class c JOI
 WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f', 'S') AND (c.tableoid, c.oid) IN (TABLE excluded) AND (n.tableoid, n.oid) NOT IN (TABLE excluded)
 )sql";
 
-// How each one's line in the table of contents goes on after its id. An extension's function has no
-// entry of its own, so its privileges are found by name.
+// How each one's line in the table of contents goes on after its id. An extension's members have no
+// entries of their own, so their privileges are found by name. The search_path must be empty.
 constexpr std::string_view entry_prefixes_sql = R"sql(
 WITH excluded AS (SELECT * FROM unnest($1::oid[], $2::oid[]) AS x (classid, objid))
 SELECT format('; %s %s ', classid, objid) FROM excluded
 UNION ALL
-SELECT format('; 0 0 ACL %s FUNCTION %I(%s) ', n.nspname, p.proname, pg_get_function_identity_arguments(p.oid))
-FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace WHERE p.proacl IS NOT NULL AND (p.tableoid, p.oid) IN (TABLE excluded)
+SELECT format('; 0 0 ACL %s %s %s ', coalesce((SELECT nspname FROM pg_namespace WHERE oid = namespace), '-'), kind, name) FROM (
+    SELECT tableoid, oid, pronamespace, CASE prokind WHEN 'p' THEN 'PROCEDURE' ELSE 'FUNCTION' END,
+        format('%I(%s)', proname, pg_get_function_identity_arguments(oid)) FROM pg_proc WHERE proacl IS NOT NULL
+    UNION ALL SELECT tableoid, oid, relnamespace, CASE relkind WHEN 'S' THEN 'SEQUENCE' ELSE 'TABLE' END, quote_ident(relname)
+        FROM pg_class WHERE relacl IS NOT NULL
+    UNION ALL SELECT c.tableoid, c.oid, relnamespace, 'COLUMN', format('%I.%I', relname, attname)
+        FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid WHERE attacl IS NOT NULL
+    UNION ALL SELECT tableoid, oid, typnamespace, 'TYPE', quote_ident(typname) FROM pg_type WHERE typacl IS NOT NULL
+    UNION ALL SELECT tableoid, oid, 0, 'SCHEMA', quote_ident(nspname) FROM pg_namespace
+    UNION ALL SELECT tableoid, oid, 0, 'LANGUAGE', quote_ident(lanname) FROM pg_language
+    UNION ALL SELECT tableoid, oid, 0, 'FOREIGN DATA WRAPPER', quote_ident(fdwname) FROM pg_foreign_data_wrapper
+    UNION ALL SELECT tableoid, oid, 0, 'FOREIGN SERVER', quote_ident(srvname) FROM pg_foreign_server
+) AS member (classid, objid, namespace, kind, name) WHERE (classid, objid) IN (TABLE excluded)
 )sql";
 
 /// Returns 0 for a text that doesn't begin with a number.
@@ -111,6 +122,19 @@ std::set<int> find_skipped_entries(
         }
     }
     return skipped;
+}
+
+std::set<int> find_foreign_key_entries(
+    const std::filesystem::path& programs, const std::filesystem::path& dump
+) {
+    std::set<int> ids;
+    for (const std::string& line : split_at(read_dump(programs, dump, {"--list"}), '\n')) {
+        const std::vector<std::string> words = split_at(line, ' ');
+        if (words.size() > 4 && words[3] == "FK" && words[4] == "CONSTRAINT") {
+            ids.insert(entry_id(line));
+        }
+    }
+    return ids;
 }
 
 FileDescriptor select_contents(

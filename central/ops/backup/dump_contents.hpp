@@ -24,12 +24,18 @@ namespace tapline::backup {
     pg::Session& session, const pg::Exclusions& excluded
 );
 
-/// Finds Manifest::skipped_entries. Throws as read_dump.
+/// Finds Manifest::skipped_entries. The session must have only pg_catalog in its path. Throws as
+/// read_dump.
 [[nodiscard]] std::set<int> find_skipped_entries(
     pg::Session& session,
     const pg::Exclusions& excluded,
     const std::filesystem::path& programs,
     const std::filesystem::path& dump
+);
+
+/// Their ids in the table of contents. Throws as read_dump.
+[[nodiscard]] std::set<int> find_foreign_key_entries(
+    const std::filesystem::path& programs, const std::filesystem::path& dump
 );
 
 /// Adds a list to pg_restore's `options`, if entries or `extensions` must be skipped. The result

@@ -8,6 +8,7 @@
 #include "central/ops/backup/dump_contents.hpp"
 #include "central/ops/backup/dump_script.hpp"
 #include "central/ops/backup/properties.hpp"
+#include "central/ops/backup/stepwise_restore.hpp"
 #include "central/ops/backup/sums.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/schema/catalog/compare.hpp"
@@ -15,6 +16,7 @@
 #include "central/schema/catalog/portability.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/scratch.hpp"
+#include "central/schema/catalog/scratch_server.hpp"
 #include "central/schema/catalog/snapshot_file.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -35,6 +37,12 @@ constexpr std::size_t shown = 5;
 /// Parallel jobs nearly double the work of a restore that is mostly schema, and save no time.
 constexpr std::int64_t max_rows_for_one_job = 10'000;
 constexpr std::int64_t max_bytes_for_one_job = 2 << 20;
+
+struct LoadOptions {
+    int jobs = 1;
+    Purpose purpose = Purpose::trial;
+    bool is_stepwise = false;
+};
 
 catalog::Snapshot schema_of(const Store& store, const Manifest& manifest) {
     const auto file = store.catalog(manifest.id);
@@ -104,8 +112,9 @@ std::vector<std::string> refused_extensions(
     return refused;
 }
 
-void load_dump(
-    const Store& store, const Manifest& manifest, const Work& work, int jobs, Purpose purpose
+/// Returns the workarounds, if it is stepwise.
+std::vector<std::string> load_dump(
+    const Store& store, const Manifest& manifest, const Work& work, const LoadOptions& how
 ) {
     {
         pg::Session session(work.connect);
@@ -116,35 +125,91 @@ void load_dump(
         rows += sum.rows;
     }
     const bool is_small = rows <= max_rows_for_one_job && manifest.bytes <= max_bytes_for_one_job;
+    std::vector<std::string> options;
+    if (how.purpose != Purpose::use) {
+        // It would keep the trial's database from being dropped.
+        options.emplace_back("--no-subscriptions");
+    }
+    if (how.purpose == Purpose::elsewhere) {
+        options.emplace_back("--no-tablespaces");
+    }
     Child child = restore_command(work.connect, manifest);
+    const auto programs = std::filesystem::path(child.arguments.front()).parent_path();
+    const auto dump = store.dump(manifest.id);
+    const catalog::Snapshot schema = schema_of(store, manifest);
+    const FileDescriptor list = select_contents(
+        programs, dump, manifest, refused_extensions(schema, work.connect), options
+    );
     child.arguments.insert(
         child.arguments.end(),
         {"--exit-on-error",
-         fmt::format("--jobs={}", is_small ? 1 : std::max(jobs, 1)),
-         store.dump(manifest.id).string()}
+         fmt::format("--jobs={}", is_small ? 1 : std::max(how.jobs, 1)),
+         dump.string()}
     );
-    if (purpose != Purpose::use) {
-        // It would keep the trial's database from being dropped.
-        child.arguments.emplace_back("--no-subscriptions");
-    }
-    if (purpose == Purpose::elsewhere) {
-        child.arguments.emplace_back("--no-tablespaces");
-    }
-    const catalog::Snapshot schema = schema_of(store, manifest);
-    const FileDescriptor list = select_contents(
-        std::filesystem::path(child.arguments.front()).parent_path(),
-        store.dump(manifest.id),
-        manifest,
-        refused_extensions(schema, work.connect),
-        child.arguments
-    );
+    std::ranges::copy(options, std::back_inserter(child.arguments));
+    const auto run = [&] { run_watched(work, child, rows, "pg_restore"); };
+    std::vector<std::string> workarounds;
     test_stop_at("backup.restore");
-    run_watched(work, child, rows, "pg_restore");
+    if (how.is_stepwise) {
+        const auto script = [&](const char* section) {
+            std::vector<std::string> all = options;
+            all.emplace_back(section);
+            return read_dump(programs, dump, all);
+        };
+        child.arguments.emplace_back("--section=data");
+        pg::Session session(work.connect);
+        use_restore_settings(session, manifest.settings);
+        workarounds = restore_stepwise(
+            session,
+            {script("--section=pre-data"), run, script("--section=post-data")},
+            schema.catalog
+        );
+    } else {
+        run();
+    }
     // Every new database has one, and a dump doesn't say that it was dropped.
     if (!schema.catalog.objects.contains("schema public")) {
         pg::Session session(work.connect);
         session.run("DROP SCHEMA IF EXISTS public");
     }
+    return workarounds;
+}
+
+/// Gives `copy` a new database in its place, and loads its backup into that.
+void load_copy(const Store& store, Work work, const LoadOptions& how, TrialCopy& copy) {
+    copy.database.reset();
+    copy.database = std::make_unique<catalog::ScratchDatabase>(
+        copy.place.server, catalog::scratch_restored, copy.manifest.locale, copy.place.owner
+    );
+    work.connect = copy.database->connect();
+    const auto begun = std::chrono::steady_clock::now();
+    copy.workarounds = load_dump(store, copy.manifest, work, how);
+    copy.manifest.restore_ms =
+        (std::chrono::steady_clock::now() - begun) / std::chrono::milliseconds(1);
+}
+
+/// Throws the refusal if the stepwise restore fails too.
+void load_stepwise(
+    const Store& store, const Work& work, int jobs, const StatementRefused& refusal, TrialCopy& copy
+) {
+    if (work.say) {
+        work.say("pg_restore alone fails, so the dump is restored step by step");
+    }
+    try {
+        load_copy(store, work, {jobs, copy.place.purpose, true}, copy);
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::pg || error.code() == "disk_full") {
+            throw;
+        }
+        throw StatementRefused(refusal);
+    }
+    copy.workarounds.insert(
+        copy.workarounds.begin(),
+        fmt::format(
+            "use tapline, until a revision has mended the cause (docs/restore-needs.md): {}",
+            refusal.what()
+        )
+    );
 }
 
 /// A trial creates no roles, and on another server it uses no tablespaces.
@@ -203,6 +268,34 @@ bool is_invalid_index(const catalog::Finding& finding) {
            catalog::value_of(finding.expected, "valid") == "no";
 }
 
+/// Returns nullopt if a better right wouldn't help, or if no other server can take the copy.
+std::optional<TrialPlace> place_with_rights(
+    const TrialPlace& place, const std::vector<RestoreNeed>& needs
+) {
+    const auto lack = std::ranges::find_if(needs, [](const RestoreNeed& need) {
+        return need.effect == RestoreNeed::Effect::blocks &&
+               (need.kind == RestoreNeed::Kind::right ||
+                need.kind == RestoreNeed::Kind::extension ||
+                need.kind == RestoreNeed::Kind::tablespace);
+    });
+    if (lack == needs.end() || !place.fallback || !catalog::has_private_server(place.server)) {
+        return std::nullopt;
+    }
+    TrialPlace other = place.fallback(printable(lack->problem));
+    other.only_pg_restore = place.only_pg_restore;
+    return other;
+}
+
+void require_equal_copy(const Store& store, const TrialCopy& copy) {
+    require_equal(
+        store,
+        copy.manifest,
+        copy.database->connect(),
+        copy.place.purpose,
+        copy.workarounds.empty() ? nullptr : is_left_by_stepwise_restore
+    );
+}
+
 /// A dump has no statistics, and without them settling gets slow plans.
 void analyze_copy(const Manifest& manifest, const Work& work) {
     pg::Session session(work.connect);
@@ -224,33 +317,49 @@ std::vector<std::string> omitted_extensions(
 TrialCopy restore_for_trial(
     const Store& store, Manifest manifest, const Work& work, const TrialPlace& place, int jobs
 ) {
-    auto database = std::make_unique<catalog::ScratchDatabase>(
-        place.server, catalog::scratch_restored, manifest.locale, place.owner
-    );
-    Work there = work;
-    there.connect = database->connect();
-    const auto begun = std::chrono::steady_clock::now();
     require_intact(store, manifest);
-    try {
-        load_dump(store, manifest, there, jobs, place.purpose);
-    } catch (const Error& error) {
-        // pg_restore names only the first thing that is missing.
-        if (error.code() == "program_failed") {
+    TrialCopy copy{std::move(manifest), nullptr, place};
+    // The second round is on the fallback's server, which has no fallback itself.
+    for (;;) {
+        try {
+            load_copy(store, work, {jobs, copy.place.purpose}, copy);
+            return copy;
+        } catch (const StatementRefused& refusal) {
+            // pg_restore names only the first thing that is missing.
+            const auto needs =
+                trial_needs(store, copy.manifest, copy.database->connect(), copy.place.purpose);
+            if (auto other = place_with_rights(copy.place, needs)) {
+                copy.place = std::move(*other);
+                continue;
+            }
             pg::Session live(work.connect);
-            refuse_unmet_needs(
-                manifest,
-                trial_needs(store, manifest, there.connect, place.purpose),
-                catalog::exclusion_advice(live)
-            );
+            refuse_unmet_needs(copy.manifest, needs, catalog::exclusion_advice(live));
+            if (place.only_pg_restore) {
+                throw;
+            }
+            load_stepwise(store, work, jobs, refusal, copy);
+            return copy;
         }
-        throw;
     }
-    manifest.restore_ms = (std::chrono::steady_clock::now() - begun) / std::chrono::milliseconds(1);
-    return {std::move(manifest), std::move(database)};
+}
+
+std::vector<catalog::Finding> stepwise_differences(const Store& store, const TrialCopy& copy) {
+    if (copy.workarounds.empty()) {
+        return {};
+    }
+    std::vector<catalog::Finding> findings = catalog::compare(
+        schema_of(store, copy.manifest).catalog, catalog::read_catalog(copy.database->connect())
+    );
+    std::erase_if(findings, std::not_fn(is_left_by_stepwise_restore));
+    return findings;
 }
 
 void require_equal(
-    const Store& store, const Manifest& manifest, const pg::ConnectOptions& copy, Purpose purpose
+    const Store& store,
+    const Manifest& manifest,
+    const pg::ConnectOptions& copy,
+    Purpose purpose,
+    const std::function<bool(const catalog::Finding&)>& is_expected
 ) {
     // The setting may have changed since, and the copy holds nothing that was excluded then.
     const pg::ConnectOptions whole = pg::excluding(copy, {});
@@ -272,7 +381,8 @@ void require_equal(
     for (const catalog::Finding& finding :
          catalog::compare(expected.catalog, catalog::read_catalog(whole))) {
         const bool left_out =
-            purpose != Purpose::use && finding.object.starts_with("subscription ");
+            (purpose != Purpose::use && finding.object.starts_with("subscription ")) ||
+            (is_expected && is_expected(finding));
         const bool is_from_server = is_extension_update(finding) ||
                                     (!same_major && catalog::may_depend_on_version(finding));
         if (!left_out && !is_from_server && !is_invalid_index(finding)) {
@@ -308,11 +418,24 @@ std::vector<RestoreNeed> restore_database(
             session.run(need.remedy);
         }
     }
-    catalog::ScratchDatabase copy(work.connect, catalog::scratch_restored, manifest.locale);
+    TrialCopy copy{manifest, nullptr, {work.connect, Purpose::use}};
+    try {
+        load_copy(store, work, {target.jobs, Purpose::use}, copy);
+    } catch (const StatementRefused& refusal) {
+        load_stepwise(store, work, target.jobs, refusal, copy);
+    }
+    require_equal_copy(store, copy);
+    for (const std::string& note : copy.workarounds) {
+        needs.push_back(
+            {RestoreNeed::Kind::programs,
+             "",
+             "restored step by step",
+             note,
+             RestoreNeed::Effect::left_out}
+        );
+    }
     Work there = work;
-    there.connect.url = copy.connect().url;
-    load_dump(store, manifest, there, target.jobs, Purpose::use);
-    require_equal(store, manifest, there.connect, Purpose::use);
+    there.connect.url = copy.database->connect().url;
     analyze_copy(manifest, there);
     if (target.prepare) {
         target.prepare(there.connect);
@@ -320,10 +443,12 @@ std::vector<RestoreNeed> restore_database(
     test_stop_at("backup.rename");
     pg::close_idle_connections(there.connect);
     const pg::Result rename = session.query(
-        "SELECT format('ALTER DATABASE %I RENAME TO %I', $1::text, $2::text)", copy.name(), name
+        "SELECT format('ALTER DATABASE %I RENAME TO %I', $1::text, $2::text)",
+        copy.database->name(),
+        name
     );
     session.run(rename[0].text(0));
-    copy.release();
+    copy.database->release();
     return needs;
 }
 
@@ -356,9 +481,10 @@ TrialCopy verify(
     if (work.say) {
         work.say("comparing the copy's rows, checksums and schema");
     }
-    require_equal(store, manifest, there, place.purpose);
+    require_equal_copy(store, copy);
     copy.manifest.restore_needs =
-        needs_at_home(store, manifest, work.connect, there, place.purpose);
+        needs_at_home(store, manifest, work.connect, there, copy.place.purpose);
+    std::ranges::copy(copy.workarounds, std::back_inserter(copy.manifest.restore_needs));
     note_verified(store, copy.manifest, work.connect, who);
     return copy;
 }

@@ -9,6 +9,7 @@
 #include "central/ops/backup/restore_needs.hpp"
 #include "central/ops/backup/store.hpp"
 #include "central/ops/backup/work.hpp"
+#include "central/schema/catalog/compare.hpp"
 #include "central/schema/catalog/scratch.hpp"
 
 namespace tapline::backup {
@@ -24,11 +25,17 @@ struct TrialPlace {
     pg::ConnectOptions server;  ///< a database on it
     Purpose purpose = Purpose::trial;
     std::string owner{};  ///< of the copy; empty: who makes it
+    /// Gives another place if the role lacks a right in this one; may be empty.
+    std::function<TrialPlace(const std::string& lack)> fallback{};
+    bool only_pg_restore = false;  ///< forbids the stepwise restore
 };
 
 struct TrialCopy {
     Manifest manifest;  ///< its restore_ms is that of this copy
     std::unique_ptr<catalog::ScratchDatabase> database;
+    TrialPlace place{};  ///< where it is
+    /// Why it took the stepwise restore, and what that couldn't restore as it was. Mostly empty.
+    std::vector<std::string> workarounds{};
 };
 
 /// Restores into a scratch database, without comparing it. On another server that lacks the
@@ -43,7 +50,16 @@ struct TrialCopy {
 /// say nothing and only rows are counted. Throws Error{data, "backup_differs"}, which names the
 /// first differences.
 void require_equal(
-    const Store& store, const Manifest& manifest, const pg::ConnectOptions& copy, Purpose purpose
+    const Store& store,
+    const Manifest& manifest,
+    const pg::ConnectOptions& copy,
+    Purpose purpose,
+    const std::function<bool(const catalog::Finding&)>& is_expected = {}
+);
+
+/// What the stepwise restore has left different in this copy.
+[[nodiscard]] std::vector<catalog::Finding> stepwise_differences(
+    const Store& store, const TrialCopy& copy
 );
 
 /// Returns the monitoring extensions (dump_script.hpp) that the backup has and the copy lacks.

@@ -53,7 +53,7 @@ constexpr std::string_view identity_sql =
 constexpr std::string_view unreadable_tables_sql = R"sql(
 SELECT c.oid::regclass::text FROM pg_class c
 WHERE c.relkind IN ('r', 'S') AND c.oid >= 16384 AND c.relpersistence <> 't' AND c.oid <> ALL ($1::oid[])
-    AND NOT (has_schema_privilege(c.relnamespace, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'))
+    AND NOT (has_schema_privilege(c.relnamespace, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid))
     AND NOT EXISTS (SELECT FROM pg_depend d WHERE (d.classid, d.objid) = (c.tableoid, c.oid) AND d.deptype = 'e')
 ORDER BY 1
 )sql";
@@ -124,9 +124,12 @@ class Snapshot {
 /// Beside pg_dump, in the transaction whose snapshot it uses.
 class Summing {
   public:
-    explicit Summing(pg::Session& session)
-        : session_(session),
-          sums_(std::async(std::launch::async, [&session] { return read_sums(session); })) {}
+    Summing(pg::Session& session, const std::vector<std::string>& skipped)
+        : session_(session), sums_(std::async(std::launch::async, [&session, &skipped] {
+              return read_sums(session, [&](const std::string& table) {
+                  return !has_item(skipped, table);
+              });
+          })) {}
 
     ~Summing() {
         // A dump that failed needs none.
@@ -152,27 +155,33 @@ class Summing {
 };
 
 /// pg_dump would name only the first table, and no way around it.
-void require_readable(pg::Session& session, const pg::Exclusions& excluded) {
-    const auto tables = pg::first_column(session.query(unreadable_tables_sql, excluded.relations));
+void require_readable(pg::Session& session) {
+    catalog::checked_exclusions(session);
+    const auto tables = unreadable_tables(session);
     const std::string advice = tables.empty() ? "" : catalog::exclusion_advice(session);
     if (!advice.empty()) {
         throw Error(
             ErrorKind::pg,
             "insufficient_privilege",
             "this role may not read " + first_few(tables, 5),
-            "no backup was started; have their owner grant SELECT" + advice
+            "no backup was started; have their owner grant SELECT on all their rows" + advice
         );
     }
 }
 
-/// `shot` is the row of snapshot_sql, whose transaction the session has open.
+struct DumpScope {
+    pg::Row shot;  ///< of snapshot_sql, whose transaction the session has open
+    const std::vector<std::string>& without_rows;
+};
+
 void write_dump(
     const Store& store,
     const Work& work,
     pg::Session& session,
-    const pg::Row& shot,
+    const DumpScope& scope,
     Manifest& manifest
 ) {
+    const pg::Row& shot = scope.shot;
     const fs::path programs = pg::client_programs(manifest.server_major);
     const pg::Exclusions excluded = pg::read_exclusions(session);
     manifest.excluded = excluded.names;
@@ -193,8 +202,11 @@ void write_dump(
          "--file=" + part.path().string()}
     );
     std::ranges::copy(exclude_options(session, excluded), std::back_inserter(child.arguments));
+    for (const std::string& table : scope.without_rows) {
+        child.arguments.push_back("--exclude-table-data=" + table);
+    }
     const std::int64_t rows = shot.optional_integer(2).value_or(0);
-    Summing summing(session);
+    Summing summing(session, scope.without_rows);
     try {
         run_watched(dumper, child, rows, "pg_dump");
     } catch (const Error&) {
@@ -203,6 +215,9 @@ void write_dump(
         throw;
     }
     manifest.tables = summing.get();
+    for (const std::string& table : scope.without_rows) {
+        manifest.tables[table] = {0, "0"};
+    }
     manifest.skipped_entries = find_skipped_entries(session, excluded, programs, part.path());
     manifest.sha256 = file_digest(part.path());
     manifest.bytes = static_cast<std::int64_t>(fs::file_size(part.path()));
@@ -210,6 +225,12 @@ void write_dump(
 }
 
 }  // namespace
+
+std::vector<std::string> unreadable_tables(pg::Session& session) {
+    return pg::first_column(
+        session.query(unreadable_tables_sql, pg::read_exclusions(session).relations)
+    );
+}
 
 std::string heads_of(pg::Session& session) {
     revision::Ledger ledger(session);
@@ -256,7 +277,7 @@ Manifest take(const Store& store, const Work& work, const TakeOptions& options) 
     }
     manifest.server_major = session.server_version() / 10'000;
     static_cast<void>(pg::client_programs(manifest.server_major));
-    require_readable(session, catalog::checked_exclusions(session));
+    require_readable(session);
     manifest.heads = heads_of(session);
     manifest.locale = catalog::read_locale(session);
     manifest.properties = read_properties(session);
@@ -275,11 +296,13 @@ Manifest take(const Store& store, const Work& work, const TakeOptions& options) 
     catalog::write_snapshot(store.catalog(manifest.id), {"", {}, snapshot.schema()});
     fs::permissions(store.catalog(manifest.id), fs::perms::owner_read | fs::perms::owner_write);
     test_stop_at("backup.dump");
-    write_dump(store, work, session, snapshot.row(), manifest);
+    write_dump(store, work, session, {snapshot.row(), options.without_rows}, manifest);
     manifest.took_ms =
         std::chrono::duration_cast<std::chrono::milliseconds>(steady_clock::now() - begun).count();
     test_stop_at("backup.manifest");
-    store.write(manifest);
+    if (!options.is_trial) {
+        store.write(manifest);
+    }
     return manifest;
 }
 

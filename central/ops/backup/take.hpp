@@ -13,7 +13,9 @@ struct TakeOptions {
     std::string who;
     std::string change;  ///< taken inside this change; empty: by itself
     std::string note;
-    bool is_trial = false;  ///< a dump for a rehearsal, which the database doesn't record
+    /// A dump for a rehearsal. It gets no manifest file, and the database doesn't record it.
+    bool is_trial = false;
+    std::vector<std::string> without_rows{};  ///< tables of a trial, named as in TableSums
 };
 
 /// The bar goes on meanwhile; DDL waits for the end. The cursors of all journals are written down
@@ -21,6 +23,9 @@ struct TakeOptions {
 /// tapline hasn't adopted has none. A kill leaves files that count as no backup. Throws as
 /// run_watched and pg::Session.
 [[nodiscard]] Manifest take(const Store& store, const Work& work, const TakeOptions& options);
+
+/// The tables and sequences whose rows pg_dump couldn't read with the session's role.
+[[nodiscard]] std::vector<std::string> unreadable_tables(pg::Session& session);
 
 /// Manifest::heads, as they are now.
 [[nodiscard]] std::string heads_of(pg::Session& session);

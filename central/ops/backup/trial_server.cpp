@@ -40,37 +40,27 @@ void refuse_stranger(pg::Session& server, const std::string& role) {
     );
 }
 
-}  // namespace
-
-TrialServer::TrialServer(
-    const pg::ConnectOptions& home,
-    const std::string& url,
-    const std::function<void(const std::string& line)>& say
-)
-    : home_(home), place_{home} {
-    const std::filesystem::path directory = catalog::private_server_parent();
-    pg::sweep_private_directories(directory);
-    const std::string why = url.empty() ? catalog::why_no_scratch(home) : "";
-    if (url.empty() && why.empty()) {
-        return;
-    }
+/// why: the bar's server can't hold the copy.
+TrialPlace other_server(const Work& work, const std::string& url, const std::string& why) {
+    const pg::ConnectOptions& home = work.connect;
+    TrialPlace place{home};
     pg::Session session(home);
-    place_.owner = session.run("SELECT current_user")[0].text(0);
+    place.owner = session.run("SELECT current_user")[0].text(0);
     const int major = session.server_version() / 10'000;
-    place_.purpose = Purpose::elsewhere;
-    if (url.empty() && say) {
-        say(fmt::format(
+    place.purpose = Purpose::elsewhere;
+    if (url.empty() && work.say) {
+        work.say(fmt::format(
             "the copy goes to a private PostgreSQL in {}. The bar's server can't hold it: {}",
-            directory.string(),
+            catalog::private_server_parent().string(),
             why
         ));
     }
     try {
-        place_.server.url = url.empty() ? catalog::private_server_url(major, why) : url;
+        place.server.url = url.empty() ? catalog::private_server_url(major, why) : url;
     } catch (const Error& error) {
         no_server(error.what(), error.hint() + "; or name another server with --scratch-url");
     }
-    pg::Session server(place_.server);
+    pg::Session server(place.server);
     // Between versions only rows could be counted, and a step may use what the other doesn't know.
     if (const int there = server.server_version() / 10'000; there != major) {
         no_server(
@@ -83,13 +73,27 @@ TrialServer::TrialServer(
         );
     }
     catalog::copy_roles(session, server);
-    refuse_stranger(server, place_.owner);
+    refuse_stranger(server, place.owner);
+    return place;
 }
 
-pg::ConnectOptions TrialServer::as_at_home(const catalog::ScratchDatabase& copy) const {
-    pg::ConnectOptions options = pg::copy_settings(home_, copy.connect());
-    if (!place_.owner.empty()) {
-        options.role = place_.owner;
+}  // namespace
+
+TrialPlace choose_trial_place(const Work& work, const std::string& url) {
+    pg::sweep_private_directories(catalog::private_server_parent());
+    const std::string why = url.empty() ? catalog::why_no_scratch(work.connect) : "";
+    if (!url.empty() || !why.empty()) {
+        return other_server(work, url, why);
+    }
+    return {.server = work.connect, .fallback = [work](const std::string& lack) {
+                return other_server(work, "", lack);
+            }};
+}
+
+pg::ConnectOptions as_at_home(const pg::ConnectOptions& home, const TrialCopy& copy) {
+    pg::ConnectOptions options = pg::copy_settings(home, copy.database->connect());
+    if (!copy.place.owner.empty()) {
+        options.role = copy.place.owner;
     }
     return options;
 }

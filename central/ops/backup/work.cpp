@@ -88,6 +88,18 @@ std::string telling_line(const std::string& text) {
     return printable(std::string(at == std::string_view::npos ? rest : rest.substr(at + 1)));
 }
 
+/// The server's message seldom names the object that was being restored.
+std::string failed_command(const std::string& text) {
+    constexpr std::string_view mark = "Command was: ";
+    const std::size_t found = text.find(mark);
+    const std::size_t begin = found + mark.size();
+    return found == std::string::npos
+               ? ""
+               : fmt::format(
+                     " (in {})", printable(text.substr(begin, text.find('\n', begin) - begin), 120)
+                 );
+}
+
 std::string_view kept_by(const std::string& program) {
     return program.find("pg_restore") == std::string::npos
                ? "its partial output was discarded"
@@ -121,12 +133,14 @@ void check_end(const ChildEnd& end, const std::string& program) {
         );
     }
     const std::string line = telling_line(end.err);
-    throw Error(
-        ErrorKind::pg,
-        "program_failed",
-        fmt::format("{} failed with exit code {}: {}", program, end.exit_code, line),
-        fmt::format("{}; {}", kept_by(program), advice_for(line))
+    const std::string what = fmt::format(
+        "{} failed with exit code {}: {}{}", program, end.exit_code, line, failed_command(end.err)
     );
+    const std::string hint = fmt::format("{}; {}", kept_by(program), advice_for(line));
+    if (line.find("ERROR: ") != std::string::npos) {
+        throw StatementRefused(ErrorKind::pg, "program_failed", what, hint);
+    }
+    throw Error(ErrorKind::pg, "program_failed", what, hint);
 }
 
 }  // namespace

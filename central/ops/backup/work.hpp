@@ -9,11 +9,18 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/schema/catalog/cache.hpp"
+#include "common/error.hpp"
 #include "common/system/child.hpp"
 
 namespace tapline::backup {
 
 struct Sources;
+
+/// The server has refused one of the statements of PostgreSQL's program.
+class StatementRefused : public Error {
+  public:
+    using Error::Error;
+};
 
 struct Work {
     pg::ConnectOptions connect;  ///< the database; it needs no more than CONNECT

@@ -146,33 +146,32 @@ class ApplySequence {
     bool back_up_and_rehearse(bool needs_rehearsal) {
         request_.on_stage("taking and verifying a backup");
         const backup::Store store(context_.backups);
-        const ScratchServer server = context_.open_scratch_server();
+        const backup::TrialPlace place = context_.choose_trial_place();
         const auto manifest =
             backup::take(store, context_.work, {who_, "", "before " + record_.id()});
-        const backup::TrialCopy copy = backup::verify(
-            store, manifest, context_.work, server.place, context_.restore_jobs, who_
-        );
+        const backup::TrialCopy copy =
+            backup::verify(store, manifest, context_.work, place, context_.restore_jobs, who_);
         if (!needs_rehearsal) {
             return true;
         }
         if (manifest.heads != fold(record_).planned().heads_text) {
             refuse_other_plan(fold(record_));  // Somebody has migrated since the gates' check.
         }
-        return rehearse_quietly(server, copy);
+        request_.on_stage(fmt::format("rehearsing {} on a copy", record_.id()));
+        return rehearse_on_copy(quiet_context(), record_, copy).passed;
     }
 
     /// The rehearsal's steps would bury the summary, but its warnings belong before the prompt.
-    bool rehearse_quietly(const ScratchServer& server, const backup::TrialCopy& copy) {
-        request_.on_stage(fmt::format("rehearsing {} on a copy", record_.id()));
+    [[nodiscard]] ChangeContext quiet_context() const {
         ChangeContext quiet = context_;
         quiet.run.say = nullptr;
-        std::set<std::string> shown;  // The upgrade runs twice.
-        quiet.run.on_notice = [&](const revision::Notice& notice) {
-            if (notice.severity != "NOTICE" && shown.insert(revision::to_string(notice)).second) {
+        const auto shown = std::make_shared<std::set<std::string>>();  // The upgrade runs twice.
+        quiet.run.on_notice = [this, shown](const revision::Notice& notice) {
+            if (notice.severity != "NOTICE" && shown->insert(revision::to_string(notice)).second) {
                 request_.on_stage("  " + revision::to_string(notice));
             }
         };
-        return rehearse_on_copy(quiet, record_, server, copy).passed;
+        return quiet;
     }
 
     [[nodiscard]] std::string earlier_run_text(const Change& change) const {
@@ -188,6 +187,11 @@ class ApplySequence {
         }
         if (!applied.empty()) {
             text += fmt::format("already applied, and not run again: {}\n", joined(applied));
+        }
+        if (change.is_corrected) {
+            text +=
+                "the revisions were corrected since; rows that are written already keep their "
+                "values, unless the batch step's while= still matches them\n";
         }
         return text;
     }

@@ -14,8 +14,11 @@
 #include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/held_taps.hpp"
 #include "central/ops/plan/revision_copy.hpp"
+#include "central/schema/catalog/accepted.hpp"
+#include "central/schema/catalog/accepted_rules.hpp"
 #include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/catalog/expectation.hpp"
+#include "central/schema/catalog/replay.hpp"
 #include "central/schema/preflight/dry_run.hpp"
 #include "central/schema/preflight/hazards.hpp"
 #include "central/schema/preflight/uncommitted.hpp"
@@ -219,7 +222,8 @@ class GateEvaluator {
                  : "the files or the database have changed since the change was planned",
             input_.change.state < State::running
                 ? "abandon the change and plan it again: a change runs only exactly as planned"
-                : "restore the planned files, or run `change undo` and plan again"};
+                : "restore the planned files, or run `change undo` and plan again. `change apply` "
+                  "continues with a corrected file, if only SQL that hasn't run differs"};
     }
 
     /// What was measured before its first step isn't asked again of a run that goes on.
@@ -461,7 +465,21 @@ class GateEvaluator {
     }
 
     Gate drift() {
-        std::vector<std::string> found;
+        const auto left = steps_to_do(plan_, input_.set, heads_);
+        if (!begun("drift") || !left || left->empty()) {
+            return compare_schema();
+        }
+        // No schema is recorded between two steps, and a replay lacks the accepted objects.
+        const Gate later{"drift", true, "the schema is compared after the last step", ""};
+        try {
+            return catalog::read_accepted(session_).empty() ? compare_schema() : later;
+        } catch (const catalog::ReplayError&) {
+            return later;
+        }
+    }
+
+    Gate compare_schema() {
+        std::vector<catalog::Finding> found;
         if (!half_done_.empty()) {
             return {
                 "drift",
@@ -487,10 +505,12 @@ class GateEvaluator {
         return {
             "drift",
             found.empty(),
-            found.empty() ? "the schema matches its revisions" : few(found),
+            found.empty() ? "the schema matches its revisions" : few(drift_lines(found)),
             "fix the schema (`check --sql`), or plan again with --accept "
             "'OBJECT=WHY' for each difference to keep" +
-                (found.empty() ? "" : catalog::exclusion_advice(session_))};
+                (found.empty()
+                     ? ""
+                     : catalog::rule_advice(found) + catalog::exclusion_advice(session_))};
     }
 
     Gate fleet() {

@@ -20,6 +20,7 @@
 #include "central/ops/change/pause.hpp"
 #include "central/ops/change/status_text.hpp"
 #include "central/ops/plan/change_traits.hpp"
+#include "central/ops/plan/rehearsed_schemas.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/revision_copy.hpp"
 #include "central/ops/plan/steps.hpp"
@@ -407,11 +408,11 @@ class Migration final : private revision::Company {
     /// role that can't restore run a change whose downgrade is proven, so that stops no such run.
     std::string verify_backup(const backup::Store& store, const backup::Manifest& made) {
         say("verifying the backup for a rollback");
-        std::optional<ScratchServer> server;
+        std::optional<backup::TrialPlace> server;
         try {
-            server = context_.open_scratch_server();
+            server = context_.choose_trial_place();
             backup::verify(
-                store, made, context_.work, server->place, context_.restore_jobs, revision::who()
+                store, made, context_.work, *server, context_.restore_jobs, revision::who()
             );
             say("the backup is verified");
             return {};
@@ -470,6 +471,13 @@ class Migration final : private revision::Company {
             pg::Session session = scanning_session();
             others.inspect(session);
             record_mode(session);
+            if (const auto schemas = rehearsed_schemas(record_); !schemas.empty()) {
+                pg::Transaction transaction(session);
+                revision::Ledger(session).bootstrap(set_.front().name);
+                // They count only once the last step is done, so no kill can part them from it.
+                catalog::store_recorded_schemas(session, schemas);
+                transaction.commit();
+            }
         }
         run.inside = [&](pg::Session& session, const std::string& step, bool done) {
             if (done) {
@@ -510,7 +518,8 @@ class Migration final : private revision::Company {
     }
 
     bool check() {
-        const auto drift = drift_of(set_, change_.planned(), run_.connect, *context_.work.catalogs);
+        const auto drift =
+            drift_lines(drift_of(set_, change_.planned(), run_.connect, *context_.work.catalogs));
         auto asked = settings_.smoke;
         std::erase_if(asked, [this](const std::string& statement) {
             return has_item(options_.despite, statement);

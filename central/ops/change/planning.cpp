@@ -21,12 +21,14 @@
 #include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/carrier.hpp"
+#include "central/schema/catalog/accepted_rules.hpp"
 #include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/lint/rekey_seal.hpp"
 #include "central/schema/preflight/blockers.hpp"
 #include "central/schema/preflight/dry_run.hpp"
 #include "central/schema/preflight/hazards.hpp"
+#include "central/schema/preflight/live_data.hpp"
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/preflight/settling.hpp"
 #include "central/schema/preflight/utc_values.hpp"
@@ -198,6 +200,7 @@ AppliedHeads stamped(
     const AppliedHeads& rows
 ) {
     if (options.stamp.empty()) {
+        std::ignore = accepted_rules(set, connect, options.accept);
         return rows;
     }
     const auto parts = revision::plan_set_stamp(set, rows, options.stamp, true);
@@ -205,7 +208,7 @@ AppliedHeads stamped(
         preflight::compare_before_stamp(set, parts, connect, options.files, options.accept);
     if (!parity.blocking.empty()) {
         pg::Session session(connect);
-        throw Error(
+        const Error error(
             ErrorKind::refused,
             "not_equal",
             fmt::format(
@@ -216,8 +219,9 @@ AppliedHeads stamped(
             ),
             "nothing was planned; fix the schema, or accept the differences to keep: --accept "
             "'OBJECT=REASON'" +
-                catalog::exclusion_advice(session)
+                catalog::rule_advice(parity.blocking) + catalog::exclusion_advice(session)
         );
+        throw SchemaMismatch(error, parity.blocking);
     }
     AppliedHeads heads = rows;
     for (std::size_t i = 0; i < parts.size(); ++i) {
@@ -241,7 +245,8 @@ void stamp_what_stands(
         revision::check_digests(ledger, set[i], rows[i]);
         options.stamp.insert(options.stamp.end(), rows[i].begin(), rows[i].end());
     }
-    if (options.stamp.empty()) {
+    if (options.stamp.empty() &&
+        !std::ranges::all_of(preflight::accepted_objects(options.accept), catalog::is_rule_name)) {
         throw Error(
             ErrorKind::usage,
             "accept",
@@ -431,6 +436,67 @@ PlannedSettings planned_settings(const Settings& settings) {
         settings.keep_frozen};
 }
 
+/// It takes a replay, so it is done only for steps that could need the live data.
+void warn_if_unreplayable(
+    const pg::ConnectOptions& connect,
+    const LineageSet& set,
+    const std::vector<revision::PartStep>& steps,
+    Plan& plan
+) {
+    pg::Session session(connect);
+    catalog::AcceptedDifferences accepted = catalog::read_accepted(session);
+    for (const std::string& object : preflight::accepted_objects(plan.accept)) {
+        accepted.emplace(object, "");
+    }
+    if (!plan.conversion.empty() ||
+        preflight::possible_live_data_use(set, steps, accepted) == preflight::LiveDataUse::none) {
+        return;
+    }
+    if (const auto found =
+            preflight::find_unreplayable_statement(set, plan.begins_at, steps, connect)) {
+        plan.findings.push_back(
+            {{"file", found->file},
+             {"line", found->line},
+             {"hazard", "not_replayable"},
+             {"severity", "warn"},
+             {"object", "statement"},
+             {"lock", lint::to_string(lint::Lock::none)},
+             {"message",
+              "it can't be replayed on an empty database, so these files can't build a new one: " +
+                  printable(found->message)},
+             {"safe_way", "make the statement conditional (docs/drift.md)"}}
+        );
+    }
+}
+
+/// Completes a plan that knows its database and where it begins.
+Planned with_steps(
+    const pg::ConnectOptions& connect,
+    Plan plan,
+    const LineageSet& set,
+    const std::vector<revision::PartStep>& steps,
+    std::int64_t lock_limit_ms
+) {
+    pg::Session session(connect);
+    refuse_templates(set, steps);
+    refuse_excluded_objects(session, set, steps);
+    preflight::refuse_ambiguous_zones(session, set, steps);
+    plan.steps = step_keys(set, steps);
+    Json statements = describe_statements(session, set, plan.begins_at, steps);
+    plan.findings = preflight::lint_json(preflight::upgrade_findings(set, plan.begins_at, steps))
+                        .at("findings");
+    for (const auto& step : steps) {
+        place_under_lock_limit(set[step.part].lineage.at(step.step.id), lock_limit_ms, plan);
+    }
+    plan.writes = written_tables(session, statements);
+    place_long_steps(session, set, steps, statements, plan);
+    place_phases(set, steps, plan);
+    warn_if_unreplayable(connect, set, steps, plan);
+    plan.digest = digest_of(plan);
+    std::string sql = plan_sql(set, steps, plan);
+    return {std::move(plan), std::move(statements), std::move(sql)};
+}
+
 }  // namespace
 
 Window read_window(pg::Session& session, const std::string& from, const std::string& until) {
@@ -479,8 +545,7 @@ Planned make_plan(
     const std::string& directory,
     PlanRequest request
 ) {
-    Planned made;
-    Plan& plan = made.plan;
+    Plan plan;
     if (!request.files.empty()) {
         plan.files = std::filesystem::weakly_canonical(request.files).string();
     }
@@ -513,19 +578,7 @@ Planned make_plan(
         refuse_empty_plan(plan);
     }
     plan.title = printable(request.title.empty() ? default_title(set, steps, plan) : request.title);
-    refuse_templates(set, steps);
-    refuse_excluded_objects(session, set, steps);
     preflight::refuse_without_rules(session, set, plan.begins_at, steps);
-    preflight::refuse_ambiguous_zones(session, set, steps);
-    plan.steps = step_keys(set, steps);
-    made.statements = describe_statements(session, set, plan.begins_at, steps);
-    plan.findings = preflight::lint_json(preflight::upgrade_findings(set, plan.begins_at, steps))
-                        .at("findings");
-    for (const auto& step : steps) {
-        place_under_lock_limit(
-            set[step.part].lineage.at(step.step.id), settings.lock_limit_ms, plan
-        );
-    }
     if (!request.is_whole_deployment) {
         plan.blockers = preflight::blockers_of(session, set, steps);
     }
@@ -533,12 +586,31 @@ Planned make_plan(
     check_roles(session, settings);
     check_carry(session, settings.carry);
     plan.settings = planned_settings(settings);
-    plan.writes = written_tables(session, made.statements);
-    place_long_steps(session, set, steps, made.statements, plan);
-    place_phases(set, steps, plan);
     plan.heads_text = backup::heads_of(session);
-    plan.digest = digest_of(plan);
-    made.sql = plan_sql(set, steps, plan);
+    return with_steps(connect, std::move(plan), set, steps, settings.lock_limit_ms);
+}
+
+Planned plan_again(
+    const pg::ConnectOptions& connect,
+    const Settings& settings,
+    const Plan& plan,
+    const LineageSet& set
+) {
+    Plan fresh = plan;
+    fresh.lock_limit_ms = 0;
+    fresh.backup_outside_hold = false;
+    fresh.outside_hold.clear();
+    fresh.kept_in_hold.clear();
+    Planned made = with_steps(
+        connect,
+        std::move(fresh),
+        set,
+        steps_to_target(plan, set, plan.begins_at),
+        settings.lock_limit_ms
+    );
+    for (const auto& [step, tables] : plan.writes) {
+        made.plan.writes[step].insert(tables.begin(), tables.end());
+    }
     return made;
 }
 

@@ -6,6 +6,7 @@
 
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/plan/settings.hpp"
+#include "common/error.hpp"
 
 namespace tapline::change {
 
@@ -29,6 +30,20 @@ struct PlanRequest {
     std::vector<std::string> approved_in{};  ///< split changes whose approvals may count for it
 };
 
+/// The schema doesn't match the revision that is to be stamped.
+class SchemaMismatch : public Error {
+  public:
+    SchemaMismatch(const Error& error, std::vector<catalog::Finding> findings)
+        : Error(error), findings_(std::move(findings)) {}
+
+    [[nodiscard]] const std::vector<catalog::Finding>& findings() const noexcept {
+        return findings_;
+    }
+
+  private:
+    std::vector<catalog::Finding> findings_;
+};
+
 struct Planned {
     Plan plan;
     Json statements;  ///< as preflight::dry_run_json has them
@@ -49,6 +64,15 @@ struct Planned {
     const Settings& settings,
     const std::string& directory,
     PlanRequest request
+);
+
+/// The plan of a change that has begun, with these files in place of its own. It keeps where the
+/// change began, and what the earlier statements may have written.
+[[nodiscard]] Planned plan_again(
+    const pg::ConnectOptions& connect,
+    const Settings& settings,
+    const Plan& plan,
+    const revision::LineageSet& set
 );
 
 }  // namespace tapline::change

@@ -10,14 +10,21 @@
 #include "central/ops/backup/sums.hpp"
 #include "central/ops/change/impact/unplanned_drops.hpp"
 #include "central/ops/change/kinds/change_kind.hpp"
+#include "central/ops/change/restore_proof.hpp"
 #include "central/ops/plan/change_traits.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/external_write_tracker.hpp"
+#include "central/schema/catalog/accepted_rules.hpp"
+#include "central/schema/catalog/read.hpp"
+#include "central/schema/catalog/schema_recorder.hpp"
+#include "central/schema/preflight/live_data.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/lineages/settling_heads.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -144,13 +151,34 @@ Rehearsal rehearse(const RehearsedCopy& copy) {
     const Before before{
         kind_of(copy.plan).rehearsal_sums(copy.run.connect), settling_rules(copy.run.connect)};
     const std::string objects = list_droppable(copy.run.connect);
+    catalog::Cache& catalogs = *copy.context.work.catalogs;
+    catalog::SchemaRecorder recorder(
+        copy.set,
+        check_options(copy.plan, copy.maker, catalogs),
+        preflight::heads_after(
+            copy.plan.begins_at, steps_to_target(copy.plan, copy.set, copy.plan.begins_at)
+        )
+    );
+    // Our own revisions are known to restore.
+    const bool has_users_steps =
+        std::ranges::count(copy.plan.steps, std::string("app"), &PlannedStep::lineage) > 0;
+    const catalog::Catalog schema =
+        has_users_steps ? catalog::read_cached_catalog(copy.maker, &catalogs) : catalog::Catalog();
     const revision::RunReport report = measure_upgrade(copy);
     refuse_unplanned_drops(copy.run.connect, objects, copy.plan, copy.set);
     for (const auto& step : report.steps) {
         result.steps.push_back({step.id, step.duration.count()});
     }
     must_settle(copy.run.connect);
-    result.drift = drift_of(copy.set, copy.plan, copy.maker, copy.catalogs);
+    result.schemas = recorder.record();
+    const auto drift = drift_of(copy.set, copy.plan, copy.maker, catalogs);
+    result.drift = drift_lines(drift);
+    if (const std::string advice = catalog::rule_advice(drift); !advice.empty()) {
+        report_lines(fmt::format("{}\n", trimmed(advice)));
+    }
+    if (has_users_steps) {
+        prove_restorable(copy, schema);
+    }
     result.smoke = smoke_failures(copy.plan.settings.smoke, copy.run.connect);
     result.downgrade_failure = brings_tapline(copy.plan) ? "the change installs tapline itself"
                                                          : verify_downgrade(copy, before);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "central/ops/backup/store.hpp"
+#include "central/ops/plan/change_context.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/schema/revision/execute.hpp"
 
@@ -12,7 +13,8 @@ struct RehearsedCopy {
     const revision::LineageSet& set;
     revision::RunOptions run;  ///< on the copy, with the rights that the change will have
     pg::ConnectOptions maker;  ///< who may make databases, to compare with
-    catalog::Cache& catalogs;
+    const ChangeContext& context;
+    const backup::TrialCopy& restored;
 };
 
 /// Throws where a step fails, as Runner.

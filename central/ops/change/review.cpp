@@ -30,8 +30,7 @@ constexpr std::size_t max_summary_repeats = 3;
 
 /// Returns null if the record lacks the statements.
 Json read_planned_steps(const Record& record) {
-    const Json planned =
-        try_parse_json<Json>(read_record_file(record.directory() / "statements.json"));
+    const Json planned = try_parse_json<Json>(read_record_file(record.file("statements.json")));
     return planned.contains("steps") ? planned.at("steps") : Json();
 }
 
@@ -184,9 +183,7 @@ std::vector<std::string> lint_allowances(const Record& record, const Json& steps
     std::vector<std::string> allowances;
     for (const Json& step : steps) {
         if (!step.contains("allowances")) {
-            return legacy::lint_allowances(
-                read_record_file(record.directory() / "plan.sql"), steps
-            );
+            return legacy::lint_allowances(read_record_file(record.file("plan.sql")), steps);
         }
         if (step.at("lineage") != "tapline") {
             const auto of_step = step.at("allowances").get<std::vector<std::string>>();
@@ -388,7 +385,7 @@ std::string review_sections(const Record& record, const Change& change) {
     return fenced_section(
                "Locks and rollback", "", review_text(record, change, ReviewDetail::full)
            ) +
-           fenced_section("SQL", "sql", read_record_file(record.directory() / "plan.sql"));
+           fenced_section("SQL", "sql", read_record_file(record.file("plan.sql")));
 }
 
 LockWarnings lock_warnings(const Record& record) {

@@ -2,15 +2,18 @@
 
 #include <algorithm>
 
+#include "central/ops/backup/trial_server.hpp"
 #include "central/ops/change/notices/notice.hpp"
 #include "central/ops/change/notices/sql_notices.hpp"
 #include "central/ops/change/rehearse.hpp"
 #include "central/ops/plan/author.hpp"
+#include "central/ops/plan/rehearsed_schemas.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/revision_copy.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/carry_settings.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
+#include "central/schema/catalog/accepted.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 
@@ -29,6 +32,22 @@ revision::LineageSet files_to_rehearse(const Change& change) {
 
 }  // namespace
 
+TextsByName plan_files(const Planned& planned) {
+    return with_revisions(
+        planned.plan,
+        {{"plan.sql", planned.sql},
+         {"statements.json", exact_json_text(planned.statements, 1) + "\n"}}
+    );
+}
+
+void record_rehearsal(Record& record, const Rehearsal& rehearsal) {
+    record.add(
+        EventKind::rehearsed,
+        rehearsal,
+        rehearsal.passed ? schema_files(rehearsal.schemas) : TextsByName()
+    );
+}
+
 Record record_plan(
     const pg::ConnectOptions& connect,
     const Settings& settings,
@@ -36,15 +55,7 @@ Record record_plan(
     const Planned& planned
 ) {
     Record record = Record::begin(directory, change_author(settings));
-    record.add(
-        EventKind::planned,
-        planned.plan,
-        with_revisions(
-            planned.plan,
-            {{"plan.sql", planned.sql},
-             {"statements.json", exact_json_text(planned.statements, 1) + "\n"}}
-        )
-    );
+    record.add(EventKind::planned, planned.plan, plan_files(planned));
     announce(connect, record);
     const std::string& opens = planned.plan.window.from;
     notify(
@@ -62,25 +73,32 @@ Rehearsal rehearse_on_backup(const ChangeContext& context, Record& record) {
     const backup::Store store(context.backups);
     const backup::Manifest manifest = backup_to_rehearse(store, change.planned());
     context.work.say("restoring " + manifest.id);
-    const ScratchServer server = context.open_scratch_server();
     const backup::TrialCopy copy = backup::restore_for_trial(
-        store, manifest, context.work, server.place, context.restore_jobs
+        store, manifest, context.work, context.choose_trial_place(), context.restore_jobs
     );
-    return rehearse_on_copy(context, record, server, copy);
+    return rehearse_on_copy(context, record, copy);
 }
 
 Rehearsal rehearse_on_copy(
-    const ChangeContext& context,
-    Record& record,
-    const ScratchServer& server,
-    const backup::TrialCopy& restored
+    const ChangeContext& context, Record& record, const backup::TrialCopy& restored
 ) {
     const Change change = fold(record);
-    const Plan& plan = change.planned();
-    const revision::LineageSet set = files_to_rehearse(change);
+    Rehearsal result =
+        rehearse_plan(context, record, change.planned(), files_to_rehearse(change), restored);
+    record_rehearsal(record, result);
+    return result;
+}
+
+Rehearsal rehearse_plan(
+    const ChangeContext& context,
+    Record& record,
+    const Plan& plan,
+    const revision::LineageSet& set,
+    const backup::TrialCopy& restored
+) {
     const backup::Store store(context.backups);
-    const auto& [manifest, database] = restored;
-    const pg::ConnectOptions maker = database->connect();
+    const backup::Manifest& manifest = restored.manifest;
+    const pg::ConnectOptions maker = restored.database->connect();
     // The copy can't accept a difference that it doesn't have.
     Plan rehearsed = plan;
     for (const std::string& name : backup::omitted_extensions(store, manifest, maker)) {
@@ -88,14 +106,21 @@ Rehearsal rehearse_on_copy(
             return entry.starts_with(prefix);
         });
     }
-    RehearsedCopy copy{rehearsed, set, context.run, maker, *context.work.catalogs};
-    copy.run.connect = server.connect_as_operator(*database);
+    RehearsedCopy copy{rehearsed, set, context.run, maker, context, restored};
+    copy.run.connect = backup::as_at_home(context.work.connect, restored);
     copy.maker.variables = copy.run.connect.variables;
     {
         pg::Session live(context.connect);
         pg::Session session(copy.maker);
         pg::Transaction transaction(session);
         carry_settings_switch(live, session);
+        // The live database doesn't have these differences.
+        for (catalog::Finding& finding : backup::stepwise_differences(store, restored)) {
+            revision::Ledger(session).bootstrap(set.front().name);
+            catalog::write_accepted(
+                session, {{std::move(finding), "of the copy"}}, revision::who()
+            );
+        }
         transaction.commit();
     }
     Rehearsal result;
@@ -120,7 +145,6 @@ Rehearsal rehearse_on_copy(
     result.backup = manifest.id;
     result.restore_ms = manifest.restore_ms;
     result.plan = plan.digest;
-    record.add(EventKind::rehearsed, result);
     return result;
 }
 

@@ -5,6 +5,7 @@
 #include "central/ops/change/gates.hpp"
 #include "central/ops/change/migrate.hpp"
 #include "central/ops/change/planning.hpp"
+#include "central/ops/plan/revision_copy.hpp"
 
 namespace tapline::change {
 
@@ -20,13 +21,24 @@ namespace tapline::change {
 /// Error{refused, "no_backup" | "plan_changed"}.
 [[nodiscard]] Rehearsal rehearse_on_backup(const ChangeContext& context, Record& record);
 
-/// The same on a copy that is on `server` already. The rehearsal alters it.
+/// The same on a copy that exists already. The rehearsal alters it.
 [[nodiscard]] Rehearsal rehearse_on_copy(
+    const ChangeContext& context, Record& record, const backup::TrialCopy& restored
+);
+
+/// The same for a plan that the record needn't have. Only the server's notices are recorded.
+[[nodiscard]] Rehearsal rehearse_plan(
     const ChangeContext& context,
     Record& record,
-    const ScratchServer& server,
+    const Plan& plan,
+    const revision::LineageSet& set,
     const backup::TrialCopy& restored
 );
+
+void record_rehearsal(Record& record, const Rehearsal& rehearsal);
+
+/// The files for the event `planned`.
+[[nodiscard]] TextsByName plan_files(const Planned& planned);
 
 struct RunResult {
     bool closed = false;  ///< false: the run failed, and the record says why

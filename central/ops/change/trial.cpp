@@ -32,14 +32,12 @@ TrialResult try_change(ChangeContext context, PlanRequest request) {
     context.work.say = context.run.say = nullptr;
     context.run.on_notice = [](const revision::Notice&) {};
     const backup::Store store(context.backups);
-    ScratchServer server;
     backup::TrialCopy copy;
     try {
-        server = context.open_scratch_server();
+        const backup::TrialPlace place = context.choose_trial_place();
         const auto manifest = backup::take(store, context.work, {revision::who(), "", "", true});
-        copy = backup::restore_for_trial(
-            store, manifest, context.work, server.place, context.restore_jobs
-        );
+        copy =
+            backup::restore_for_trial(store, manifest, context.work, place, context.restore_jobs);
     } catch (const Error& error) {
         if (error.code() == "stopped") {
             throw;
@@ -49,7 +47,7 @@ TrialResult try_change(ChangeContext context, PlanRequest request) {
 
     Record record = Record::begin(settings.directory, {revision::who(), ""});
     record.add(EventKind::planned, planned.plan);
-    TrialResult result{.error = rehearse_on_copy(context, record, server, copy).error};
+    TrialResult result{.error = rehearse_on_copy(context, record, copy).error};
     const Change change = fold(record);
     const revision::LineageSet set = files_to_run(change.planned());
     for (Gate& gate : evaluate_revision_gates({context, change, set})) {

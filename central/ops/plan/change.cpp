@@ -97,17 +97,6 @@ std::optional<Value> read(const Json& json) {
     }
 }
 
-std::string failure_of(const Rehearsal& rehearsal) {
-    if (!rehearsal.error.empty()) {
-        return rehearsal.error;
-    }
-    if (!rehearsal.drift.empty()) {
-        return "drift: " + rehearsal.drift.front();
-    }
-    return rehearsal.smoke.empty() ? "real pours couldn't be settled into the new schema"
-                                   : "smoke: " + rehearsal.smoke.front();
-}
-
 /// While it hasn't begun, the state follows from what is there, in whatever order it came.
 State before_the_run(const Change& change) {
     if (!change.rehearsal) {
@@ -159,6 +148,7 @@ bool take_run(Change& change, const Event& event) {
             change.host_snapshot = read<std::string>(event.data.at("host_snapshot")).value_or("");
         }
         change.state = State::running;
+        change.is_corrected = false;
         change.failure = {};
         change.taken_back_by = {};
         change.left = Json();
@@ -217,6 +207,17 @@ bool take_run(Change& change, const Event& event) {
 
 }  // namespace
 
+std::string failure_of(const Rehearsal& rehearsal) {
+    if (!rehearsal.error.empty()) {
+        return rehearsal.error;
+    }
+    if (!rehearsal.drift.empty()) {
+        return "drift: " + rehearsal.drift.front();
+    }
+    return rehearsal.smoke.empty() ? "real pours couldn't be settled into the new schema"
+                                   : "smoke: " + rehearsal.smoke.front();
+}
+
 Change fold(const std::string& id, const std::vector<Event>& events) {
     Change change;
     change.id = id;
@@ -226,6 +227,8 @@ Change fold(const std::string& id, const std::vector<Event>& events) {
             continue;
         }
         if (event.kind() == EventKind::planned) {
+            change.is_corrected = change.state >= State::running;
+            change.people.clear();
             change.plan = read<Plan>(event.data);
             change.people["author"] = {event.who, event.at};
         } else if (event.kind() == EventKind::rehearsed) {

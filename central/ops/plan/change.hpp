@@ -79,6 +79,7 @@ struct Change {
     std::string refusal;  ///< why the last rollback changed nothing; empty: it wasn't refused
     std::optional<Rejection> rejection;
     std::string split_at;  ///< ISO 8601, UTC; only with State::split
+    bool is_corrected = false;  ///< it has a new plan since its last run
 
     /// Throws Error{data, "record_broken"} where it can't be read any more.
     [[nodiscard]] const Plan& planned() const;
@@ -112,6 +113,9 @@ struct Change {
 /// "anna" of "anna@pi-shop" and of "root@pi-shop (anna)"; only root has that from sudo and not from
 /// an environment of his own making.
 [[nodiscard]] std::string person_of(const std::string& who);
+
+/// Why it didn't pass, in one line.
+[[nodiscard]] std::string failure_of(const Rehearsal& rehearsal);
 
 [[nodiscard]] Change fold(const std::string& id, const std::vector<Event>& events);
 

@@ -17,13 +17,6 @@ class Error;
 
 namespace tapline::change {
 
-/// The server on which backups are restored for verification and rehearsal.
-struct ScratchServer {
-    backup::TrialPlace place;
-    /// Connects to a copy with the privileges that the real run will have.
-    std::function<pg::ConnectOptions(const catalog::ScratchDatabase&)> connect_as_operator;
-};
-
 struct ChangeContext {
     pg::ConnectOptions connect;
     std::string named_by;  ///< what named the database: "DATABASE_URL", a file
@@ -36,7 +29,7 @@ struct ChangeContext {
     revision::RunOptions run;  ///< of each runner; also how a stop is asked for
     backup::Work work;         ///< of each backup and restore
     /// Called only when a copy is needed, because it may start a private PostgreSQL.
-    std::function<ScratchServer()> open_scratch_server;
+    std::function<backup::TrialPlace()> choose_trial_place;
     std::function<void(const Error& error)>
         report_error;  ///< what ends a run, while its rest is done
 };

@@ -138,6 +138,8 @@ struct Rehearsal {
     std::string backup;
     std::int64_t restore_ms = 0;
     std::string plan;  ///< its digest
+    /// catalog::RecordedSchemas. They are stored as a file, so a Change doesn't have them.
+    std::map<std::string, std::string> schemas;
 };
 
 /// Why this rehearsal doesn't permit the steps under the lock limit; empty if it does.

@@ -307,7 +307,25 @@ AppliedHeads heads_now(const LineageSet& set, const pg::ConnectOptions& connect)
     return revision::Runner(set, options).applied();
 }
 
-std::vector<std::string> drift_of(
+catalog::CheckOptions check_options(
+    const Plan& plan, const pg::ConnectOptions& connect, catalog::Cache& catalogs
+) {
+    catalog::CheckOptions check;
+    check.connect = connect;
+    check.cache = &catalogs;
+    if (!plan.files.empty()) {
+        check.directory = plan.files;
+    }
+    return check;
+}
+
+std::vector<std::string> drift_lines(const std::vector<catalog::Finding>& findings) {
+    std::vector<std::string> lines;
+    std::ranges::transform(findings, std::back_inserter(lines), describe_drift);
+    return lines;
+}
+
+std::vector<catalog::Finding> drift_of(
     const LineageSet& set,
     const Plan& plan,
     const pg::ConnectOptions& connect,
@@ -318,26 +336,18 @@ std::vector<std::string> drift_of(
     if (acceptance == Acceptance::planned) {
         let_stand = preflight::accepted_objects(plan.accept);
     }
-    catalog::CheckOptions check;
-    check.connect = connect;
-    check.cache = &catalogs;
-    if (!plan.files.empty()) {
-        check.directory = plan.files;
-    }
+    catalog::CheckOptions check = check_options(plan, connect, catalogs);
     {
         pg::Session session(connect);
         check.accepted = catalog::read_accepted(session);
     }
-    std::vector<std::string> lines;
-    for (const catalog::Finding& finding : catalog::check_database(set, check)) {
-        const bool stands = catalog::is_comment_only(finding) ||
-                            catalog::is_public_create(finding) ||
-                            let_stand.contains(finding.object);
-        if (!stands) {
-            lines.push_back(describe_drift(finding));
-        }
-    }
-    return lines;
+    catalog::accept_rules(let_stand, connect, check.accepted);
+    std::vector<catalog::Finding> findings = catalog::check_database(set, check);
+    std::erase_if(findings, [&let_stand](const catalog::Finding& finding) {
+        return catalog::is_comment_only(finding) || catalog::is_public_create(finding) ||
+               let_stand.contains(finding.object);
+    });
+    return findings;
 }
 
 std::vector<std::string> smoke_failures(

@@ -9,6 +9,7 @@
 #include "central/db/pg/session.hpp"
 #include "central/ops/plan/change.hpp"
 #include "central/schema/catalog/cache.hpp"
+#include "central/schema/catalog/expectation.hpp"
 #include "central/schema/revision/lineages/plan_set.hpp"
 
 namespace tapline::change {
@@ -99,18 +100,24 @@ enum class NewerFiles { counted, left_out };
     const revision::LineageSet& set, const pg::ConnectOptions& connect
 );
 
+[[nodiscard]] catalog::CheckOptions check_options(
+    const Plan& plan, const pg::ConnectOptions& connect, catalog::Cache& catalogs
+);
+
 /// Whether what the plan accepts is in the database already; a run writes it first of all.
 enum class Acceptance { written, planned };
 
-/// Differences between what the schema is and what its revisions make, one line each. Accepted ones
+/// Differences between what the schema is and what its revisions make. Accepted ones
 /// don't count, nor what a stamp lets pass.
-[[nodiscard]] std::vector<std::string> drift_of(
+[[nodiscard]] std::vector<catalog::Finding> drift_of(
     const revision::LineageSet& set,
     const Plan& plan,
     const pg::ConnectOptions& connect,
     catalog::Cache& catalogs,
     Acceptance acceptance = Acceptance::written
 );
+
+[[nodiscard]] std::vector<std::string> drift_lines(const std::vector<catalog::Finding>& findings);
 
 /// [change] smoke: each statement's first value has to be true. One line for each that isn't.
 [[nodiscard]] std::vector<std::string> smoke_failures(

@@ -157,7 +157,8 @@ void check_files(const fs::path& directory, const std::string& id, Reading& read
     for (const fs::directory_entry& entry : fs::directory_iterator(directory / id)) {
         const std::string name = entry.path().filename().string();
         // One that a kill left before its line was written.
-        const bool unfinished = name.ends_with(".new");
+        const bool unfinished =
+            name.ends_with(".new") || (name.front() >= '1' && name.front() <= '9');
         if (name != events_name && !named.contains(name) && !unfinished) {
             reading.broken.push_back({id, name, 0, "isn't part of the record"});
         }
@@ -326,8 +327,25 @@ void Record::use_revisions(const std::string& directory) {
     revisions_ = error ? directory : resolved.string();
 }
 
+std::vector<fs::path> Record::versions_of(const std::string& name) const {
+    std::vector<fs::path> versions;
+    for (const Event& event : events_) {
+        for (const std::string& stored : {name, fmt::format("{}.{}", event.n, name)}) {
+            if (event.files.contains(stored)) {
+                versions.push_back(directory() / stored);
+            }
+        }
+    }
+    return versions;
+}
+
+fs::path Record::file(const std::string& name) const {
+    const std::vector<fs::path> versions = versions_of(name);
+    return versions.empty() ? directory() / name : versions.back();
+}
+
 const Event& Record::add(
-    EventKind kind, Json data, const std::map<std::string, std::string>& files
+    EventKind kind, Json data, const std::map<std::string, std::string>& texts
 ) {
     if (!fs::exists(directory())) {
         make_secret_directory(directory());
@@ -340,8 +358,13 @@ const Event& Record::add(
     event.from = author_.from;
     event.event = to_string(kind);
     event.data = std::move(data);
-    for (const auto& [name, text] : files) {
-        event.files[name] = digest_of(text);
+    const bool is_numbered =
+        event.n > 1 && (kind == EventKind::planned || kind == EventKind::rehearsed);
+    std::map<std::string, std::string> files;
+    for (const auto& [name, text] : texts) {
+        const std::string stored = is_numbered ? fmt::format("{}.{}", event.n, name) : name;
+        files[stored] = text;
+        event.files[stored] = digest_of(text);
     }
     Json json{{"prev", last_hash_}};
     json.update(Json(event));

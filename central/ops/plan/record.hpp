@@ -95,15 +95,22 @@ class Record {
 
     [[nodiscard]] std::filesystem::path directory() const { return root_ / id_; }
 
+    /// The files that were added under this name, the oldest first. There may be none.
+    [[nodiscard]] std::vector<std::filesystem::path> versions_of(const std::string& name) const;
+    /// The newest of them, or else where the first would be.
+    [[nodiscard]] std::filesystem::path file(const std::string& name) const;
+
     /// Makes fold() replace the plan's directory of revision files. It isn't stored, and the files
     /// must still match the plan's digests. "" returns to the planned directory.
     void use_revisions(const std::string& directory);
 
     [[nodiscard]] const std::string& revisions() const noexcept { return revisions_; }
 
-    /// Durable when it returns; with the Lock only. files: texts to keep beside it, written before.
+    /// Durable when it returns; with the Lock only. texts: files to keep beside it, written before.
+    /// Those of a later plan or a rehearsal get the event's number, as in 12.plan.sql, so that a
+    /// kill can't leave a file that differs from its digest.
     const Event& add(
-        EventKind kind, Json data, const std::map<std::string, std::string>& files = {}
+        EventKind kind, Json data, const std::map<std::string, std::string>& texts = {}
     );
 
   private:

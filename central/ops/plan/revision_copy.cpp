@@ -77,9 +77,10 @@ std::optional<TextsByName> parse_recorded_revisions(const std::string& text) {
 }
 
 std::string recorded_revisions_digest(const Record& record) {
+    const std::string name = record.file(revisions_file).filename();
     for (const Event& event : record.events()) {
-        if (event.files.contains(revisions_file)) {
-            return event.files.at(revisions_file);
+        if (event.files.contains(name)) {
+            return event.files.at(name);
         }
     }
     return {};
@@ -124,7 +125,7 @@ bool has_recorded_revisions(const Record& record) {
 }
 
 std::optional<fs::path> unpack_revisions(const Record& record) {
-    const std::string text = read_record_file(record.directory() / revisions_file);
+    const std::string text = read_record_file(record.file(revisions_file));
     const auto files = parse_recorded_revisions(text);
     if (!files || to_hex(sha256(text)) != recorded_revisions_digest(record)) {
         return std::nullopt;
@@ -151,8 +152,12 @@ bool is_unpacked_copy(const fs::path& directory) {
     if (directory.parent_path().filename() != unpacked_folder) {
         return false;
     }
+    const fs::path root = directory.parent_path().parent_path();
+    if (!has_item(list_changes(root), directory.filename().string())) {
+        return false;
+    }
     const fs::path recorded =
-        directory.parent_path().parent_path() / directory.filename() / revisions_file;
+        Record(root, directory.filename(), {}, Record::Trust::any).file(revisions_file);
     std::error_code missing;
     return fs::is_regular_file(recorded, missing) &&
            parse_recorded_revisions(read_record_file(recorded)) == read_revision_tree(directory);

@@ -156,10 +156,28 @@ DowngradeTrialResult try_downgrade(
     return {steps.size(), true};
 }
 
+std::vector<catalog::Acceptance> accepted_rules(
+    const revision::LineageSet& set,
+    const pg::ConnectOptions& connect,
+    const std::vector<std::string>& accept
+) {
+    const std::vector<revision::StampPart> none(set.size());
+    return accept.empty()
+               ? std::vector<catalog::Acceptance>()
+               : preflight::compare_before_stamp(set, none, connect, "", accept).accepted;
+}
+
 void write_stamp(
     const Plan& plan, const revision::LineageSet& set, const revision::RunOptions& options
 ) {
     if (plan.stamp.empty()) {
+        if (const auto rules = accepted_rules(set, options.connect, plan.accept); !rules.empty()) {
+            pg::Session session(options.connect);
+            pg::Transaction transaction(session);
+            revision::Ledger(session).bootstrap(set.back().name);
+            catalog::write_accepted(session, rules, revision::who());
+            transaction.commit();
+        }
         return;
     }
     revision::Runner runner(set, options);

@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "central/ops/plan/plan_validation.hpp"
+#include "central/schema/catalog/accepted.hpp"
 #include "central/schema/revision/execute.hpp"
 
 namespace tapline::change {
@@ -11,6 +12,14 @@ namespace tapline::change {
 /// What the plan stamps, if anything: the schema was compared when it was planned, and is again.
 void write_stamp(
     const Plan& plan, const revision::LineageSet& set, const revision::RunOptions& options
+);
+
+/// Rules can be accepted before anything is installed, and so without a stamp. Throws as
+/// preflight::compare_before_stamp.
+[[nodiscard]] std::vector<catalog::Acceptance> accepted_rules(
+    const revision::LineageSet& set,
+    const pg::ConnectOptions& connect,
+    const std::vector<std::string>& accept
 );
 
 /// Whether a file of an applied revision isn't the one that was applied.

@@ -107,13 +107,27 @@ void ChangeEffects::add(const std::string& statement, const sql::StatementInfo& 
     }
 }
 
+namespace {
+
+/// A statement that was corrected later may have run in part. Throws Json::exception.
+std::vector<Json> steps_of_all_plans(const Record& record) {
+    std::vector<std::filesystem::path> files = record.versions_of("statements.json");
+    files.resize(std::max<std::size_t>(files.size(), 1), record.file("statements.json"));
+    std::vector<Json> steps;
+    for (const std::filesystem::path& file : files) {
+        const auto plan = try_parse_json<Json>(read_record_file(file));
+        steps.insert(steps.end(), plan.at("steps").begin(), plan.at("steps").end());
+    }
+    return steps;
+}
+
+}  // namespace
+
 ChangeEffects read_effects(pg::Session& copy, const Record& record) {
     ChangeEffects effects;
     sql::EffectResolver resolver(copy);
     try {
-        const auto plan =
-            try_parse_json<Json>(read_record_file(record.directory() / "statements.json"));
-        for (const Json& step : plan.at("steps")) {
+        for (const Json& step : steps_of_all_plans(record)) {
             if (step.at("lineage") == "tapline") {
                 continue;
             }

@@ -285,7 +285,7 @@ void roll_back_by_downgrade(
         }
     };
     hold.pause_during([&] { downgrade_to(plan, plan.begins_at, run); });
-    const auto drift = drift_of(set, plan, context.connect, *context.work.catalogs);
+    const auto drift = drift_lines(drift_of(set, plan, context.connect, *context.work.catalogs));
     if (!drift.empty()) {
         throw Error(
             ErrorKind::data,

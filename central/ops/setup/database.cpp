@@ -48,7 +48,9 @@ bool check_ownership(pg::Session& session, Problems& problems) {
             fmt::format(
                 "the role {} doesn't own the database and all its tables", result[0].text(0)
             ),
-            fmt::format("connect as their owner ({}){}", *owners, catalog::exclusion_advice(session))
+            fmt::format(
+                "connect as their owner ({}){}", *owners, catalog::exclusion_advice(session)
+            )
         );
     }
     return !owners;

@@ -164,7 +164,7 @@ ChangeDetails details_of(const std::string& directory, const ChangeSummary& summ
     details.locks = change::lock_warnings(record);
     details.report = change::report_markdown(found, events, cut, details.next, recovering) +
                      change::review_sections(record, found);
-    details.sql = change::read_record_file(record.directory() / "plan.sql");
+    details.sql = change::read_record_file(record.file("plan.sql"));
     details.clipped = clip(details.sql);
     details.clipped |= clip(details.review);
     clip(details.report);

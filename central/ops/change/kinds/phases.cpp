@@ -48,7 +48,8 @@ void downgrade_phases_to(
 }
 
 void require_no_drift(const ChangeContext& context, const Plan& plan) {
-    const auto drift = drift_of(planned_files(plan), plan, context.connect, *context.work.catalogs);
+    const auto drift =
+        drift_lines(drift_of(planned_files(plan), plan, context.connect, *context.work.catalogs));
     if (!drift.empty()) {
         throw Error(
             ErrorKind::data,
