@@ -41,8 +41,8 @@ std::string advice_after_failure(const change::Change& failed) {
         return "tapline-central change status " + failed.id;
     }
     return fmt::format(
-        "`tapline-central {}` rolls it back. If the cause isn't in the revisions, you can "
-        "also fix it and repeat this command{}",
+        "`tapline-central {}` rolls it back. You can also fix the cause, or correct and commit the "
+        "statement that failed, and repeat this command{}",
         change::is_undone_by_deploy(failed) ? "deploy --undo" : "change undo",
         failed.failure.code == change::FailureCode::post_checks
             ? " (--despite 'STATEMENT' skips a failing smoke check)"
@@ -53,8 +53,10 @@ std::string advice_after_failure(const change::Change& failed) {
 ApplyReport describe_result(const change::ApplyResult& result, const change::ChangeContext& site) {
     const change::Change& found = result.change;
     // Earlier steps of a deployment may have changed something.
-    const std::string unchanged =
-        found.planned().by_deploy ? found.id + " has changed nothing" : "nothing was changed";
+    const std::string unchanged = found.state >= change::State::running
+                                      ? found.id + " stays as it was"
+                                  : found.planned().by_deploy ? found.id + " has changed nothing"
+                                                              : "nothing was changed";
     switch (result.outcome) {
         case change::ApplyOutcome::closed:
             break;

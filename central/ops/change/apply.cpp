@@ -6,6 +6,7 @@
 
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/approve.hpp"
+#include "central/ops/change/correction.hpp"
 #include "central/ops/change/impact/money_unit.hpp"
 #include "central/ops/change/notices/notice.hpp"
 #include "central/ops/change/review.hpp"
@@ -52,6 +53,9 @@ class ApplySequence {
           set_(files_to_run(fold(record_).planned())) {}
 
     ApplyResult run() {
+        if (auto refused = adopt_correction()) {
+            return std::move(*refused);
+        }
         refuse_unconverted_history(fold(record_));
         for (const std::string& id : request_.plan.approved_in) {
             const Change whole = fold(Record(context_.settings.directory, id, {who_, ""}));
@@ -103,6 +107,36 @@ class ApplySequence {
     }
 
   private:
+    /// Returns a result if there is a correction that may not run.
+    std::optional<ApplyResult> adopt_correction() {
+        Change change = fold(record_);
+        const std::optional<Planned> corrected = plan_correction(context_, change, set_);
+        if (!corrected) {
+            return std::nullopt;
+        }
+        if (Gate files = files_gate(corrected->plan.files); !files.open) {
+            return ApplyResult{ApplyOutcome::gate_failed, change, {std::move(files)}};
+        }
+        Change proposed = change;
+        proposed.plan = corrected->plan;
+        refuse_unconverted_history(proposed);
+        request_.on_stage(fmt::format("rehearsing the corrected {} on a copy", record_.id()));
+        const Rehearsal rehearsal = rehearse_correction(quiet_context(), record_, *corrected, set_);
+        if (!rehearsal.passed) {
+            change.rehearsal_failure = failure_of(rehearsal);
+            return ApplyResult{ApplyOutcome::rehearsal_failed, change, {}};
+        }
+        if (is_blocked_by_lint(corrected->plan, rehearsal)) {
+            const Gate lint{
+                "lint",
+                false,
+                "lint blocks the corrected revision",
+                "use the safe form that `lint REVISION --dir DIR` shows, or allow the hazard"};
+            return ApplyResult{ApplyOutcome::gate_failed, change, {lint}};
+        }
+        return std::nullopt;
+    }
+
     /// The change as it will be after the confirmation. Nobody approves before seeing the summary.
     [[nodiscard]] Change as_confirmed() const {
         Change change = fold(record_);

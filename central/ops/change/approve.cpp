@@ -55,7 +55,9 @@ void require_waiting(const Change& change) {
 void check_approval(
     const Change& change, const std::string& role, const std::string& who, const Settings& settings
 ) {
-    require_waiting(change);
+    if (!change.is_corrected || is_over(change.state)) {
+        require_waiting(change);
+    }
     const std::string& author = change.people.at("author").who;
     if (role == "reviewer" && is_same_person(author, who) && !settings.one_person) {
         throw Error(

@@ -371,7 +371,7 @@ bool awaits_rehearsal(const Change& change) {
 void add_recorded_details(
     const Record& record, const Change& change, bool is_alive, ChangeStatus& status
 ) {
-    if (change.state < State::running) {
+    if (change.state < State::running || (change.is_corrected && !is_over(change.state))) {
         status.text += window_text(change.planned()) + review_text(record, change);
     }
     if (change.is_stopped_by_rehearsal()) {
@@ -486,7 +486,8 @@ std::string next_of(const Change& change, bool interrupted, Audience audience) {
             return "wait: the change is running";
         case State::failed:
             return fmt::format(
-                "{} rolls the change back; or fix the cause, and {} resumes it{}",
+                "{} rolls the change back; or fix the cause or the failed statement, and {} "
+                "resumes it{}",
                 undo,
                 resume,
                 change.failure.code == FailureCode::post_checks

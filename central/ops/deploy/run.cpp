@@ -27,7 +27,10 @@ void plan_deployment(Deployment& deployment, const std::vector<change::Change>& 
         if (open.state < change::State::running || change::is_over(open.state)) {
             continue;
         }
-        if (!change::has_planned_steps(open.planned(), deployment.lineages)) {
+        // The change itself judges whether a file that differs is a correction.
+        if (std::ranges::any_of(open.planned().steps, [&](const change::PlannedStep& each) {
+                return find_file(deployment.files, {}, each.id) == nullptr;
+            })) {
             throw Error(
                 ErrorKind::refused,
                 "other_files",

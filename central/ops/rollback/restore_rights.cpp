@@ -34,7 +34,8 @@ std::string other_rollback_text(const Change& change) {
     if (only_installs_tapline(change.planned())) {
         return "run `tapline-central uninstall`";
     }
-    return "correct the rows on which a step or its downgrade fails, finish a half-done step with "
+    return "correct the failed statement or the rows on which it fails, finish a half-done step "
+           "with "
            "`change apply`, and run `change undo` (docs/hosted.md)";
 }
 
