@@ -19,9 +19,11 @@
 #include "central/ops/change/apply.hpp"
 #include "central/ops/setup/database.hpp"
 #include "central/ops/setup/systemd.hpp"
+#include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/service/service.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
+#include "common/revision/errors.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
 #include "common/system/shell.hpp"
@@ -90,6 +92,32 @@ void throw_unless_closed(const change::ApplyResult& result) {
                     id
                 )
             );
+    }
+}
+
+/// A bar with tables of its own would need a flag for each, and couldn't replay its revisions.
+change::ApplyResult apply_or_offer_baseline(
+    const change::ChangeContext& site, const change::ApplyRequest& request
+) {
+    try {
+        return change::apply_change(site, request);
+    } catch (const change::SchemaMismatch& mismatch) {
+        const auto is_own_table = [](const catalog::Finding& finding) {
+            return finding.change == catalog::Change::added && finding.object.starts_with("table ");
+        };
+        if (!request.plan.files.empty() ||
+            std::ranges::none_of(mismatch.findings(), is_own_table)) {
+            throw;
+        }
+        pg::Session session(site.connect);
+        throw revision::with_hint(
+            mismatch,
+            "nothing was changed in the database. To keep its schema as it is, write it as your "
+            "first revision, commit that, and run setup again in the same directory:\n"
+            "    tapline-central baseline --dir migrations\n"
+            "    git init -q && git add migrations && git commit -qm baseline" +
+                catalog::exclusion_advice(session)
+        );
     }
 }
 
@@ -266,7 +294,7 @@ class SetupCommand {
                 )
             );
         };
-        const change::ApplyResult result = change::apply_change(site, request);
+        const change::ApplyResult result = apply_or_offer_baseline(site, request);
         throw_unless_closed(result);
         json_["change"] = result.change.id;
         text_ +=

@@ -68,6 +68,7 @@ std::string dump_schema(
     );
     backup::run_watched({connect, {}}, child, 0, "pg_dump");
     backup::Manifest contents;
+    const pg::Transaction qualified_names(session, "SET LOCAL search_path = pg_catalog");
     contents.skipped_entries = backup::find_skipped_entries(session, excluded, programs, dump);
     std::vector<std::string> options;
     const FileDescriptor list = backup::select_contents(programs, dump, contents, {}, options);
@@ -118,6 +119,12 @@ std::vector<std::string> baseline_sql(const pg::ConnectOptions& connect) {
         // Whoever runs the revision becomes the usual owner, so it works without that role.
         const bool sets_owner = node.is("AlterOwnerStmt") || node.is("AlterTableStmt");
         if (node.is("SelectStmt") || (sets_owner && statement.owner == owner)) {
+            continue;
+        }
+        // The revision couldn't run, so that owner stays a difference to accept.
+        if (sets_owner && !statement.owner.empty() &&
+            session.query("SELECT 1 WHERE pg_has_role($1::name, 'MEMBER')", statement.owner)
+                .empty()) {
             continue;
         }
         if (node.is("VariableSetStmt") && node["name"].text() != "session_authorization") {
