@@ -1,5 +1,5 @@
 # tapline-central, from the Debian packages that ./package has built in dist/. See docs/containers.md.
-# Backups need client programs of the server's version: bookworm has those of PostgreSQL 15, trixie those of 17.
+# Backups need programs of the server's version: bookworm has those of PostgreSQL 15, trixie those of 17.
 ARG DEBIAN=bookworm
 FROM docker.io/library/debian:${DEBIAN}
 
@@ -7,12 +7,14 @@ FROM docker.io/library/debian:${DEBIAN}
 RUN groupadd --gid 10001 tapline-central \
     && useradd --uid 10001 --gid 10001 --home-dir /var/lib/tapline-central tapline-central
 
-# Central runs the agent's program to test journal revisions.
+# Central runs the agent's program to test journal revisions, and a private PostgreSQL where its role lacks a right.
 RUN --mount=type=bind,source=dist,target=/dist \
     newest() { printf '%s\n' /dist/"$1"_*_"$(dpkg --print-architecture)".deb | sort --version-sort | tail -n 1; } \
+    && mkdir -p /etc/postgresql-common/createcluster.d \
+    && echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.d/tapline.conf \
     && apt-get update \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-        systemd-standalone-sysusers postgresql-client ca-certificates curl git nano \
+        systemd-standalone-sysusers postgresql ca-certificates curl git nano \
         "$(newest tapline-central)" "$(newest tapline-agent)" \
     && apt-get clean \
     && rm -r /var/lib/apt/lists/* /etc/tapline/agent.toml
