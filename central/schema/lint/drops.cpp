@@ -192,8 +192,16 @@ void forget_dropped(
 
 /// Only for kinds that hold no rows of their own, and if lint has seen the earlier revisions.
 bool is_absent(const Catalog& catalog, const std::string& word, const std::string& name) {
-    return catalog.has_history && !catalog.relations.contains(name) &&
-           !catalog.functions.contains(name) && (word.ends_with("view") || word == "function");
+    if (!catalog.has_history || name.starts_with("tapline.") ||
+        !(word.ends_with("view") || word == "function")) {
+        return false;
+    }
+    // Lint doesn't follow every move to another schema.
+    const auto is_namesake = [bare = name.substr(name.rfind('.') + 1)](const auto& entry) {
+        return entry.first == bare || entry.first.ends_with("." + bare);
+    };
+    return std::ranges::none_of(catalog.relations, is_namesake) &&
+           std::ranges::none_of(catalog.functions, is_namesake);
 }
 
 /// TRUNCATE … CASCADE empties each table that refers to an emptied one.

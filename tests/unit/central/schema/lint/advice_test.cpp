@@ -36,6 +36,8 @@ TEST_CASE("IF EXISTS of a view that no revision has made only warns") {
     const char* again = "DROP VIEW IF EXISTS v CASCADE; CREATE VIEW v AS SELECT 1;";
     CHECK(summary(again, {partitioned_schema}) == "1 breaks_clients warn");
     CHECK(lint_text(again).blocks());
+    CHECK(lint_text("DROP VIEW IF EXISTS moved.known;", {partitioned_schema}).blocks());
+    CHECK(lint_text("DROP FUNCTION IF EXISTS tapline.f;", {partitioned_schema}).blocks());
     CHECK(lint_text("DROP VIEW v;", {partitioned_schema}).blocks());
     CHECK(lint_text("DROP VIEW IF EXISTS v, known CASCADE;", {partitioned_schema}).blocks());
 }

@@ -187,7 +187,7 @@ TEST_CASE("Lint.AWayBackMayDropWhatItsUpgradeMade") {
     );
     CHECK(
         revision_summary("-- tapline: upgrade\n-- tapline: downgrade\nDROP TABLE t;") ==
-        "8 data_loss block, 8 breaks_clients warn"
+        "6 empty_upgrade warn, 8 data_loss block, 8 breaks_clients warn"
     );
     CHECK(revision_summary("-- tapline: upgrade\nALTER TABLE t ADD CONSTRAINT c CHECK (a > 0) NOT "
                            "VALID;\n-- tapline: downgrade\nALTER TABLE t DROP CONSTRAINT c;")
