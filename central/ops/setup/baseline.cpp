@@ -121,6 +121,10 @@ std::vector<std::string> baseline_sql(const pg::ConnectOptions& connect) {
         if (node.is("SelectStmt") || (sets_owner && statement.owner == owner)) {
             continue;
         }
+        // An extension brings its own comment, and only its owner could set that again.
+        if (node.is("CommentStmt") && !statement.extension.empty()) {
+            continue;
+        }
         // The revision couldn't run, so that owner stays a difference to accept.
         if (sets_owner && !statement.owner.empty() &&
             session.query("SELECT 1 WHERE pg_has_role($1::name, 'MEMBER')", statement.owner)
