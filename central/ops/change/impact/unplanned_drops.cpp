@@ -18,30 +18,32 @@ namespace tapline::change {
 
 namespace {
 
-// An id survives a rename. `needs` has the ids of what takes an object along without CASCADE.
+// An id survives a rename, but a constraint's is its name, since a new column type makes it anew.
+// Its `oid` survives the renaming of its index. `needs` has the ids of what takes an object along
+// without CASCADE.
 constexpr std::string_view droppable_sql = R"sql(
 WITH tables AS (
     SELECT c.oid, c.relname, c.relispartition, concat(nullif(n.nspname, 'public') || '.', c.relname) AS name
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
     WHERE c.relkind IN ('r', 'p') AND c.oid >= 16384 AND n.nspname !~ '^(pg_|tapline)'
         AND NOT EXISTS (SELECT FROM pg_depend d WHERE (d.classid, d.objid) = (c.tableoid, c.oid) AND d.deptype = 'e')
-), droppable (id, kind, relation, name, label, needs) AS (
+), droppable (id, kind, relation, name, label, needs, oid) AS (
     SELECT oid::text, 'table', relname, relname, 'table ' || name,
-        ARRAY(SELECT inhparent::text FROM pg_inherits WHERE inhrelid = oid AND relispartition) FROM tables
+        ARRAY(SELECT inhparent::text FROM pg_inherits WHERE inhrelid = oid AND relispartition), 0::oid FROM tables
     UNION ALL
-    SELECT t.oid || '.' || attnum, 'column', relname, attname, format('table %s column %s', t.name, attname), ARRAY[t.oid::text]
+    SELECT t.oid || '.' || attnum, 'column', relname, attname, format('table %s column %s', t.name, attname), ARRAY[t.oid::text], 0::oid
     FROM tables t JOIN pg_attribute ON attrelid = t.oid AND attnum > 0 AND NOT attisdropped AND (attislocal OR $1 <> '')
     UNION ALL
     SELECT t.oid || ' ' || conname, 'constraint', relname, conname, format('constraint %s on %s', conname, t.name),
-        ARRAY[t.oid, confrelid]::text[] || ARRAY(SELECT t.oid || '.' || unnest(conkey))
+        ARRAY[t.oid, confrelid]::text[] || ARRAY(SELECT t.oid || '.' || unnest(conkey)), pg_constraint.oid
     FROM tables t JOIN pg_constraint ON conrelid = t.oid AND contype NOT IN ('n', 't') AND (conislocal AND conparentid = 0 OR $1 <> '')
 )
 )sql";
 
 constexpr std::string_view vanished_sql = R"sql(
 , gone AS (
-    SELECT * FROM json_to_recordset($1::json) AS b (id text, kind text, relation text, name text, label text, needs text[])
-    WHERE id NOT IN (SELECT id FROM droppable))
+    SELECT * FROM json_to_recordset($1::json) AS b (id text, kind text, relation text, name text, label text, needs text[], oid oid)
+    WHERE id NOT IN (SELECT id FROM droppable) AND oid NOT IN (SELECT oid FROM droppable WHERE oid <> 0))
 SELECT kind, relation, name, label FROM gone WHERE NOT needs && ARRAY(SELECT id FROM gone) ORDER BY label
 )sql";
 
