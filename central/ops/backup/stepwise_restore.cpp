@@ -7,6 +7,7 @@
 #include "central/db/sql/parse_tree.hpp"
 #include "central/ops/backup/dump_script.hpp"
 #include "central/ops/backup/properties.hpp"
+#include "central/schema/revision/scratch_run.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 
@@ -56,13 +57,24 @@ void run_script(pg::Session& session, const std::string& script, std::vector<std
             continue;
         }
         const sql::Tree tree = sql::Tree::parse(statement.sql);
-        if (tree.problem() || !tree.statement().is("RefreshMatViewStmt")) {
+        const sql::Node node = tree.problem() ? sql::Node() : tree.statement();
+        if (!revision::depends_on_contents(*failure)) {
+            throw Error(*failure);  // such as a full disk
+        }
+        if (node.is("RefreshMatViewStmt")) {
+            notes.push_back(fmt::format(
+                "the materialized view {} stays empty, because its query fails",
+                printable(sql::table_name(node["relation"]).name)
+            ));
+        } else if (node.is("IndexStmt")) {
+            notes.push_back(fmt::format(
+                "the index {} is left out, because it can't be built; a revision can drop it with "
+                "IF EXISTS",
+                printable(node["idxname"].text())
+            ));
+        } else {
             throw Error(*failure);
         }
-        notes.push_back(fmt::format(
-            "the materialized view {} stays empty, because its query fails",
-            printable(sql::table_name(tree.statement()["relation"]).name)
-        ));
     }
 }
 
@@ -109,6 +121,9 @@ std::vector<std::string> restore_stepwise(
 }
 
 bool is_left_by_stepwise_restore(const catalog::Finding& finding) {
+    if (finding.change == catalog::Change::removed) {
+        return finding.object.starts_with("index ");
+    }
     return finding.change == catalog::Change::changed && finding.found.size() == 1 &&
            (finding.found.contains("populated") ||
             catalog::value_of(finding.found, "definition").ends_with(not_valid));

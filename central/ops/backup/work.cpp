@@ -112,8 +112,8 @@ std::string_view advice_for(const std::string& line) {
         return "policies hide rows from this role: connect as a superuser or a role with BYPASSRLS";
     }
     if (says("does not exist")) {
-        return "a function may rely on search_path: add the schema to the table and function names "
-               "in its body";
+        return "a function may name an object that is gone, or rely on search_path: correct the "
+               "names in its body, and give each its schema";
     }
     return "the message above comes from that program; fix its cause, then try again";
 }

@@ -23,7 +23,7 @@ constexpr std::int64_t max_small_table_bytes = 1 << 20;
 // $1 whether code was altered, $2 the touched relations, $3 the excluded ones, $4
 // max_small_table_bytes
 // -> each table, whether a restore runs an expression over its rows that may be affected, and
-// whether it is large. A materialized view needs the tables that it reads.
+// whether it is large. A materialized view needs the tables that it reads, and so does a function.
 constexpr std::string_view affected_tables_sql = R"sql(
 WITH RECURSIVE calls_code AS (
     SELECT classid, objid FROM pg_depend WHERE refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass) AND refobjid >= 16384
@@ -34,9 +34,15 @@ WITH RECURSIVE calls_code AS (
     UNION SELECT attrelid FROM pg_attribute WHERE attgenerated <> ''
         OR atttypid IN (SELECT contypid FROM pg_constraint WHERE contypid <> 0 AND (tableoid, oid) IN (TABLE calls_code))
     UNION SELECT oid FROM pg_class WHERE relkind = 'm'
-), affected (oid) AS (
+), read_by_code (oid) AS (
+    SELECT to_regclass(name) FROM unnest($2::text[]) AS name WHERE EXISTS (
+        SELECT FROM pg_proc f WHERE f.oid >= 16384 AND f.prorettype <> 'trigger'::regtype AND f.pronamespace::regnamespace::text <> 'tapline'
+            AND strpos(lower(concat(f.prosrc, pg_get_function_sqlbody(f.oid))), lower(btrim(split_part(name, '.', -1), '"'))) > 0)
+), at_risk (oid) AS (
     SELECT oid FROM evaluated JOIN pg_class USING (oid) WHERE relnamespace::regnamespace::text <> 'tapline'
-        AND ($1::boolean OR oid IN (SELECT to_regclass(name) FROM unnest($2::text[]) AS name))
+        AND ($1::boolean OR EXISTS (TABLE read_by_code) OR oid IN (SELECT to_regclass(name) FROM unnest($2::text[]) AS name))
+), affected (oid) AS (
+    (TABLE at_risk UNION SELECT oid::oid FROM read_by_code WHERE oid IS NOT NULL AND EXISTS (TABLE at_risk))
     UNION SELECT used FROM affected a, LATERAL (
         SELECT inhrelid FROM pg_inherits WHERE inhparent = a.oid
         UNION SELECT d.refobjid FROM pg_rewrite r JOIN pg_depend d ON (d.classid, d.objid) = (r.tableoid, r.oid)
@@ -119,14 +125,16 @@ std::optional<Error> try_dump_and_restore(
             const bool is_skipped =
                 !without_rows.empty() && finding.change == catalog::Change::removed &&
                 catalog::value_of(finding.expected, "definition").starts_with("FOREIGN KEY");
-            return is_skipped || backup::is_left_by_stepwise_restore(finding);
+            return is_skipped ||
+                   (!again.workarounds.empty() && backup::is_left_by_stepwise_restore(finding));
         };
         backup::require_equal(
             store, manifest, again.database->connect(), again.place.purpose, is_expected
         );
         return std::nullopt;
     } catch (const Error& error) {
-        if (error.code() != "program_failed" && error.code() != "backup_differs") {
+        if ((error.kind() != ErrorKind::pg || error.code() == "disk_full") &&
+            error.code() != "backup_differs") {
             throw;
         }
         return error;
@@ -173,8 +181,9 @@ void prove_restorable(const RehearsedCopy& copy, const catalog::Catalog& before)
     if (failure) {
         refuse_unrestorable(
             failure->what(),
-            "a restore has an empty search_path and loads tables in any order: give names in "
-            "functions their schema, and let a CHECK depend only on its row (docs/changes.md)"
+            "a restore evaluates every index and CHECK again, with an empty search_path: give "
+            "names "
+            "in functions their schema, and let them depend only on their row (docs/changes.md)"
         );
     }
 }

@@ -61,10 +61,10 @@ ReplayError::ReplayError(const revision::StatementError& cause)
           cause.kind(),
           cause.code(),
           fmt::format("the revisions can't be replayed on an empty database: {}", cause.what()),
-          "such a database has only the rows and objects that revisions create. If the statement "
-          "is "
-          "right, `change apply` and `upgrade` still run it, and record the schema afterwards. To "
-          "let it run anywhere, make it conditional (docs/drift.md)",
+          "such a database has only the rows and objects that revisions create. `change apply` and "
+          "`upgrade` can still run the statement, and record the schema. If this database lacks "
+          "that record, downgrade to the last revision that passed `check` and upgrade again, or "
+          "make the statement conditional (docs/reference/drift.md)",
           cause.sqlstate()
       ),
       statement_{
@@ -78,7 +78,7 @@ void run_replay(const pg::ConnectOptions& home, const std::function<void(Placeme
         try {
             replay(placement);
         } catch (const revision::StatementError& error) {
-            if (revision::may_lack_live_data(error)) {
+            if (revision::depends_on_contents(error)) {
                 throw ReplayError(error);
             }
             throw;

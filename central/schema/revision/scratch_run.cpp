@@ -131,7 +131,7 @@ bool only_writes_rows(const std::string& statement) {
 
 }  // namespace
 
-bool may_lack_live_data(const Error& error) {
+bool depends_on_contents(const Error& error) {
     // Violated constraints, bad values, raised exceptions, and unknown objects of several kinds.
     constexpr std::string_view prefixes[] = {
         "21", "22", "23", "P0", "3F000", "42P01", "42703", "42704", "42883"};
@@ -187,7 +187,7 @@ Omission ScratchRun::run(const std::string& sql, bool skips_failing_writes) {
         savepoint.release();
         return omission;
     } catch (const Error& error) {
-        if (!may_lack_live_data(error)) {
+        if (!depends_on_contents(error)) {
             throw;
         }
         return {split_at(error.what(), '\n').front(), failed_write_severity};

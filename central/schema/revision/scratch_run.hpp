@@ -21,8 +21,8 @@ inline constexpr std::string_view undone_severity = "UNDONE";
 /// The same for a write that needs rows or tables which a scratch database lacks.
 inline constexpr std::string_view failed_write_severity = "FAILED";
 
-/// Whether the live database's rows or objects could make the failed statement pass.
-[[nodiscard]] bool may_lack_live_data(const Error& error);
+/// Whether other rows or objects in the database could make the failed statement pass.
+[[nodiscard]] bool depends_on_contents(const Error& error);
 
 struct Omission {
     std::string message{};  ///< Empty if nothing was left out.

@@ -10,7 +10,11 @@ CREATE FUNCTION searchable(t text) RETURNS text LANGUAGE plpgsql IMMUTABLE AS 'B
 UNQUALIFIED = FUNCTIONS.splitlines()[1].replace("CREATE", "CREATE OR REPLACE").replace("public.", "")
 NOTES = """CREATE TABLE notes (id integer PRIMARY KEY, text text);
 INSERT INTO notes SELECT n, md5(n::text) FROM generate_series(1, 30000) n;
-CREATE TABLE replies (id integer REFERENCES notes); INSERT INTO replies VALUES (1);"""
+CREATE TABLE replies (id integer REFERENCES notes); INSERT INTO replies VALUES (1);
+CREATE TABLE aliases (id integer);
+CREATE FUNCTION alias(n integer) RETURNS integer LANGUAGE plpgsql IMMUTABLE
+    AS 'BEGIN RETURN (TABLE public.aliases); END';
+CREATE INDEX notes_alias ON notes (alias(id));"""
 UNRESTORABLE = f"""{FUNCTIONS} {UNQUALIFIED}
 CREATE FUNCTION short(t text) RETURNS text LANGUAGE sql IMMUTABLE AS 'SELECT left(plain(t), 2)';
 CREATE TABLE sizes AS SELECT * FROM unnest('{{Pint,Half}}'::text[]) AS name;
@@ -20,6 +24,9 @@ CREATE TABLE mugs (size text CHECK (is_listed(size)), old text CONSTRAINT listed
 COMMENT ON CONSTRAINT mugs_size_check ON mugs IS 'known sizes';
 INSERT INTO mugs VALUES ('Pint', 'Half');
 CREATE INDEX mugs_search ON mugs (searchable(size));
+CREATE FUNCTION known(t text) RETURNS text LANGUAGE sql IMMUTABLE AS 'SELECT t FROM public.sizes WHERE name = t';
+CREATE TABLE labels AS SELECT 'Half' AS size UNION SELECT 'Yard';
+CREATE UNIQUE INDEX one_each ON labels (coalesce(known(size), ''));
 CREATE MATERIALIZED VIEW share AS SELECT 1 / (count(*) - 1) FROM sizes;
 DELETE FROM sizes WHERE name = 'Half';"""
 
@@ -31,6 +38,8 @@ class Restorable(TenantBar):
         self.apply()
         self.write(2, UNQUALIFIED)
         self.assertRegex(self.apply(code=1), "no backup would work after this change.*notes_search")
+        self.write(2, "-- tapline: allow breaks_clients: unused\nALTER TABLE aliases RENAME TO synonyms;")
+        self.assertRegex(self.apply(code=1), "no backup would work after this change.*notes_alias")
         self.write(2, "ALTER TABLE notes ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;")
         self.assertIn("couldn't read all rows of notes", self.apply(code=1))
         self.write(2, "CREATE VIEW answered AS SELECT id FROM replies;", "DROP VIEW answered;")
@@ -46,12 +55,13 @@ class Restorable(TenantBar):
         self.central("environment", "production")
         backup = self.central("backup", "take")
         self.assertTrue(backup["verified_at"])
-        self.assertRegex(" ".join(backup["restore_needs"]), "mended the cause.*listed on mugs.*view share stays empty")
+        self.assertRegex(" ".join(backup["restore_needs"]), "mended the cause.*listed on mugs.*one_each.*share stays")
         self.central("backup", "restore", "newest", "--into", "monday")
         self.addCleanup(self.cluster.rows, "DROP DATABASE monday")
         self.assertEqual(self.cluster.rows("TABLE mugs", database="monday"), [("Pint", "Half", "pi")])
 
-        self.write(2, "ALTER FUNCTION searchable SET search_path = public;\nALTER FUNCTION short SET search_path = public;\n"
+        self.write(2, "ALTER FUNCTION searchable SET search_path = public;\nDROP INDEX IF EXISTS one_each;\n"
+                      "ALTER FUNCTION short SET search_path = public;\n"
                       "ALTER TABLE mugs DROP CONSTRAINT mugs_size_check, DROP CONSTRAINT listed;\n"
                       "-- tapline: allow breaks_clients: it fails\nDROP MATERIALIZED VIEW share;")
         self.apply()
@@ -60,9 +70,9 @@ class Restorable(TenantBar):
     def test_a_dump_that_cannot_be_verified_is_kept_and_counts_for_nothing(self):
         self.open_bar()
         self.sql(f"{FUNCTIONS} CREATE TABLE mugs AS SELECT unnest('{{a,b}}'::text[]) AS name;"
-                 " CREATE UNIQUE INDEX one_each ON mugs (searchable(name));"
+                 " ALTER TABLE mugs ADD code text GENERATED ALWAYS AS (searchable(name)) STORED;"
                  " CREATE OR REPLACE FUNCTION plain(t text) RETURNS text LANGUAGE sql IMMUTABLE AS $$SELECT ''$$")
-        self.assertRegex(self.say("backup", "take", code=5), r"is kept, and marked(.|\n)*one_each")
+        self.assertRegex(self.say("backup", "take", code=5), r"is kept, and marked(.|\n)*public.mugs")
         [backup] = self.central("backup", "list")["backups"]
         self.assertEqual((backup["verified_at"], len(list(self.home.glob("backups/*.dump")))), ("", 1))
         self.assertEqual(self.sql("SELECT count(verified_at) FROM tapline.backup"), [(0,)])
@@ -71,7 +81,8 @@ class Restorable(TenantBar):
     def test_createdb_does_no_harm_beside_the_objects_of_an_administrator(self):
         self.open_bar()
         self.cluster.rows("ALTER SCHEMA public OWNER TO CURRENT_USER; GRANT ALL ON SCHEMA public TO PUBLIC;"
-                          " CREATE EXTENSION pg_buffercache; GRANT SELECT (bufferid), SELECT ON pg_buffercache TO reports;"
+                          " CREATE EXTENSION pg_buffercache;"
+                          " GRANT SELECT (bufferid), SELECT ON pg_buffercache TO reports;"
                           " CREATE EXTENSION citext; CREATE EXTENSION unaccent; CREATE TABLE hosting (id integer)")
         self.sql("CREATE TABLE mugs (name citext);"
                  " CREATE FUNCTION bare(t text) RETURNS text LANGUAGE plpgsql AS 'BEGIN RETURN unaccent(t); END'")
@@ -80,7 +91,7 @@ class Restorable(TenantBar):
         settings = self.config.read_text()
         self.config.write_text(f'{settings}[schema]\n{advice[:-1]}, "table hostign"]\n')
         said = self.say("backup", "take")
-        self.assertRegex(said, r"'table hostign' in schema.exclude matches nothing(.|\n)*a private PostgreSQL")
+        self.assertRegex(said, r"a private PostgreSQL(.|\n)*'table hostign' in schema.exclude matches nothing")
 
         self.cluster.rows("DROP TABLE hosting, mugs; DROP FUNCTION bare; DROP EXTENSION citext, unaccent")
         self.config.write_text(settings)
