@@ -224,8 +224,9 @@ class ApplySequence {
         }
         if (change.is_corrected) {
             text +=
-                "the revisions were corrected since; rows that are written already keep their "
-                "values, unless the batch step's while= still matches them\n";
+                "the revisions were corrected since. Rows that are written already keep their "
+                "values "
+                "unless while= still matches them, and the rehearsed downgrade didn't have them\n";
         }
         return text;
     }

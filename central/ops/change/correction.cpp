@@ -4,9 +4,23 @@
 
 #include <fmt/format.h>
 
+#include "central/ops/rollback/restore_rights.hpp"
 #include "central/schema/revision/step.hpp"
 
 namespace tapline::change {
+
+namespace {
+
+/// The rehearsed copy lacks those rows, so its downgrade proves nothing about them.
+bool has_written_pages(const pg::ConnectOptions& connect) {
+    pg::Session session(connect);
+    return std::ranges::any_of(
+        revision::HalfDoneLedger(session).all(revision::LineageName::app),
+        [](const revision::HalfDone& step) { return step.rows > 0; }
+    );
+}
+
+}  // namespace
 
 std::optional<Planned> plan_correction(
     const ChangeContext& context, const Change& change, const revision::LineageSet& set
@@ -63,6 +77,11 @@ Rehearsal rehearse_correction(
         store, store.read(id), context.work, context.choose_trial_place(), context.restore_jobs
     );
     Rehearsal result = rehearse_plan(context, record, corrected.plan, set, copy);
+    if (result.downgrade_proven && has_written_pages(context.connect) &&
+        !missing_restore_right(context.connect)) {
+        result.downgrade_proven = false;
+        result.downgrade_failure = "a batch step wrote rows before it was corrected";
+    }
     if (result.passed && !is_blocked_by_lint(corrected.plan, result)) {
         // After a kill between these two, the files still differ from the plan.
         record_rehearsal(record, result);

@@ -486,7 +486,7 @@ std::string next_of(const Change& change, bool interrupted, Audience audience) {
             return "wait: the change is running";
         case State::failed:
             return fmt::format(
-                "{} rolls the change back; or fix the cause or the failed statement, and {} "
+                "{} rolls the change back; or fix the cause, and {} "
                 "resumes it{}",
                 undo,
                 resume,

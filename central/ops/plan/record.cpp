@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <cstring>
 #include <fstream>
+#include <regex>
 #include <set>
 #include <utility>
 
@@ -157,8 +158,10 @@ void check_files(const fs::path& directory, const std::string& id, Reading& read
     for (const fs::directory_entry& entry : fs::directory_iterator(directory / id)) {
         const std::string name = entry.path().filename().string();
         // One that a kill left before its line was written.
-        const bool unfinished =
-            name.ends_with(".new") || (name.front() >= '1' && name.front() <= '9');
+        static const std::regex numbered(
+            R"([0-9]+\.(plan\.sql|(statements|revisions|schemas)\.json))"
+        );
+        const bool unfinished = name.ends_with(".new") || std::regex_match(name, numbered);
         if (name != events_name && !named.contains(name) && !unfinished) {
             reading.broken.push_back({id, name, 0, "isn't part of the record"});
         }

@@ -21,19 +21,24 @@ TextsByName schema_files(const catalog::RecordedSchemas& schemas) {
 }
 
 catalog::RecordedSchemas rehearsed_schemas(const Record& record) {
-    if (record.versions_of(schemas_file).empty()) {
-        return {};
+    // The newest rehearsal may be of a correction that was withdrawn, so the earlier ones count
+    // too.
+    catalog::RecordedSchemas all;
+    for (const std::filesystem::path& file : record.versions_of(schemas_file)) {
+        const Json json = try_parse_json<Json>(read_record_file(file));
+        if (!json.contains("format") || json.at("format") != schemas_format) {
+            throw Error(
+                ErrorKind::data,
+                "record_broken",
+                file.string() + " is damaged, or was written by a newer release",
+                "`tapline-central audit verify` shows damage; otherwise upgrade this central"
+            );
+        }
+        auto newer = json.at("schemas").get<catalog::RecordedSchemas>();
+        newer.merge(all);
+        all = std::move(newer);
     }
-    const Json json = try_parse_json<Json>(read_record_file(record.file(schemas_file)));
-    if (!json.contains("format") || json.at("format") != schemas_format) {
-        throw Error(
-            ErrorKind::data,
-            "record_broken",
-            record.file(schemas_file).string() + " is damaged, or was written by a newer release",
-            "run `tapline-central change rehearse` again"
-        );
-    }
-    return json.at("schemas").get<catalog::RecordedSchemas>();
+    return all;
 }
 
 }  // namespace tapline::change

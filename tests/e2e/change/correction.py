@@ -48,6 +48,21 @@ class Correction(TenantBar):
         self.undo()
         self.assertEqual(self.sql("TABLE alembic_version"), [("0001_m1_baseline",)])
 
+    def test_pages_of_the_wrong_statement_make_the_rollback_a_restore(self):
+        self.open_bar()
+        self.write(1, "CREATE TABLE stock AS SELECT n AS id, 5 AS litres FROM generate_series(1, 20) n;\n"
+                      "ALTER TABLE stock ADD PRIMARY KEY (id);")
+        self.apply()
+        scale = ('-- tapline: batch table=stock key=id rows=10 while="litres < 100"\n'
+                 "UPDATE stock SET litres = litres * {} WHERE id = ANY(:keys);")
+        undo = "-- tapline: allow whole_table_write: small\nUPDATE stock SET litres = litres / {};"
+        self.write(2, scale.format("100 / (id <= 10 OR current_database() <> 'bar')::integer"), undo.format(100))
+        self.apply(code=5)
+        self.write(2, scale.format(1000), undo.format(1000))
+        self.assertIn("a batch step wrote rows before it was corrected", self.apply())
+        self.undo("--lose", "public.stock")
+        self.assertEqual(self.sql("SELECT DISTINCT litres FROM stock"), [(5,)])
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)
