@@ -464,7 +464,7 @@ void warn_if_unreplayable(
              {"message",
               "it can't be replayed on an empty database, so these files can't build a new one: " +
                   printable(found->message)},
-             {"safe_way", "make the statement conditional (docs/drift.md)"}}
+             {"safe_way", "make the statement conditional (docs/reference/drift.md)"}}
         );
     }
 }
@@ -568,6 +568,11 @@ Planned make_plan(
     plan.environment = access::to_string(access::environment_of(session).environment);
     plan.window = read_window(session, request.from, request.until);
     plan.rows_before = heads_now(set, connect);
+    if (plan.target == "heads" && set.size() == 2 && plan.rows_before.back().empty() &&
+        set.front().lineage.real_heads().size() == 1 &&
+        !revision::can_install_tapline(set.front().lineage, set.back().lineage)) {
+        plan.target = set.front().lineage.real_heads().front();
+    }
     stamp_what_stands(session, set, plan.rows_before, request);
     plan.stamp = request.stamp;
     plan.accept = request.accept;

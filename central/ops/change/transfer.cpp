@@ -59,7 +59,8 @@ bool is_unrelated(pg::Session& session, const std::vector<Change>& changes) {
     pg::ArrayBuilder backups;
     for (const Change& change : changes) {
         const auto begun = backup::begun_at(change.backup);
-        if (begun && *begun > listed_since && !brings_tapline(change.planned())) {
+        const Heads& heads = change.planned().begins_at;
+        if (begun && *begun > listed_since && !heads.empty() && !heads.back().empty()) {
             backups.text(change.backup);
         }
     }

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/ingest/rollout/removals.hpp"
+#include "central/schema/revision/lineages/plan_set.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/revision/retirement.hpp"
@@ -76,6 +77,10 @@ class StepPlanner {
     /// It is a change of its own, so that undoing a column doesn't downgrade tapline.
     void add_own_schema() {
         std::vector<std::string> ids = pending(files_.tapline);
+        if (ids.size() == files_.tapline.revisions().size() && !files_.app.empty() &&
+            files_.count == 0 && !revision::can_install_tapline(files_.app, files_.tapline)) {
+            return;
+        }
         if (state_.applied.empty() && state_.manages_app) {
             const auto app = pending(files_.app);
             ids.insert(ids.begin(), app.begin(), app.end());

@@ -64,7 +64,9 @@ std::size_t Change::persons() const {
 
 bool is_undone_by_deploy(const Change& change) {
     return change.plan && change.plan->by_deploy && !change.plan->steps.empty() &&
-           change.plan->steps.back().lineage != "tapline";
+           change.plan->steps.back().lineage != "tapline" &&
+           // Deployments are recorded in tapline's tables.
+           (change.plan->begins_at.empty() || !change.plan->begins_at.back().empty());
 }
 
 std::string person_of(const std::string& who) {

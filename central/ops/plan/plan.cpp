@@ -142,7 +142,12 @@ bool is_blocked_by_lint(const Plan& plan, const std::optional<Rehearsal>& rehear
 
 bool brings_tapline(const Plan& plan) {
     const std::size_t lineages = plan.keeps_alembic ? 1 : 2;
-    return plan.begins_at.size() == lineages && plan.begins_at.back().empty();
+    // A database with other tables can stay without that lineage. Its first stamp creates our
+    // schema.
+    const bool stays_without =
+        !plan.steps.empty() && plan.rows_before == plan.begins_at &&
+        std::ranges::count(plan.steps, std::string("tapline"), &PlannedStep::lineage) == 0;
+    return plan.begins_at.size() == lineages && plan.begins_at.back().empty() && !stays_without;
 }
 
 bool is_written(const Writes& writes, const std::string& name) {

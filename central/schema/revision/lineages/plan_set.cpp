@@ -219,4 +219,11 @@ AppliedHeads parse_applied(const LineageSet& set, const std::string& text) {
     return applied;
 }
 
+bool can_install_tapline(const Lineage& app, const Lineage& tapline) {
+    return tapline.empty() || std::ranges::all_of(
+                                  tapline.needs_elsewhere(tapline.bases().front()),
+                                  [&app](const std::string& id) { return app.find(id) != nullptr; }
+                              );
+}
+
 }  // namespace tapline::revision

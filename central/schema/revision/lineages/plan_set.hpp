@@ -58,4 +58,8 @@ struct StampPart {
 /// Throws not_found, ambiguous.
 [[nodiscard]] AppliedHeads parse_applied(const LineageSet& set, const std::string& text);
 
+/// Whether `app` has the revisions that tapline's first one stands on. A baseline of other tables
+/// hasn't, so `heads` can only mean its own until `rules add` installs our schema.
+[[nodiscard]] bool can_install_tapline(const Lineage& app, const Lineage& tapline);
+
 }  // namespace tapline::revision
