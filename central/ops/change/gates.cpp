@@ -14,7 +14,6 @@
 #include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/held_taps.hpp"
 #include "central/ops/plan/revision_copy.hpp"
-#include "central/schema/catalog/accepted.hpp"
 #include "central/schema/catalog/accepted_rules.hpp"
 #include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/catalog/expectation.hpp"
@@ -469,12 +468,10 @@ class GateEvaluator {
         if (!begun("drift") || !left || left->empty()) {
             return compare_schema();
         }
-        // No schema is recorded between two steps, and a replay lacks the accepted objects.
-        const Gate later{"drift", true, "the schema is compared after the last step", ""};
         try {
-            return catalog::read_accepted(session_).empty() ? compare_schema() : later;
-        } catch (const catalog::ReplayError&) {
-            return later;
+            return compare_schema();
+        } catch (const catalog::ReplayError&) {  // This state was too large to be recorded.
+            return {"drift", true, "the schema is compared after the last step", ""};
         }
     }
 

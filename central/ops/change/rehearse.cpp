@@ -74,7 +74,8 @@ revision::RunReport upgrade_copy(const RehearsedCopy& copy) {
 }
 
 /// The run also reads checksums while a step holds its locks, and that counts against the limit.
-revision::RunReport measure_upgrade(RehearsedCopy copy) {
+revision::RunReport measure_upgrade(RehearsedCopy copy, catalog::SchemaRecorder& recorder) {
+    copy.run.after_step = [&](const revision::AppliedHeads& heads) { recorder.record(heads); };
     if (copy.plan.lock_limit_ms == 0) {
         return upgrade_copy(copy);
     }
@@ -164,14 +165,20 @@ Rehearsal rehearse(const RehearsedCopy& copy) {
         std::ranges::count(copy.plan.steps, std::string("app"), &PlannedStep::lineage) > 0;
     const catalog::Catalog schema =
         has_users_steps ? catalog::read_cached_catalog(copy.maker, &catalogs) : catalog::Catalog();
-    const revision::RunReport report = measure_upgrade(copy);
+    // A step could rename an object with a hand edit, and so make that edit expected.
+    auto drift = has_users_steps && !copy.plan.begins_at.front().empty()
+                     ? drift_of(copy.set, copy.plan, copy.maker, catalogs)
+                     : std::vector<catalog::Finding>();
+    const revision::RunReport report = measure_upgrade(copy, recorder);
     refuse_unplanned_drops(copy.run.connect, objects, copy.plan, copy.set);
     for (const auto& step : report.steps) {
         result.steps.push_back({step.id, step.duration.count()});
     }
     must_settle(copy.run.connect);
-    result.schemas = recorder.record();
-    const auto drift = drift_of(copy.set, copy.plan, copy.maker, catalogs);
+    result.schemas = recorder.schemas();
+    if (drift.empty()) {
+        drift = drift_of(copy.set, copy.plan, copy.maker, catalogs);
+    }
     result.drift = drift_lines(drift);
     if (const std::string advice = catalog::rule_advice(drift); !advice.empty()) {
         report_lines(fmt::format("{}\n", trimmed(advice)));

@@ -1,5 +1,7 @@
 #include "central/schema/catalog/accepted_rules.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/schema/catalog/names.hpp"
@@ -78,6 +80,10 @@ bool is_rule_name(std::string_view object) {
     return object.starts_with(role_prefix) || object.starts_with(partitions_prefix);
 }
 
+bool is_default_privileges(std::string_view object) {
+    return object.starts_with(defaults_prefix);
+}
+
 std::optional<Finding> find_rule(const std::string& name, const Catalog& live) {
     if (name.starts_with(partitions_prefix)) {
         return live.objects.contains(swap_prefix(name, partitions_prefix, table_prefix))
@@ -137,22 +143,45 @@ AcceptedRules::AcceptedRules(const AcceptedDifferences& accepted) : accepted_(ac
             const std::string text = fmt::format(
                 "{}: {}", name.substr(role_prefix.size()), key.substr(key_prefix.size())
             );
-            covered_.push_back({parse_grants(text), "", name});
+            covered_.push_back({parse_grants(text), name});
         }
     }
 }
 
+/// The bar's own objects have such grants in their recorded schema, so a further one is a hand
+/// edit.
+bool AcceptedRules::CoveredGrants::reaches(
+    const std::string& name, const Object& found, bool is_new
+) const {
+    constexpr std::pair<std::string_view, std::string_view> kinds_by_prefix[] = {
+        {"table ", "tables"},
+        {"view ", "tables"},
+        {"materialized view ", "tables"},
+        {"sequence ", "sequences"},
+        {"function ", "functions"},
+        {"procedure ", "functions"},
+        {"type ", "types"},
+        {"domain ", "types"},
+        {"schema ", "schemas"}};
+    const auto has_kind = [&](const auto& entry) {
+        return name.starts_with(entry.first) && kinds == entry.second;
+    };
+    return !rule.empty() ||
+           ((is_new || found.home == "tapline") && (schema.empty() || schema == found.home) &&
+            std::ranges::any_of(kinds_by_prefix, has_kind));
+}
+
 void AcceptedRules::remove_grants(
-    const Object& expected, Object& found, std::set<std::string>& used
+    const std::string& name, const Catalog& expected, Object& found, std::set<std::string>& used
 ) const {
     for (const auto& [attribute, text] : Attributes(found.attributes)) {
         if (!is_privileges(attribute)) {
             continue;
         }
         Grants grants = parse_grants(text);
-        Grants extra = extra_grants(expected, found, attribute);
+        Grants extra = extra_grants(object_or_none(expected, name), found, attribute);
         for (const CoveredGrants& covered : covered_) {
-            const bool reaches = covered.schema.empty() || covered.schema == found.home;
+            const bool reaches = covered.reaches(name, found, !expected.objects.contains(name));
             for (const auto& entry : reaches ? covered.grants : Grants()) {
                 const auto is_covered = [&](const std::string& word) {
                     return entry.second.contains(word) && extra[entry.first].contains(word);
@@ -186,11 +215,12 @@ std::set<std::string> AcceptedRules::apply(const Catalog& expected, Catalog& fou
         for (const auto& [part, attributes] : finding.parts) {
             exact.insert(part);
         }
-        if (name.starts_with(defaults_prefix)) {
+        if (is_default_privileges(name)) {
             covered_.push_back(
                 {extra_grants(object_or_none(expected, name), object, privileges_attribute),
+                 "",
                  object.home,
-                 ""}
+                 name.substr(name.rfind(' ') + 1)}
             );
         }
     }
@@ -211,11 +241,11 @@ std::set<std::string> AcceptedRules::apply(const Catalog& expected, Catalog& fou
     }
     for (auto& [name, object] : found.objects) {
         if (!covered_.empty() && !exact.contains(name)) {
-            remove_grants(object_or_none(expected, name), object, used);
+            remove_grants(name, expected, object, used);
         }
     }
     std::erase_if(found.objects, [](const auto& entry) {
-        return entry.first.starts_with(defaults_prefix) && entry.second.attributes.empty();
+        return is_default_privileges(entry.first) && entry.second.attributes.empty();
     });
     return used;
 }

@@ -1,5 +1,5 @@
 // Acceptances that also cover later objects: `role NAME` for a role's grants, and
-// `partitions of TABLE` for those that a job makes (docs/drift.md). Pure.
+// `partitions of TABLE` for those that a job makes (docs/reference/drift.md). Pure.
 #pragma once
 
 #include <optional>
@@ -13,6 +13,8 @@
 namespace tapline::catalog {
 
 [[nodiscard]] bool is_rule_name(std::string_view object);
+
+[[nodiscard]] bool is_default_privileges(std::string_view object);
 
 /// What the rule would cover in this database, as a finding that can be accepted. There is none if
 /// the role has no privilege, or if the table doesn't exist.
@@ -37,11 +39,16 @@ class AcceptedRules {
   private:
     struct CoveredGrants {
         Grants grants;
-        std::string schema;  ///< empty: all
-        std::string rule;    ///< empty: they follow from default privileges
+        std::string rule;      ///< empty: they follow from default privileges
+        std::string schema{};  ///< of those; empty: all
+        std::string kinds{};   ///< of those: "tables"
+
+        [[nodiscard]] bool reaches(const std::string& name, const Object& found, bool is_new) const;
     };
 
-    void remove_grants(const Object& expected, Object& found, std::set<std::string>& used) const;
+    void remove_grants(
+        const std::string& name, const Catalog& expected, Object& found, std::set<std::string>& used
+    ) const;
 
     const AcceptedDifferences& accepted_;
     std::vector<CoveredGrants> covered_;

@@ -185,7 +185,7 @@ std::vector<Likeness> likenesses(
                                    : walk.at(heads);
             all.push_back(compare_with(heads, std::move(expected), live, options.accepted));
         } catch (const ReplayError&) {
-            // Nothing is recorded between the steps of a change, nor for pending revisions.
+            // Nothing is recorded for pending revisions.
             if (!has_recorded || heads == rows) {
                 throw;
             }

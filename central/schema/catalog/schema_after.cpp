@@ -16,6 +16,11 @@ bool is_altered(const Objects& before, const Objects& after, const std::string& 
     return !std::ranges::equal(with_parts(before, {name}), with_parts(after, {name}), equal);
 }
 
+bool is_named(const AcceptedDifferences& accepted, const std::string& object) {
+    const auto first = accepted.lower_bound({object, ""});
+    return first != accepted.end() && first->first == object;
+}
+
 /// Gives the attributes that the revisions have left alone their values from `reference`.
 void restore_attributes(
     const Finding& finding, const Object& before, const Object& reference, Object& after
@@ -51,17 +56,31 @@ Catalog expected_after(
     drop_with_parts(result, rotated);
 
     const std::vector<Finding> findings = compare(step.expected, step.before);
-    const bool are_trivial = std::ranges::all_of(findings, [](const Finding& finding) {
+    std::vector<Finding> open = findings;
+    if (step.uncovered) {
+        Catalog expected = step.expected;
+        ignore_maintenance(expected, *step.uncovered);
+        open = compare(expected, *step.uncovered);
+    }
+    std::erase_if(open, [](const Finding& finding) {
         return is_bookkeeping(finding) || is_comment_only(finding) || is_public_create(finding);
     });
-    const std::optional<Catalog> replayed = are_trivial ? std::nullopt : replay();
+    const std::optional<Catalog> replayed = open.empty() ? std::nullopt : replay();
+    const auto has_vanished = [&](const Finding& finding) {
+        const std::string& place = finding.change == Change::removed
+                                       ? step.expected.objects.at(finding.object).of
+                                       : finding.object;
+        return !place.empty() && !result.contains(place) && !is_named(accepted, finding.object);
+    };
+    if (replayed && std::ranges::any_of(open, has_vanished)) {
+        return *replayed;
+    }
     const Objects& reference = replayed ? replayed->objects : step.expected.objects;
     for (const Finding& finding : findings) {
         const std::string& name = finding.object;
         if (finding.change == Change::added) {
-            const auto first = accepted.lower_bound({name, ""});
-            const bool is_kept = first != accepted.end() && first->first == name;
-            if (result.contains(name) && !(is_kept && is_altered(before, result, name))) {
+            if (result.contains(name) &&
+                !(is_named(accepted, name) && is_altered(before, result, name))) {
                 drop_with_parts(result, {name});
                 result.merge(with_parts(reference, {name}));
             }

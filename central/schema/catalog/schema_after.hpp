@@ -12,6 +12,8 @@ struct SchemaStep {
     Catalog expected;  ///< before the revisions
     Catalog before;
     Catalog after;
+    /// `before` without what AcceptedRules cover; empty if they cover nothing.
+    std::optional<Catalog> uncovered{};
 };
 
 /// Returns `after` without the differences that the database had before, so that those are still
@@ -19,6 +21,7 @@ struct SchemaStep {
 ///
 /// `replay` returns what all revisions make in an empty database, if they run there. It is called
 /// only if there were differences, because a revision may create such an object with IF NOT EXISTS.
+/// It is the result if a difference that nobody has accepted may have been renamed.
 [[nodiscard]] Catalog expected_after(
     SchemaStep step,
     const AcceptedDifferences& accepted,

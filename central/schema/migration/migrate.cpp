@@ -115,6 +115,11 @@ revision::RunOptions Migration::with_gates(revision::RunOptions run) {
             try_recording([&] { begin_recording(applied, steps); });
         }
     };
+    run.after_step = [this](const revision::AppliedHeads& heads) {
+        if (recorder_) {
+            try_recording([&] { recorder_->record(heads); });
+        }
+    };
     run.inside = [this](pg::Session& in_step, const std::string& /*step*/, bool done) {
         if (done && beside_alembic_) {
             revision::set_keeps_alembic(in_step, true);
@@ -161,9 +166,6 @@ revision::RunReport Migration::run(revision::LineageSet set) {
         return request_.direction == Direction::upgrade ? runner_.upgrade(request_.target)
                                                         : runner_.downgrade(request_.target);
     });
-    if (recorder_) {
-        try_recording([this] { recorder_->record(); });
-    }
     if (is_new_) {
         access::mark_as_dev(session());
         log_ << "this database is new and counts as dev. Before it serves a bar, run: "

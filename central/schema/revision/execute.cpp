@@ -181,6 +181,9 @@ RunReport Runner::run(Direction direction, const std::string& target) {
     report.heads = std::move(heads);
     for (const PartStep& step : steps) {
         report.steps.push_back(run_step(step, report.heads[step.part]));
+        if (options_.after_step) {
+            options_.after_step(report.heads);
+        }
     }
     note_minimums(session_, set_, report.heads);
     return report;

@@ -61,6 +61,8 @@ struct RunOptions {
     std::function<void(const std::string& line)> announce_step{};
     /// Gets each notice that `say` gets, while its statement runs. It must not use the session.
     std::function<void(const Notice&)> on_notice{};
+    /// Gets the version rows after each step has committed, under the runner's lock.
+    std::function<void(const AppliedHeads&)> after_step{};
     bool guards_exclusions = false;  ///< see exclusion_guard.hpp
     bool skips_failing_writes = false;  ///< see ScratchRun::run()
 };

@@ -3,6 +3,7 @@
 
 import os
 import re
+import shutil
 import subprocess
 import unittest
 from contextlib import closing
@@ -55,8 +56,14 @@ class ExpectedSchema(TenantBar):
         self.undo()
         self.assertEqual((self.drift(), self.sql("TABLE alembic_version")), ([], [("r002",)]))
 
-    def test_a_hand_edit_during_the_run_is_found(self):
+    def test_a_hand_edit_in_the_backup_or_during_the_run_is_found(self):
         self.open_bar()
+        self.sql("ALTER TABLE beverages ALTER style SET DEFAULT 'lager'")
+        self.central("backup", "take")
+        self.sql("ALTER TABLE beverages ALTER style DROP DEFAULT")
+        self.write(1, "-- tapline: allow breaks_clients: unused\nALTER TABLE beverages RENAME style TO kind;")
+        self.central("change", "plan", "--title", "rename", *self.dir)
+        self.assertIn("column style changed", self.say("change", "rehearse", code=1))
         self.write(1, "DO $$ BEGIN IF current_database() = 'bar' THEN CREATE TABLE stray (); END IF; END $$;")
         self.assertIn("afterwards: table stray added", self.apply(code=5))
 
@@ -64,12 +71,14 @@ class ExpectedSchema(TenantBar):
         self.open_bar()
         self.write(1, *EVENTS)
         self.apply()
-        self.sql("GRANT SELECT ON ALL TABLES IN SCHEMA public, tapline TO reports; GRANT CREATE ON SCHEMA public TO job;"
+        self.sql("GRANT SELECT ON ALL TABLES IN SCHEMA public, tapline TO reports;"
+                 " GRANT CREATE ON SCHEMA public TO job;"
                  f" ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO reports; {PARTITION.format(2030)}")
         rules = re.findall(r"--accept '([^=]+)=WHY'", self.say("check", *self.dir, code=1))
         self.assertEqual(rules, ["partitions of events", "role job", "role reports"])
         self.assertIn("isn't among", self.apply("--accept", "role nobody=typo", code=2))
-        self.write(2, "CREATE TABLE mugs (id integer);", "DROP TABLE mugs;")
+        self.write(2, "CREATE TABLE mugs (id integer);\nCREATE TABLE events_rest PARTITION OF events DEFAULT;",
+                   "DROP TABLE mugs, events_rest;")
         self.apply(*(f"--accept={rule}=intended" for rule in rules))
         self.sql(f"{PARTITION.format(2031)}; DROP TABLE events_2030")
         self.assertEqual(self.drift(), [])
@@ -111,12 +120,29 @@ class ExpectedSchema(TenantBar):
                                 "tapline-central check"]))
         self.assertEqual(done.returncode, 0, advice + done.stderr)
 
+    def test_a_database_without_the_bars_tables_is_deployed_and_undone(self):
+        self.sql("CREATE TABLE mugs (id integer PRIMARY KEY); INSERT INTO mugs VALUES (1)")
+        shutil.rmtree(self.files)
+        (self.files / "app").mkdir(parents=True)
+        self.central("baseline", *self.dir)
+        self.write(1, "ALTER INDEX mugs_pkey RENAME TO by_id;", "ALTER INDEX by_id RENAME TO mugs_pkey;",
+                   "0001_baseline")
+        self.apply("--to", "0001_baseline", "--stamp", "0001_baseline")
+        self.cluster.rows("ALTER ROLE tenant NOCREATEDB")
+        self.assertIn("rollback: a downgrade", self.apply())
+        self.write(2, *MUG_NOTE)
+        self.say("deploy", *self.dir, *CONFIRM)
+        self.undo()
+        self.assertEqual((self.drift(), self.sql("TABLE alembic_version")), ([], [("r001",)]))
+
     def test_development_runs_what_production_would(self):
         self.open_bar("dev")
         self.sql("CREATE TABLE mugs (id integer)")
         self.central("stamp", "0001_m1_baseline", *self.dir, "--accept", "table mugs=ours")
         self.write(1, f"{HAPPY_HOURS[0]}\n{MUG_NOTE[0]}\nCREATE INDEX by_volume ON pours (volume_ml);", "DROP TABEL x;")
-        self.assertIn("below lock_limit_ms", self.say("upgrade", *self.dir))
+        self.write(2, "SELECT mistyped;")
+        self.assertIn("below lock_limit_ms", self.say("upgrade", *self.dir, code=5))
+        (self.files / "app/r002.sql").unlink()
         self.assertEqual(self.drift(), [])
 
         self.write(1, f"{HAPPY_HOURS[0]}\n{MUG_NOTE[0]}", "DROP INDEX by_volume;")

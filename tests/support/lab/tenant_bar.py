@@ -40,9 +40,9 @@ class TenantBar(ExistingBar):
         self.assertEqual(done.returncode, code, f"{arguments}\n{done.stdout}{done.stderr}")
         return str(done.stdout + done.stderr)
 
-    def write(self, number: int, upgrade: str, downgrade: str = "") -> None:
+    def write(self, number: int, upgrade: str, downgrade: str = "", base: str = "0001_m1_baseline") -> None:
         """Commits r00NUMBER, which revises the number before it."""
-        parent = "0001_m1_baseline" if number == 1 else f"r{number - 1:03}"
+        parent = base if number == 1 else f"r{number - 1:03}"
         (self.files / f"app/r{number:03}.sql").write_text(revision(f"r{number:03}", parent, upgrade, downgrade))
         for words in ("init", "add .", "-c user.name=lab -c user.email=lab@example.org commit --allow-empty -m r"):
             subprocess.run(["git", *words.split()], cwd=self.files, check=True, capture_output=True)

@@ -89,19 +89,32 @@ TEST_CASE("A role's acceptance covers only further privileges of its kinds", "[e
     CHECK(left(granted("reports: select; till: select"), "till: select") == "table u changed");
 }
 
-TEST_CASE("Accepted default privileges cover their grants in their schema", "[expected]") {
+TEST_CASE("Accepted default privileges cover only the grants that they make", "[expected]") {
     const std::string defaults = "default privileges of @owner in schema public on tables";
+    const char* const grants = "@owner: select; reports: select";
     Catalog found = schema_with(
         {{defaults, granted("reports: select")},
-         {"table u", granted("@owner: select; reports: select")},
-         {"table other.u", granted("@owner: select; reports: select", "other")}}
+         {"table new", granted(grants)},
+         {"table old", granted(grants)},
+         {"sequence new", granted(grants)},
+         {"table other.new", granted(grants, "other")}}
     );
-    const Catalog expected = schema_with({{"table u", {}}, {"table other.u", {}}});
+    const Catalog expected = schema_with({{"table old", {}}});
     const AcceptedDifferences accepted{{defaults, digest(compare(expected, found).front())}};
     AcceptedRules(accepted).apply(expected, found);
-    const std::vector<Finding> left = compare(expected, found, accepted);
-    REQUIRE(left.size() == 1);
-    CHECK(left.front().object == "table other.u");
+    CHECK(found.objects.at("table new").attributes.empty());
+    for (const char* name : {"table old", "sequence new", "table other.new"}) {
+        CHECK(found.objects.at(name).attributes.contains("privileges"));
+    }
+}
+
+TEST_CASE("A renamed table doesn't take a hand edit into the schema", "[expected]") {
+    const Catalog clean{15, {}, {{"table u", {}}}};
+    const Catalog before = schema_with({{"table t column stray", part_of("table t")}});
+    const Catalog after{15, {}, {{"table u", {}}, {"table u column stray", part_of("table u")}}};
+    const Catalog result =
+        expected_after({schema_with({}), before, after}, {}, [&] { return std::optional(clean); });
+    CHECK(drift(result, after) == "table u column stray added");
 }
 
 TEST_CASE("The partitions of an accepted table are no further differences", "[expected]") {
