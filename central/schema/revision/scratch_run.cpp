@@ -122,11 +122,16 @@ Omission create_extension(
     return {};
 }
 
-bool only_writes_rows(const std::string& statement) {
+enum class Skippable { no, write, grant };
+
+Skippable skippable_as(const std::string& statement) {
     const sql::Tree tree = sql::Tree::parse(statement);
     const sql::Node node = tree.problem() ? sql::Node() : tree.statement();
-    return node.is("InsertStmt") || node.is("UpdateStmt") || node.is("DeleteStmt") ||
-           node.is("MergeStmt");
+    if (node.is("InsertStmt") || node.is("UpdateStmt") || node.is("DeleteStmt") ||
+        node.is("MergeStmt")) {
+        return Skippable::write;
+    }
+    return node.is("GrantStmt") ? Skippable::grant : Skippable::no;
 }
 
 }  // namespace
@@ -178,7 +183,9 @@ void ScratchRun::adopt_owner() {
 }
 
 Omission ScratchRun::run(const std::string& sql, bool skips_failing_writes) {
-    if (!skips_failing_writes || database_ != Database::schema || !only_writes_rows(sql)) {
+    const Skippable kind =
+        skips_failing_writes && database_ == Database::schema ? skippable_as(sql) : Skippable::no;
+    if (kind == Skippable::no) {
         return run_statement(sql);
     }
     try {
@@ -187,7 +194,8 @@ Omission ScratchRun::run(const std::string& sql, bool skips_failing_writes) {
         savepoint.release();
         return omission;
     } catch (const Error& error) {
-        if (!depends_on_contents(error)) {
+        // A baseline has the grants that an administrator made on the members of extensions.
+        if (kind == Skippable::grant ? error.sqlstate() != "42501" : !depends_on_contents(error)) {
             throw;
         }
         return {split_at(error.what(), '\n').front(), failed_write_severity};

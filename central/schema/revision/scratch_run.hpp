@@ -37,7 +37,8 @@ class ScratchRun {
     /// Runs a statement in the caller's transaction, unchanged if the database is live. Returns
     /// what was left out. Throws Error{refused, "cluster_wide"} if the statement needs a
     /// role that is missing, or if a rehearsal would have to leave something out. Who wants only
-    /// the schema may skip an INSERT, UPDATE, DELETE or MERGE that fails for lack of the live data.
+    /// the schema may skip an INSERT, UPDATE, DELETE or MERGE that fails for lack of the live data,
+    /// and a GRANT that this role may not make.
     [[nodiscard]] Omission run(const std::string& sql, bool skips_failing_writes = false);
 
     [[nodiscard]] bool is_live() const noexcept { return database_ == Database::live; }
