@@ -49,12 +49,10 @@ FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace JOIN unnest($2::tex
 WHERE given.schema IN ('', n.nspname) GROUP BY given.schema, given.name HAVING bool_and(p.oid = ANY ($1::oid[])) ORDER BY 1
 )sql";
 
-// $1 and $2 the excluded objects. These uses are only likely, so they don't stop who excludes the
-// objects by hand: a table that refers to the bar's, and a name in a remaining function's body.
+// $1 and $2 the excluded objects. A name in a remaining function's body is only a likely use, so it
+// doesn't stop who excludes the object by hand.
 constexpr std::string_view likely_needed_sql = R"sql(
 WITH excluded AS (SELECT * FROM unnest($1::oid[], $2::oid[]) AS x (classid, objid))
-SELECT 1 FROM pg_constraint k WHERE contype = 'f' AND conrelid = ANY ($2::oid[]) AND confrelid <> ALL ($2::oid[])
-UNION ALL
 SELECT 1 FROM pg_proc f, LATERAL regexp_split_to_table(lower(f.prosrc), '\W+') AS word
 WHERE f.oid >= 16384 AND (f.tableoid, f.oid) NOT IN (TABLE excluded) AND f.pronamespace::regnamespace::text <> 'tapline'
     AND NOT EXISTS (SELECT FROM pg_depend d WHERE (d.classid, d.objid) = (f.tableoid, f.oid) AND d.deptype = 'e')
