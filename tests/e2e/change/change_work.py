@@ -17,7 +17,8 @@ BASE = "0001_m1_baseline"
 FICKLE = revision("fickle", BASE, """
 CREATE FUNCTION here() RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT current_database()::text';
 CREATE TABLE places (place text GENERATED ALWAYS AS (public.here()) STORED);
-CREATE TABLE checked (place text CHECK (place = public.here()));""")
+CREATE DOMAIN local_place AS text CHECK (VALUE = public.here());
+CREATE TABLE checked (place local_place);""")
 NOTES = "CREATE TABLE notes (id int);"
 
 
@@ -40,9 +41,9 @@ class Work(ChangeCase):
         applied = self.good("change", "apply", "--dir", self.files, "--confirm", WORD, "--spread", "0")
         log = pathlib.Path(self.stage.cluster.log).read_text(encoding="utf-8")
         self.assertEqual(log.count("CREATE DATABASE tapline_restored"), 2)
-        self.assertEqual(log.count("CREATE DATABASE tapline_scratch"), 2)
+        self.assertEqual(log.count("CREATE DATABASE tapline_scratch"), 1)
         self.assertEqual(log.count("CREATE TABLE tapline.receipt ("), 2, "only the restores make tapline's tables")
-        # The live schema before and after, two copies, the rehearsed copy and two expected schemas.
+        # The live schema before and after, two copies, the rehearsed copy before and after, and one replay.
         self.assertEqual(log.count("'operator' AS _word"), 7)
         self.assertLess(log.count("connection authorized"), log.count("SHOW idle_in_transaction_session_timeout"))
         self.assertTrue(self.is_verified(applied["backup"]))
