@@ -50,7 +50,7 @@ std::vector<std::string> revision_directories(const Scope& scope) {
 /// Returns nullopt if the database is at a revision that these files lack.
 std::optional<migration::Drift> find_drift(const migration::Scope& files) {
     try {
-        return migration::check_drift(files, false);
+        return migration::check_drift_unattended(files);
     } catch (const Error& error) {
         if (error.code() != "unknown_revision") {
             throw;

@@ -215,13 +215,16 @@ std::vector<Finding> compare(
     Findings all = all_differences(expected.objects, found.objects);
     std::vector<Finding> findings;
     for (auto& [name, finding] : all) {
+        const Objects& side = finding.change == Change::added ? found.objects : expected.objects;
+        const Object& object = side.at(name);
+        if (follows_from_container(all, finding, object) ||
+            follows_from_parent(all, finding, object)) {
+            continue;
+        }
         if (finding.change == Change::added) {
             finding.parts = parts_within(found.objects, name);
         }
-        const Objects& side = finding.change == Change::added ? found.objects : expected.objects;
-        const Object& object = side.at(name);
-        if (!follows_from_container(all, finding, object) &&
-            !follows_from_parent(all, finding, object) && !is_accepted(accepted, finding)) {
+        if (!is_accepted(accepted, finding)) {
             findings.push_back(finding);
         }
     }

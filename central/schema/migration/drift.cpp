@@ -6,7 +6,9 @@
 
 namespace tapline::migration {
 
-Drift check_drift(const Scope& scope, bool with_repairs) {
+namespace {
+
+Drift read_drift(const Scope& scope, bool with_repairs) {
     Drift drift;
     catalog::CheckOptions check = scope.check_options();
     check.only = scope.only();
@@ -19,17 +21,25 @@ Drift check_drift(const Scope& scope, bool with_repairs) {
             drift.owners = live.owners;
         };
     }
-    drift.findings = with_repair_hint(scope, [&] {
-        {
-            pg::Session session(scope.connect);
-            check.accepted = catalog::read_accepted(session);
-            drift.only_tapline = !check.directory && check.only != revision::LineageName::app &&
-                                 revision::keeps_alembic(session);
-        }
-        return catalog::check_database(load_with_dependencies(scope), check);
-    });
+    {
+        pg::Session session(scope.connect);
+        check.accepted = catalog::read_accepted(session);
+        drift.only_tapline = !check.directory && check.only != revision::LineageName::app &&
+                             revision::keeps_alembic(session);
+    }
+    drift.findings = catalog::check_database(load_with_dependencies(scope), check);
     drift.repairs = sql.items_for(drift.findings);
     return drift;
+}
+
+}  // namespace
+
+Drift check_drift(const Scope& scope, bool with_repairs) {
+    return with_repair_hint(scope, [&] { return read_drift(scope, with_repairs); });
+}
+
+Drift check_drift_unattended(const Scope& scope) {
+    return read_drift(scope, false);
 }
 
 }  // namespace tapline::migration

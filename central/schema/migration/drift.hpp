@@ -17,4 +17,7 @@ struct Drift {
 /// Changes nothing. Throws the errors of catalog::check_database().
 [[nodiscard]] Drift check_drift(const Scope& scope, bool with_repairs);
 
+/// The same without repairs, and without the search for a revision that would explain an error.
+[[nodiscard]] Drift check_drift_unattended(const Scope& scope);
+
 }  // namespace tapline::migration
