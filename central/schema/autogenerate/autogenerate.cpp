@@ -70,7 +70,8 @@ void assume_populated(Schema& schema, const Schema& other) {
     }
 }
 
-bool has_same_objects(catalog::Catalog recorded, catalog::Catalog replayed) {
+bool has_same_objects(catalog::Catalog recorded, const catalog::Catalog& head) {
+    catalog::Catalog replayed = head;
     drop_own_objects(recorded.objects);
     catalog::ignore_maintenance(recorded, replayed);
     return std::ranges::all_of(catalog::compare(recorded, replayed), [](const auto& finding) {

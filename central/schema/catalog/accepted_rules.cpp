@@ -68,6 +68,17 @@ Grants extra_grants(const Object& expected, const Object& found, const std::stri
     return extra;
 }
 
+/// Removes from `grants` what both others have. Returns whether that was anything.
+bool revoke_common(const Grants& covered, Grants extra, Grants& grants) {
+    std::size_t revoked = 0;
+    for (const auto& [role, words] : covered) {
+        for (const std::string& word : words) {
+            revoked += extra[role].contains(word) ? grants[role].erase(word) : 0;
+        }
+    }
+    return revoked > 0;
+}
+
 const Object& object_or_none(const Catalog& catalog, const std::string& name) {
     static const Object none;
     const auto found = catalog.objects.find(name);
@@ -179,16 +190,11 @@ void AcceptedRules::remove_grants(
             continue;
         }
         Grants grants = parse_grants(text);
-        Grants extra = extra_grants(object_or_none(expected, name), found, attribute);
+        const Grants extra = extra_grants(object_or_none(expected, name), found, attribute);
         for (const CoveredGrants& covered : covered_) {
-            const bool reaches = covered.reaches(name, found, !expected.objects.contains(name));
-            for (const auto& entry : reaches ? covered.grants : Grants()) {
-                const auto is_covered = [&](const std::string& word) {
-                    return entry.second.contains(word) && extra[entry.first].contains(word);
-                };
-                if (std::erase_if(grants[entry.first], is_covered) > 0 && !covered.rule.empty()) {
-                    used.insert(covered.rule);
-                }
+            if (covered.reaches(name, found, !expected.objects.contains(name)) &&
+                revoke_common(covered.grants, extra, grants) && !covered.rule.empty()) {
+                used.insert(covered.rule);
             }
         }
         std::erase_if(grants, [](const auto& entry) { return entry.second.empty(); });
