@@ -49,8 +49,8 @@ FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace JOIN unnest($2::tex
 WHERE given.schema IN ('', n.nspname) GROUP BY given.schema, given.name HAVING bool_and(p.oid = ANY ($1::oid[])) ORDER BY 1
 )sql";
 
-// $1 and $2 the excluded objects. A name in a remaining function's body is only a likely use, so it
-// doesn't stop who excludes the object by hand.
+// Finds a remaining function whose body names one of the excluded objects, $1 and $2. That is only
+// a likely use, so it suppresses our advice but doesn't refuse the user's own setting.
 constexpr std::string_view likely_needed_sql = R"sql(
 WITH excluded AS (SELECT * FROM unnest($1::oid[], $2::oid[]) AS x (classid, objid))
 SELECT 1 FROM pg_proc f, LATERAL regexp_split_to_table(lower(f.prosrc), '\W+') AS word

@@ -104,10 +104,8 @@ void complete_snapshots(
     const CheckOptions& options,
     bool own_tables
 ) {
-    // Our own revisions run last and make nothing of the bar's, so they needn't run for its sake.
-    if (const auto& ours = expected.back().snapshot;
-        set[expected.back().index].name == LineageName::tapline && ours && ours->built_in) {
-        heads.back().clear();
+    if (const auto& ours = expected.back().snapshot; ours && ours->built_in) {
+        heads = heads_for_bar_schema(set, std::move(heads), own_tables);
     }
     std::optional<Parts> built;
     for (Expected& each : expected) {
@@ -199,8 +197,8 @@ std::optional<Catalog> try_replay(
 ) {
     pg::Session session(options.connect);
     const bool own_tables = revision::has_own_tables(session);
-    if (!own_tables && index + 1 < set.size()) {
-        heads.back().clear();
+    if (set[index].name == LineageName::app) {
+        heads = heads_for_bar_schema(set, std::move(heads), own_tables);
     }
     try {
         return split(replay_once(set, heads, options, own_tables)).of(set[index].name);

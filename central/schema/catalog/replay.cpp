@@ -95,6 +95,15 @@ void run_replay(const pg::ConnectOptions& home, const std::function<void(Placeme
     }
 }
 
+revision::AppliedHeads heads_for_bar_schema(
+    const revision::LineageSet& set, revision::AppliedHeads heads, bool own_tables
+) {
+    if (!own_tables && set.back().name == LineageName::tapline) {
+        heads.back().clear();
+    }
+    return heads;
+}
+
 Catalog replay_revisions(
     const revision::LineageSet& set,
     const revision::AppliedHeads& heads,

@@ -27,6 +27,12 @@ class ReplayError : public Error {
 /// Throws ReplayError, and what `replay` throws.
 void run_replay(const pg::ConnectOptions& home, const std::function<void(Placement)>& replay);
 
+/// Returns the heads that a replay needs for the bar's schema alone. Our own revisions run last and
+/// make nothing of the bar's, but beside own tables the bar's revisions may build on them.
+[[nodiscard]] revision::AppliedHeads heads_for_bar_schema(
+    const revision::LineageSet& set, revision::AppliedHeads heads, bool own_tables
+);
+
 /// Runs the revisions up to `heads` (in the order of the set), and reads what they made. Writes
 /// that need the live rows are skipped with a notice. Throws ReplayError, and as Runner,
 /// ScratchDatabase and read_catalog.

@@ -54,10 +54,12 @@ std::optional<revision::Notice> find_unreplayable_statement(
     const std::vector<revision::PartStep>& steps,
     const pg::ConnectOptions& connect
 ) {
-    revision::AppliedHeads heads = heads_after(before, steps);
-    if (pg::Session session(connect); set.size() > 1 && !revision::has_own_tables(session)) {
-        heads.back().clear();
-    }
+    const revision::AppliedHeads heads = [&] {
+        pg::Session session(connect);
+        return catalog::heads_for_bar_schema(
+            set, heads_after(before, steps), revision::has_own_tables(session)
+        );
+    }();
     std::optional<revision::Notice> first;
     const auto note = [&](const revision::Notice& notice) {
         const auto has_it = [&](const revision::PartStep& step) {
