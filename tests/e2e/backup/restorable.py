@@ -1,6 +1,7 @@
 """No change ends the backups, and neither does an object that pg_restore or the role can't handle."""
 # ctest: busy pg18
 
+import signal
 import unittest
 
 from lab.tenant_bar import TenantBar
@@ -53,6 +54,8 @@ class Restorable(TenantBar):
         self.write(1, UNRESTORABLE)
         self.central("upgrade", *self.dir)
         self.central("environment", "production")
+        self.say("backup", "take", code=-signal.SIGKILL, TAPLINE_TEST_STOP_AT="backup.restore:2")  # the stepwise one
+        self.assertEqual([backup["verified_at"] for backup in self.central("backup", "list")["backups"]], [""])
         backup = self.central("backup", "take")
         self.assertTrue(backup["verified_at"])
         self.assertRegex(" ".join(backup["restore_needs"]), "mended the cause.*listed on mugs.*one_each.*share stays")

@@ -3,6 +3,7 @@
 
 import os
 import pwd
+import signal
 import unittest
 
 from lab.existing_bar import CONFIRM
@@ -39,6 +40,7 @@ class Correction(TenantBar):
         self.assertRegex(self.apply(code=3), r"SET rank = 7 (.|\n)*needs approval")
         for role in "reviewer", "operator", "incident-owner":
             self.central("change", "approve", "--as", role, TAPLINE_ACTOR="ben")
+        self.apply(code=-signal.SIGKILL, TAPLINE_TEST_STOP_AT="revision.live_statement")
         self.say("deploy", *self.dir, *CONFIRM)
         self.assertEqual((self.sql("SELECT rank FROM guests"), self.drift()), ([(7,)], []))
         self.assertNotIn("PAUSED", self.say("hold", "status"))
@@ -59,6 +61,7 @@ class Correction(TenantBar):
         self.write(2, scale.format("100 / (id <= 10 OR current_database() <> 'bar')::integer"), undo.format(100))
         self.apply(code=5)
         self.write(2, scale.format(1000), undo.format(1000))
+        self.apply(code=-signal.SIGKILL, TAPLINE_TEST_STOP_AT="change.rehearsed")
         self.assertIn("a batch step wrote rows before it was corrected", self.apply())
         self.undo("--lose", "public.stock")
         self.assertEqual(self.sql("SELECT DISTINCT litres FROM stock"), [(5,)])

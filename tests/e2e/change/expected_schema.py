@@ -4,6 +4,7 @@
 import os
 import re
 import shutil
+import signal
 import subprocess
 import unittest
 from contextlib import closing
@@ -14,6 +15,10 @@ from lab.tenant_bar import TenantBar
 
 HAPPY_HOURS = ("CREATE TABLE happy_hours (tap_id integer PRIMARY KEY REFERENCES taps);\n"
                "INSERT INTO happy_hours VALUES (1);", "DROP TABLE happy_hours;")
+ROW_IN_A_BLOCK = ("CREATE TABLE happy_hours (tap_id integer PRIMARY KEY REFERENCES taps);\n"
+                  "DO $$ BEGIN INSERT INTO happy_hours VALUES (1); END $$;")
+TABLE_OF_TAP = "DO $$ BEGIN EXECUTE format('CREATE TABLE tap_%s ()', (SELECT max(tap_id) FROM taps)); END $$;"
+FORGET_RECORDS = "DELETE FROM tapline.revision_log WHERE lineage = 'expected_schema'"
 MUG_NOTE = "ALTER TABLE mugs ADD note text;", "ALTER TABLE mugs DROP note;"
 EVENTS = "CREATE TABLE events (day date) PARTITION BY RANGE (day);", "DROP TABLE events;"
 PARTITION = ("CREATE TABLE events_{0} PARTITION OF events FOR VALUES FROM ('{0}-01-01') TO ('{0}-12-31');"
@@ -48,13 +53,59 @@ class ExpectedSchema(TenantBar):
         self.assertEqual(self.drift(), ["table coasters"])
         self.sql("DROP TABLE coasters")
 
-        self.write(3, "DO $$ BEGIN EXECUTE format('CREATE TABLE tap_%s ()', (SELECT max(tap_id) FROM taps)); END $$;")
+        self.write(3, TABLE_OF_TAP)
         self.apply()
         self.sql("DROP TABLE tap_1")
         self.assertEqual(self.drift(), ["table tap_1"])
         self.sql("CREATE TABLE tap_1 ()")
         self.undo()
         self.assertEqual((self.drift(), self.sql("TABLE alembic_version")), ([], [("r002",)]))
+
+    def test_a_change_that_is_killed_between_revisions_goes_on(self):
+        self.open_bar()
+        self.write(1, TABLE_OF_TAP)
+        self.write(2, "ALTER TABLE tap_1 ADD note text;")
+        self.say("backup", "take")
+        self.say("change", "plan", "--title", "tap", *self.dir)
+        self.say("change", "rehearse")
+        self.apply(code=-signal.SIGKILL, TAPLINE_TEST_STOP_AT="revision.live_statement:4")
+        self.assertEqual((self.sql("TABLE alembic_version"), self.drift()), ([("r001",)], []))
+        self.sql("ALTER TABLE tap_1 ADD stray text")
+        self.assertIn("table tap_1 column stray", self.apply(code=3))
+        self.sql("ALTER TABLE tap_1 DROP stray")
+        self.apply()
+        self.assertEqual((self.sql("TABLE alembic_version"), self.drift()), ([("r002",)], []))
+
+    def test_both_ways_out_of_a_missing_record_work(self):
+        self.open_bar("dev")
+        self.write(1, ROW_IN_A_BLOCK, HAPPY_HOURS[1])
+        self.central("upgrade", *self.dir)
+        self.sql(FORGET_RECORDS)
+        self.assertRegex(self.say("check", *self.dir, code=5), "downgrade to the last(.|\n)*conditional")
+        self.central("downgrade", "0001_m1_baseline", "--lineage", "app", "--discard-rows", *self.dir)
+        self.central("upgrade", *self.dir)
+        self.assertEqual(self.drift(), [])
+
+        self.sql(FORGET_RECORDS)
+        self.central("environment", "production")
+        self.write(1, ROW_IN_A_BLOCK.replace("VALUES (1)", "SELECT tap_id FROM taps WHERE tap_id = 1"), HAPPY_HOURS[1])
+        self.assertEqual(self.drift(), [])
+        self.write(2, "CREATE TABLE mugs (id integer);")
+        self.assertIn("--stamp and the current revision", self.apply(code=1))
+        self.apply("--stamp", "r001")
+        self.assertEqual((self.sql("TABLE alembic_version"), self.drift()), ([("r002",)], []))
+
+    def test_states_between_steps_are_recorded_up_to_a_limit(self):
+        self.open_bar("dev")
+        # Every state holds this text, so the third one passes 8 MiB.
+        self.write(1, "DO $$ BEGIN EXECUTE format('COMMENT ON TABLE taps IS %L', repeat('x', 3000000)); END $$;")
+        for number in range(2, 7):
+            self.write(number, f"CREATE TABLE mugs_{number} ();")
+        self.central("upgrade", *self.dir)
+        recorded = self.sql("SELECT downgrade_sql::json #>> '{heads,0}' FROM tapline.revision_log"
+                            " WHERE lineage = 'expected_schema' AND downgrade_sql::json ->> 'lineage' = 'app'"
+                            " ORDER BY log_id")
+        self.assertEqual((recorded, self.drift()), ([("r001",), ("r002",), ("r003",), ("r006",)], []))
 
     def test_a_hand_edit_in_the_backup_or_during_the_run_is_found(self):
         self.open_bar()

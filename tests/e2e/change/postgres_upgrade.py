@@ -9,7 +9,7 @@ import subprocess
 import unittest
 
 from lab import Cluster, wait_until
-from lab.change_case import MORE, WORD
+from lab.change_case import MORE, WORD, revision
 from lab.cluster import as_postgres, server_programs
 from lab.runbook_case import AtTerminal, commands_of, read
 
@@ -20,6 +20,9 @@ os.environ.pop("TAPLINE_CLUSTERS", None)  # its templates are of the new version
 
 @unittest.skipIf(NEW in ("", OLD), "needs a newer PostgreSQL: ./test --suite pg18")
 class MajorUpgrade(AtTerminal):
+    def tearDown(self):
+        os.environ.pop("TAPLINE_POSTGRES", None)  # the next test starts on the old version again
+
     def upgrade(self):
         old = self.stage.cluster
         old.halt()
@@ -35,6 +38,17 @@ class MajorUpgrade(AtTerminal):
         os.rename(old.data, old.data + ".old")
         os.rename(new.data, old.data)
         old.start()
+
+    def test_a_schema_that_the_old_version_recorded_still_matches(self):
+        # From 16 on, PostgreSQL prints this view without the table's name before the column.
+        self.commit(aaaa=revision("aaaa", "0001_m1_baseline", "CREATE VIEW tap_ids AS SELECT tap_id FROM taps;"))
+        self.prepared()
+        self.assertEqual(self.run_it()[0], 0)
+        self.stage.central.stop()
+        self.upgrade()
+        self.good("check", "--dir", self.files)
+        self.stage.cluster.rows("CREATE OR REPLACE VIEW tap_ids AS SELECT tap_id FROM taps WHERE tap_id > 1")
+        self.assertEqual(self.verb("check", "--dir", self.files)[0], 1)
 
     def test_pours_settle_and_an_earlier_change_is_rolled_back_from_its_old_backup(self):
         stage = self.stage

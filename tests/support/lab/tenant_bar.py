@@ -47,8 +47,8 @@ class TenantBar(ExistingBar):
         for words in ("init", "add .", "-c user.name=lab -c user.email=lab@example.org commit --allow-empty -m r"):
             subprocess.run(["git", *words.split()], cwd=self.files, check=True, capture_output=True)
 
-    def apply(self, *options: str, code: int = 0) -> str:
-        return self.say("change", "apply", *self.dir, "--spread", "0", *CONFIRM, *options, code=code)
+    def apply(self, *options: str, code: int = 0, **env: str) -> str:
+        return self.say("change", "apply", *self.dir, "--spread", "0", *CONFIRM, *options, code=code, **env)
 
     def undo(self, *options: str, code: int = 0) -> str:
         return self.say("change", "undo", "--spread", "0", *CONFIRM, *options, code=code)
