@@ -40,14 +40,15 @@ class MajorUpgrade(AtTerminal):
         old.start()
 
     def test_a_schema_that_the_old_version_recorded_still_matches(self):
-        # From 16 on, PostgreSQL prints this view without the table's name before the column.
-        self.commit(aaaa=revision("aaaa", "0001_m1_baseline", "CREATE VIEW tap_ids AS SELECT tap_id FROM taps;"))
+        # From 16 on, PostgreSQL names the outer column without its subquery, which only a replay can tell.
+        view = "CREATE OR REPLACE VIEW tap_ids AS SELECT tap_id FROM (SELECT tap_id FROM taps) AS listed"
+        self.commit(aaaa=revision("aaaa", "0001_m1_baseline", view + ";"))
         self.prepared()
         self.assertEqual(self.run_it()[0], 0)
         self.stage.central.stop()
         self.upgrade()
         self.good("check", "--dir", self.files)
-        self.stage.cluster.rows("CREATE OR REPLACE VIEW tap_ids AS SELECT tap_id FROM taps WHERE tap_id > 1")
+        self.stage.cluster.rows(view + " WHERE tap_id > 1")
         self.assertEqual(self.verb("check", "--dir", self.files)[0], 1)
 
     def test_pours_settle_and_an_earlier_change_is_rolled_back_from_its_old_backup(self):
