@@ -159,7 +159,10 @@ void prove_restorable(const RehearsedCopy& copy, const catalog::Catalog& before)
     std::vector<std::string> without_rows;
     {
         pg::Session session(copy.maker);
-        const pg::Transaction names_as_in_findings(session, "SET LOCAL search_path = public");
+        // Names resolve as in the findings. Compiling the recursive query would take a second.
+        const pg::Transaction reading(
+            session, "SET LOCAL search_path = public; SET LOCAL jit = off"
+        );
         for (const pg::Row table : session.query(
                  affected_tables_sql,
                  risk.alters_code,
