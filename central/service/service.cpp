@@ -14,6 +14,7 @@
 #include "central/db/pg/embedded.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/gateway/pg_backend.hpp"
+#include "central/ingest/settle/quarantine/interruption_finder.hpp"
 #include "central/ingest/settle/settler.hpp"
 #include "central/ops/alerts/monitor.hpp"
 #include "central/ops/alerts/pinger.hpp"
@@ -122,6 +123,9 @@ settle::SettleOptions settle_options_for(const ServeOptions& options, const std:
     settling.price_from_journal = options.price_from_journal;
     settling.guess_uncertain = options.guess_uncertain;
     settling.sessions = options.settle_sessions;
+    settling.idle_work = [finder = settle::InterruptionFinder()](pg::Session& session) mutable {
+        finder.run(session);
+    };
     return settling;
 }
 

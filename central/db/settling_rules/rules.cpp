@@ -35,7 +35,7 @@ struct Section {
     bool for_operators = false;
 };
 
-constexpr std::array<Section, 44> sections{{
+constexpr std::array<Section, 45> sections{{
     {"fits", &Rules::fits},
     {"facts", &Rules::facts, 4},
     {"spellings", &Rules::spellings, 1},
@@ -61,6 +61,7 @@ constexpr std::array<Section, 44> sections{{
     {"on tap", &Rules::on_tap},
     {"authorisations", &Rules::authorisations, 1, 1, true},
     {"reported flow", &Rules::reported_flow, 2, 2, true},
+    {"unfinished taps", &Rules::unfinished_taps, 0, 0, true},
     {"bookings", &Rules::bookings, 1, 1, true},
     {"claim booking", &Rules::claim_booking, 3, 3, true},
     {"correct booking", &Rules::correct_booking, 6, 6, true},

@@ -88,8 +88,9 @@ struct Rules {
     // Optional sections, which apply only where their `Uses` lines are met.
     SqlStatement authorisations;  ///< pending rows and locks at some taps
     SqlStatement reported_flow;  ///< flow that a tap reported, and whose journal row hasn't arrived
-    SqlStatement bookings;       ///< details of rows that staff booked by hand
-    SqlStatement claim_booking;  ///< gives a booking the id of its pour
+    SqlStatement unfinished_taps;  ///< where such a row may never arrive
+    SqlStatement bookings;         ///< details of rows that staff booked by hand
+    SqlStatement claim_booking;    ///< gives a booking the id of its pour
     SqlStatement correct_booking;  ///< replaces the booked volume and amount with the pour's
     SqlStatement booked_pours;     ///< rows of pours that somebody else has booked
     SqlStatement reopen_refused;   ///< makes a pour that the backend refused a pending row again

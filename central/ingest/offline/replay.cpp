@@ -99,6 +99,7 @@ std::string first_invalid_statement(pg::Session& session) {
           &rules.empty_taps,
           &rules.idle_taps,
           &rules.reported_flow,
+          &rules.unfinished_taps,
           &rules.bookings,
           &rules.claim_booking,
           &rules.correct_booking,

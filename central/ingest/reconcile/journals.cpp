@@ -78,6 +78,7 @@ ORDER BY h.journal_id, h.epoch, h.first
 
 // Defines `fault`: what differs and wasn't accepted in just this state. The bar may delete the
 // pours of an erased guest, and a pour that is dated in a closed period but was settled after it.
+// Interrupted pours have epoch 0, which has no cursor.
 constexpr std::string_view open_faults_sql = R"sql(
 WITH {bar}, found AS (
     SELECT r.journal_id, r.epoch, r.seq, CASE WHEN p.pour_id IS NULL THEN 'pour_gone' ELSE 'pour_changed' END AS code,
@@ -102,7 +103,7 @@ WITH {bar}, found AS (
     FROM (SELECT r.journal_id, r.epoch, r.seq, 'settled' AS what FROM tapline.receipt r WHERE {open}
         UNION ALL SELECT q.journal_id, q.epoch, q.seq, 'in quarantine' FROM tapline.quarantine q) s
     LEFT JOIN tapline.cursor c ON c.journal_id = s.journal_id AND c.epoch = s.epoch
-    WHERE s.seq > coalesce(c.cursor, 0)),
+    WHERE s.seq > coalesce(c.cursor, 0) AND s.epoch > 0),
 fault AS (
     SELECT f.* FROM found f WHERE ($1::uuid IS NULL OR f.journal_id = $1::uuid) AND NOT EXISTS (
         SELECT FROM accepted_pour a WHERE (a.journal_id, a.epoch, a.seq) = (f.journal_id, f.epoch, f.seq)

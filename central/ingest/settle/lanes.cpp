@@ -251,7 +251,11 @@ bool SlowWork::idle(pg::Session& session) {
     const GroupOptions options{options_.slow_lock_timeout};
     const auto fault =
         attempt([&] { release_idle_taps(session, options); }, "looking for idle authorisations");
-    return fault != Fault::session;
+    if (fault == Fault::session || !options_.idle_work) {
+        return fault != Fault::session;
+    }
+    return attempt([&] { options_.idle_work(session); }, "looking for interrupted pours") !=
+           Fault::session;
 }
 
 }  // namespace tapline::settle

@@ -84,7 +84,8 @@ void release_visits(
     pg::Session& session,
     const bar::Rules& rules,
     const std::vector<SettleRow>& rows,
-    const VisitReview& review
+    const VisitReview& review,
+    const DecideOptions& options
 ) {
     if (rules.release.empty()) {
         return;
@@ -93,6 +94,10 @@ void release_visits(
     Releases releases;
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const RowReview& row = review.rows[i];
+        if (rows[i].is_interrupted() && std::holds_alternative<Rejection>(*rows[i].decision) &&
+            !options.ends_interruption) {
+            return;
+        }
         // Whoever settled or booked a pour has also ended its authorisation.
         const bool ended = std::holds_alternative<Duplicate>(*rows[i].decision) ||
                            rows[i].prior_booking || row.match.authorisation_booked;

@@ -12,12 +12,14 @@
 
 namespace tapline::settle {
 
-/// After the charges. review: of the same rows.
+/// After the charges. review: of the same rows. An interrupted pour keeps its authorisation while
+/// it waits, so that staff can still book it.
 void release_visits(
     pg::Session& session,
     const bar::Rules& rules,
     const std::vector<SettleRow>& rows,
-    const VisitReview& review
+    const VisitReview& review,
+    const DecideOptions& options
 );
 
 /// Ends authorisations that are ten minutes old on a tap whose journal has nothing left to send,

@@ -19,6 +19,7 @@
 #include "central/ingest/settle/core/journal_shapes.hpp"
 #include "central/ingest/settle/core/prepare.hpp"
 #include "central/ingest/settle/core/statements.hpp"
+#include "central/ingest/settle/interrupted.hpp"
 #include "central/ingest/settle/recovery/copied_rows.hpp"
 #include "central/ingest/settle/recovery/other_epochs.hpp"
 #include "central/ingest/settle/recovery/quarantined_twin.hpp"
@@ -63,6 +64,22 @@ bool is_conflict(const SettleRow& row) {
     return rejection != nullptr && rejection->code == "conflict";
 }
 
+/// The tap's row has come after all. As a conflict, it could be charged again under a new id.
+Decision decide_after_interruption(const SettleRow& row, const ExistingPour& charged) {
+    const auto* pour = std::get_if<CleanPour>(row.pour);
+    if (pour == nullptr || pour->volume_ml == charged.volume_ml) {
+        return Duplicate{charged.pour_id};
+    }
+    return Rejection{
+        std::string(interrupted_volume_differs_code),
+        fmt::format(
+            "the tap measured {} ml; {} ml were charged when it seemed interrupted (pour {})",
+            pour->volume_ml,
+            charged.volume_ml,
+            charged.pour_id
+        )};
+}
+
 /// The pour under this id may have been settled from this very row, in an older epoch or with
 /// another card by an operator: then it is no conflict.
 void recognise_own_pours(
@@ -81,11 +98,13 @@ void recognise_own_pours(
     struct Origin {
         std::string journal_id;
         std::string row_hash;
+        bool was_interrupted = false;
     };
 
     std::unordered_map<std::string, Origin> origins;
     for (const auto row : session.exec(sql::find_receipt_rows, pour_ids)) {
-        origins[std::string(row.text(0))] = {std::string(row.text(1)), row.bytes(2)};
+        origins[std::string(row.text(0))] = {
+            std::string(row.text(1)), row.bytes(2), row.integer(3) == interrupted_epoch};
     }
     for (std::size_t i = 0; i < rows.size(); ++i) {
         if (!is_conflict(rows[i]) || !facts[i].existing) {
@@ -95,6 +114,8 @@ void recognise_own_pours(
         if (origin != origins.end() && origin->second.journal_id == *rows[i].journal_id &&
             origin->second.row_hash == hash_bytes(*rows[i].hash)) {
             rows[i].decision = Duplicate{facts[i].existing->pour_id};
+        } else if (origin != origins.end() && origin->second.was_interrupted) {
+            rows[i].decision = decide_after_interruption(rows[i], *facts[i].existing);
         }
     }
 }
@@ -175,6 +196,9 @@ class RowDecider {
         if (row.prior_booking) {
             return accept_booking(row, facts, review);
         }
+        if (row.is_interrupted() && facts.existing) {
+            return Duplicate{facts.existing->pour_id};
+        }
         if (review.match.booking && !options_.separate_from_booking) {
             return decide_booked(row, facts, review);
         }
@@ -211,14 +235,17 @@ class RowDecider {
         const auto& pour = std::get<CleanPour>(*row.pour);
         const Booking& booking = *review.match.booking;
         const bool ambiguous = review.match.kind == MatchKind::ambiguous;
-        if (!options_.operator_decided && review.match.kind != MatchKind::paid) {
+        // A flow report is only a lower bound, so the volume that staff have seen counts.
+        const bool any_volume = row.is_interrupted() && !ambiguous;
+        if (!options_.operator_decided && review.match.kind != MatchKind::paid && !any_volume) {
             return booking_rejection(pour, booking, ambiguous);
         }
         Decision decision = Duplicate{booking.pour_id};
-        if (booking.volume_ml.value_or(pour.volume_ml) == pour.volume_ml) {
+        if (any_volume || booking.volume_ml.value_or(pour.volume_ml) == pour.volume_ml) {
             row.pour_id = booking.pour_id;
             auto stored = read_prior_bookings(session_, rules_, {&row});
-            if (!stored.empty() && stored.begin()->second.volume_ml == pour.volume_ml) {
+            if (!stored.empty() &&
+                (any_volume || stored.begin()->second.volume_ml == pour.volume_ml)) {
                 row.prior_booking = std::move(stored.begin()->second);
                 decision = accept_booking(row, facts, review);
             }
@@ -238,8 +265,9 @@ class RowDecider {
 
     /// The booking stands, and is compared with what settling would have charged.
     Charge accept_booking(SettleRow& row, Facts facts, const RowReview& review) {
-        const auto& pour = std::get<CleanPour>(*row.pour);
+        CleanPour pour = std::get<CleanPour>(*row.pour);
         const PriorBooking& booking = *row.prior_booking;
+        pour.volume_ml = row.is_interrupted() ? booking.volume_ml : pour.volume_ml;
         if (facts.obstacle || facts.basis == Basis::guessed) {
             facts = facts_at(row, booking.authorised_us);
         }
@@ -344,6 +372,8 @@ void queue_rows(
         return;
     }
     const ForeignTaps foreign_taps(session, rows);
+    const bool has_flows = chosen == nullptr || !chosen->rules->reported_flow.empty();
+    const pg::Pending waived_ids = has_flows ? queue_waived_ids(session, rows) : pg::Pending();
     FoundFacts found = find_facts(session, rows, chosen);
     auto& [rules, facts] = found;
     foreign_taps.mark(facts);
@@ -361,6 +391,7 @@ void queue_rows(
         rows[i].narrowed.reset();
     }
     decide_quarantined_twins(session, rows, facts);
+    decide_waived_rows(waived_ids, rows);
     const auto reclaimed = decide_copied_rows(session, rows, facts);
     find_prior_bookings(session, *rules, rows, facts, options);
     const RetentionLimits limits = assign_rows(session, rows, found, options);
@@ -391,7 +422,10 @@ void queue_rows(
     claim_bookings(session, *rules, rows, facts);
     charge_rows(session, *rules, rows);
     settle_added_values(session, *rules, rows, options.operator_decided);
-    release_visits(session, *rules, rows, review);
+    release_visits(session, *rules, rows, review, options);
+    for (const auto& [row, flow] : review.interrupted) {
+        quarantine_interrupted(session, *rows[row].journal_id, flow);
+    }
     release_reclaimed_rows(session, rows, reclaimed);
 }
 

@@ -8,6 +8,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <variant>
@@ -15,6 +16,10 @@
 #include <boost/asio/awaitable.hpp>
 
 #include "common/wire/wire.hpp"
+
+namespace tapline::pg {
+class Session;
+}
 
 namespace tapline::settle {
 
@@ -34,6 +39,8 @@ struct SettleOptions {
     std::atomic<std::int64_t>* taken = nullptr;
     /// The most sessions of the fast lane. 0 chooses by the number of cores, and 1 behind a pooler.
     std::size_t sessions = 1;
+    /// The slow lane runs it once a minute while it has no batch, outside a transaction.
+    std::function<void(pg::Session&)> idle_work;
 };
 
 class Settler {

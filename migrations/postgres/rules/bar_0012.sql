@@ -56,6 +56,7 @@ WHERE p.pour_id = ANY($1) AND p.sync_status = 'rejected'
 -- $1 tap_id, $2 since when (an array of one) -> each session whose flow a tap has reported to the backend, and whose journal
 -- row is neither in pours nor in quarantine: tap_id, card, client_tx_id, short_id, ml, its first report (microseconds),
 -- whether its end was reported. The bar's revisions have no index for this, so ordinary pours never run it.
+-- An interrupted pour that waits (epoch 0) has no journal row, so its flow is still returned.
 -- A later force-unlock waives the flow, also if the guest is then authorised again with the same pending row.
 -- details is free text, and one row that isn't JSON would make a cast fail for every pour.
 -- Uses: audit_logs SELECT (action, target_id, details, timestamp)
@@ -72,12 +73,37 @@ FROM (
     WHERE a.action = 'controller_flow_event' AND a."timestamp" >= ($2::timestamptz[])[1] AND a.target_id = ANY($1::text[])
     GROUP BY 1, 2, 3 OFFSET 0) f
 WHERE f.card_uid IS NOT NULL AND f.volume_ml > 0 AND NOT EXISTS (SELECT FROM pours p WHERE p.client_tx_id = f.event_id)
-    AND NOT EXISTS (SELECT FROM tapline.quarantine q WHERE q.client_tx_id = f.event_id)
+    AND NOT EXISTS (SELECT FROM tapline.quarantine q WHERE q.client_tx_id = f.event_id AND (q.epoch > 0 OR q.state <> 'waiting'))
     AND NOT EXISTS (
         SELECT FROM audit_logs u
         WHERE u.action = 'visit_force_unlock' AND u."timestamp" > f.at
             AND substring(u.details::text FROM '"previous_tap_id" *: *([0-9]+)') = f.tap_id
             AND lower(substring(u.details::text FROM '"card_uid" *: *"([^"]*)"')) = lower(f.card_uid))
+
+-- tapline: unfinished taps
+-- -> each tap with an old pending row, or with a booking by hand of the last 30 days that no pour has claimed, whose journal
+-- has nothing to send: tap_id, journal_id, the first such authorisation, when the journal was empty, and the newest booking or
+-- NULL if there is a pending row (microseconds). A tap's journals are found as in `idle taps`.
+-- Uses: pours SELECT (pour_id, client_tx_id, tap_id, sync_status, created_at, reconciled_at)
+WITH unfinished AS MATERIALIZED (
+    SELECT p.tap_id, min(p.created_at)::timestamptz AS since,
+        CASE WHEN bool_and(p.sync_status = 'reconciled') THEN max(p.reconciled_at)::timestamptz END AS booked_at
+    FROM pours p
+    WHERE p.sync_status = 'pending_sync' AND p.created_at < now() - interval '1 minute'
+        OR p.sync_status = 'reconciled' AND p.reconciled_at > now() - interval '30 days' AND p.client_tx_id LIKE 'pending-sync:%'
+    GROUP BY p.tap_id)
+SELECT DISTINCT ON (u.tap_id) u.tap_id, j.journal_id, (extract(epoch FROM u.since) * 1000000)::bigint,
+    (extract(epoch FROM j.reported_at) * 1000000)::bigint, (extract(epoch FROM u.booked_at) * 1000000)::bigint
+FROM tapline.journal j
+CROSS JOIN LATERAL (
+    SELECT p.tap_id FROM (
+        SELECT r.pour_id FROM tapline.receipt r WHERE r.journal_id = j.journal_id ORDER BY r.epoch DESC, r.seq DESC LIMIT 5) l
+    JOIN pours p ON p.pour_id = l.pour_id
+    UNION ALL
+    SELECT c.tap_id FROM tapline.controller_tap c WHERE c.controller = j.controller) t
+JOIN unfinished u ON u.tap_id = t.tap_id
+WHERE EXISTS (TABLE unfinished) AND j.depth = 0 AND j.reported_at > now() - interval '3 minutes' AND j.contested_at IS NULL
+ORDER BY u.tap_id, j.reported_at DESC
 
 -- tapline: tell amendment
 -- $1 pour_id; $2 is -1 before `amend` and 1 after it. The till gets a negative sale and then the corrected one, each with an

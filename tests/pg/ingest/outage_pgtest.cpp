@@ -5,6 +5,7 @@
 #include "central/ingest/reconcile/accept.hpp"
 #include "central/ingest/reconcile/correct.hpp"
 #include "central/ingest/reconcile/late_pours.hpp"
+#include "central/ingest/settle/quarantine/interruption_finder.hpp"
 #include "common/error.hpp"
 #include "tests/pg/ingest/outage_fixture.hpp"
 
@@ -159,6 +160,7 @@ TEST_CASE("An interrupted pour stays for staff to book", "[outage]") {
     f.book_at(300, 450);
     f.pour_at(301, "last", 450);
     f.deliver();
+    settle::InterruptionFinder().run(f.session);
     f.check_books(next_visit == 1 ? 1'900 : 1'000);
 }
 
@@ -169,10 +171,15 @@ TEST_CASE("The booking of an interrupted pour doesn't pay for the guest's next p
     f.pour_at(100, "next", next_ml);
     f.book_at(200, 450);
     f.deliver();
-    CHECK(f.quarantined() == (next_ml == 450 ? "next booking_ambiguous" : ""));
+    settle::InterruptionFinder finder;
+    finder.run(f.session);
+    CHECK(f.quarantined() == (next_ml == 450 ? "next booking_ambiguous, cut-10 interrupted" : ""));
     settle::Override instead;
     instead.separate = true;
-    f.resolve_all(instead);
+    for (const auto& item : settle::list_quarantine(f.session, {"booking_ambiguous", ""})) {
+        settle::resolve_quarantined(f.session, item.id, instead, {"tester", "checked"});
+    }
+    finder.run(f.session);
     f.check_books(450 + next_ml);
 }
 

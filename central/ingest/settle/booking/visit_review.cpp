@@ -14,6 +14,11 @@ namespace tapline::settle {
 
 namespace {
 
+constexpr std::string_view last_pour_sql = R"sql(
+SELECT (extract(epoch FROM least(corrected_at, settled_at)) * 1000000)::bigint FROM tapline.receipt
+WHERE journal_id = $1::uuid ORDER BY epoch DESC, seq DESC LIMIT 1
+)sql";
+
 std::optional<TapSession> tap_session_of(
     const SettleRow& row, const Facts& facts, const DecideOptions& options
 ) {
@@ -85,7 +90,7 @@ class VisitReviewer {
             RowReview& row = review.rows[row_of_[i]];
             row.session = sessions_[i];
             row.match = std::move(matches[i]);
-            row.ends_through_us = sessions_[i].ended_us;
+            row.ends_through_us = std::max(sessions_[i].ended_us, later_pour_us(rows_[row_of_[i]]));
         }
         for (const Authorisation& authorisation : open) {
             review_own_sessions(authorisation, flows, review);
@@ -93,10 +98,40 @@ class VisitReviewer {
         std::erase_if(review.abandoned, [&flows](const Authorisation& authorisation) {
             return authorisation.covers_any(flows);
         });
+        review.interrupted = find_interrupted(flows);
         return review;
     }
 
   private:
+    /// An interrupted pour has also kept the locks of the guest's later pours.
+    [[nodiscard]] std::optional<std::int64_t> later_pour_us(const SettleRow& row) {
+        if (!row.is_interrupted()) {
+            return std::nullopt;
+        }
+        const pg::Result last = session_.query(last_pour_sql, *row.journal_id);
+        return last.empty() ? std::nullopt : last[0].optional_integer(0);
+    }
+
+    /// A journal is in the order of its sessions, so no row of an earlier flow can follow.
+    [[nodiscard]] std::vector<std::pair<std::size_t, ReportedFlow>> find_interrupted(
+        const std::vector<ReportedFlow>& flows
+    ) {
+        std::vector<std::pair<std::size_t, ReportedFlow>> interrupted;
+        for (const ReportedFlow& flow : flows) {
+            const auto& of_tap = by_tap_[flow.tap_id];
+            const auto later = std::ranges::find_if(of_tap, [&](std::size_t i) {
+                return sessions_[i].started_us > flow.reported_us + clocks_differ_us;
+            });
+            const auto is_its_row = [&flow](const SettleRow& row) {
+                return storable_id(*row.raw) == flow.client_tx_id;
+            };
+            if (later != of_tap.end() && std::ranges::none_of(rows_, is_its_row)) {
+                interrupted.emplace_back(row_of_[*later], flow);
+            }
+        }
+        return interrupted;
+    }
+
     [[nodiscard]] std::vector<std::size_t> own_sessions(const Authorisation& authorisation) {
         auto own = by_tap_[authorisation.tap_id];
         std::erase_if(own, [&](std::size_t i) {
@@ -202,7 +237,11 @@ VisitReview review_visits(
             reviewer.add(i, std::move(*tap_session));
         }
     }
-    return reviewer.run(open_pours);
+    VisitReview review = reviewer.run(open_pours);
+    if (options.is_from_quarantine) {
+        review.interrupted.clear();  // the page's role may not add to the quarantine
+    }
+    return review;
 }
 
 }  // namespace tapline::settle

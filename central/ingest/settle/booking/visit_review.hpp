@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "central/ingest/settle/booking/booking_match.hpp"
@@ -29,6 +30,8 @@ struct VisitReview {
     std::vector<RowReview> rows;
     /// Authorisations without flow whose tap has since gone on to a later session.
     std::vector<Authorisation> abandoned;
+    /// Flows without a journal row, each with the index of a later row of its tap.
+    std::vector<std::pair<std::size_t, ReportedFlow>> interrupted;
 };
 
 /// Call it before anything is written. Rows that already have a decision are left out.

@@ -85,6 +85,8 @@ using Decision = std::variant<Charge, Duplicate, Rejection, NoSale>;
 
 inline constexpr std::string_view booking_ambiguous_code = "booking_ambiguous";
 inline constexpr std::string_view booking_volume_differs_code = "booking_volume_differs";
+inline constexpr std::string_view interrupted_code = "interrupted";
+inline constexpr std::string_view interrupted_volume_differs_code = "interrupted_volume_differs";
 inline constexpr std::string_view no_pending_row_code = "no_pending_row";
 
 /// What earlier pours of this transaction have charged and drawn.
@@ -98,6 +100,9 @@ struct DecideOptions {
     bool operator_decided = false;       ///< legacy rows may be charged, flag_resolved is set
     bool separate_from_booking = false;  ///< the operator says that no booking by hand paid for it
     bool was_ambiguous = false;    ///< a retry sees one pour alone, which must not settle the doubt
+    bool is_from_quarantine = false;
+    bool ends_interruption =
+        false;  ///< an interrupted pour frees its guest although it isn't charged
     bool guess_uncertain = false;  ///< settle.uncertain_pours = "guess"
 };
 

@@ -17,6 +17,9 @@
 
 namespace tapline::settle {
 
+/// No journal has this epoch. It holds the pours that only a tap's flow reports tell of.
+inline constexpr std::int64_t interrupted_epoch = 0;
+
 /// The pointers are the caller's and outlive the call.
 struct SettleRow {
     const std::string* journal_id = nullptr;
@@ -57,6 +60,8 @@ struct SettleRow {
     [[nodiscard]] const std::vector<Column>& added_values() const {
         return given_values != nullptr ? *given_values : raw->more;
     }
+
+    [[nodiscard]] bool is_interrupted() const { return epoch == interrupted_epoch; }
 
     [[nodiscard]] const PourTime& best_time() const { return narrowed ? *narrowed : *time; }
 };

@@ -93,7 +93,8 @@ inline constexpr pg::Statement find_shapes{
 // gives them: a parameter takes that of the column beside it.
 inline constexpr pg::Statement find_receipt_rows{
     "settle_origins",
-    "SELECT r.pour_id, r.journal_id, r.row_hash FROM tapline.receipt r WHERE r.pour_id = ANY ($1)"};
+    "SELECT r.pour_id, r.journal_id, r.row_hash, r.epoch FROM tapline.receipt r"
+    " WHERE r.pour_id = ANY ($1)"};
 
 // $1 journal_id: two epochs of one journal are settled one after the other, so that each sees what
 // became of a row in the other

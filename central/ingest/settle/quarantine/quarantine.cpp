@@ -7,6 +7,7 @@
 #include "central/ingest/settle/core/journal_shapes.hpp"
 #include "central/ingest/settle/core/ladder.hpp"
 #include "central/ingest/settle/core/pour_time.hpp"
+#include "central/ingest/settle/interrupted.hpp"
 #include "central/ingest/settle/quarantine/quarantine_row.hpp"
 #include "central/ingest/settle/quarantine/salvaged_twin.hpp"
 #include "central/ingest/settle/recovery/resend.hpp"
@@ -55,6 +56,7 @@ DecideOptions options_of_decision(
     options.price_from_journal = word.price_from_journal;
     options.guess_uncertain = word.guess_uncertain;
     options.was_ambiguous = item.code == booking_ambiguous_code;
+    options.is_from_quarantine = true;
     options.operator_decided = instead != nullptr;
     options.separate_from_booking = instead != nullptr && instead->separate;
     return options;
@@ -91,6 +93,10 @@ SettlingAttempt settle_item(
     const PourTime time = time_for(item, pour);
     std::vector<SettleRow> rows{settle_row_of(item, pour, time)};
     apply_override(session, rows[0], instead, options);
+    if (const auto* clean = std::get_if<CleanPour>(&pour);
+        clean != nullptr && rows[0].is_interrupted() && !options.operator_decided) {
+        rows[0].hold_back = interruption_of(*clean);
+    }
     std::vector<Column> values = instead.values;
     std::ranges::copy_if(rows[0].raw->more, std::back_inserter(values), [&](const Column& value) {
         return std::ranges::count(instead.values, value.name, &Column::name) == 0;
@@ -130,7 +136,7 @@ MoveResult conclude(
         result.outcome = "waiting";
         result.code = rejection->code;
         result.detail = printable(rejection->detail);
-        if (replaces_code) {
+        if (replaces_code && item.epoch != interrupted_epoch) {
             session.exec(note_reason, item.id, result.code, result.detail);
         }
         if (result.code == test_pour_code) {
@@ -153,6 +159,14 @@ MoveResult conclude(
     session.exec(take_out, item.id);
     release_to_journal(session, item, "settled");
     return result;
+}
+
+Preview preview_of(const MoveResult& result, const SettlingAttempt& attempt) {
+    if (const auto* charge = std::get_if<Charge>(&attempt.decision)) {
+        return {
+            result, charge->guest_id, charge->card_uid, charge->volume_ml, charge->amount_cents};
+    }
+    return {result, "", ""};
 }
 
 /// If a booking is the sum of several pours, giving it to one of them charges the others twice.
@@ -186,11 +200,7 @@ Preview resolve_in_transaction(
     const auto attempt = settle_item(session, item, repaired_pour(item, instead), instead, options);
     const auto result = conclude(session, item, attempt, may_replace_code(item, instead));
     record_decision(session, item, "resolve", word, result);
-    if (const auto* charge = std::get_if<Charge>(&attempt.decision)) {
-        return {
-            result, charge->guest_id, charge->card_uid, charge->volume_ml, charge->amount_cents};
-    }
-    return {result, "", ""};
+    return preview_of(result, attempt);
 }
 
 }  // namespace
@@ -219,9 +229,12 @@ std::vector<Candidate> candidates_of(
     return find_candidates(session, row, options);
 }
 
-MoveResult retry_quarantined(pg::Session& session, std::int64_t id, const OperatorWord& word) {
-    pg::Transaction transaction(session);
-    const auto item = lock_waiting_row(session, id);
+Preview retry_locked_row(
+    pg::Session& session,
+    const WaitingRow& item,
+    const OperatorWord& word,
+    IfInterrupted if_interrupted
+) {
     RawPour scratch;
     std::variant<CleanPour, Rejection> pour =
         check_pour(translated(item.revision, item.raw, scratch));
@@ -229,9 +242,16 @@ MoveResult retry_quarantined(pg::Session& session, std::int64_t id, const Operat
         // The row was cut: what is left may look whole and isn't.
         pour = Rejection{item.code, "the row arrived truncated; resolve it by hand"};
     }
-    const auto attempt =
-        settle_item(session, item, pour, {}, options_of_decision(item, word, nullptr));
-    auto result = conclude(session, item, attempt, true);
+    DecideOptions options = options_of_decision(item, word, nullptr);
+    options.ends_interruption = if_interrupted == IfInterrupted::free_guest;
+    const auto attempt = settle_item(session, item, pour, {}, options);
+    return preview_of(conclude(session, item, attempt, true), attempt);
+}
+
+MoveResult retry_quarantined(pg::Session& session, std::int64_t id, const OperatorWord& word) {
+    pg::Transaction transaction(session);
+    const auto item = lock_waiting_row(session, id);
+    MoveResult result = retry_locked_row(session, item, word).result;
     record_decision(session, item, "retry", word, result);
     transaction.commit();
     return result;

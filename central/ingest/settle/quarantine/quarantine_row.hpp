@@ -47,6 +47,17 @@ struct WaitingRow {
     const WaitingRow& item, const std::variant<CleanPour, Rejection>& pour, const PourTime& time
 );
 
+enum class IfInterrupted { keep_lock, free_guest };
+
+/// A retry in the caller's transaction, which has locked the row and records the decision. It never
+/// charges an interrupted pour.
+[[nodiscard]] Preview retry_locked_row(
+    pg::Session& session,
+    const WaitingRow& item,
+    const OperatorWord& word,
+    IfInterrupted if_interrupted = IfInterrupted::keep_lock
+);
+
 void record_decision(
     pg::Session& session,
     const WaitingRow& item,

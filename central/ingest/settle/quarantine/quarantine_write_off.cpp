@@ -155,6 +155,24 @@ MoveResult deduct_written_off(
     return result;
 }
 
+/// Until now, an interrupted pour has kept its visit locked.
+void free_interrupted_guest(
+    pg::Session& session, const WaitingRow& item, const OperatorWord& word
+) {
+    if (item.epoch == interrupted_epoch &&
+        retry_locked_row(session, item, word, IfInterrupted::free_guest).result.outcome !=
+            "waiting") {
+        throw Error(
+            ErrorKind::refused,
+            "already_paid",
+            fmt::format("pour {} has been paid meanwhile", item.id),
+            fmt::format(
+                "run `tapline-central quarantine retry {}`; `pours amend` refunds it", item.id
+            )
+        );
+    }
+}
+
 MoveResult keep_uncharged(
     pg::Session& session,
     const WaitingRow& item,
@@ -178,6 +196,7 @@ MoveResult write_off_quarantined(
     require_write_offs(session);
     pg::Transaction transaction(session);
     const auto item = lock_waiting_row(session, id);
+    free_interrupted_guest(session, item, word);
     MoveResult result = deduct_written_off(session, item, options);
     result.id = id;
     result.outcome = "written_off";
@@ -211,6 +230,7 @@ MoveResult dismiss_quarantined(pg::Session& session, std::int64_t id, const Oper
             "resolve it, or use `quarantine write-off` if nobody should pay"
         );
     }
+    free_interrupted_guest(session, item, word);
     MoveResult result = keep_uncharged(session, item, "dismiss", word);
     if (!word.is_preview) {
         transaction.commit();

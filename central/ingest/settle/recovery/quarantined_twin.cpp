@@ -18,11 +18,11 @@ namespace tapline::settle {
 namespace {
 
 // $1 journals, $2 ids, $3 ids that gen3 keeps inside `data`. A damaged row that still waits must
-// not displace an intact copy of its pour.
+// not displace an intact copy of its pour, and neither must an interrupted one (epoch 0).
 constexpr pg::Statement find_quarantined_ids{"settle_quarantined_ids", R"sql(
 SELECT q.quarantine_id, q.journal_id, q.state = 'waiting', q.raw FROM (
     SELECT quarantine_id, journal_id, state, code, raw FROM tapline.quarantine
-    WHERE journal_id = ANY ($1::uuid[]) AND client_tx_id = ANY ($2::text[])
+    WHERE journal_id = ANY ($1::uuid[]) AND client_tx_id = ANY ($2::text[]) AND epoch > 0
     UNION ALL
     SELECT quarantine_id, journal_id, state, code, raw FROM tapline.quarantine
     WHERE cardinality($3::bytea[]) > 0 AND journal_id = ANY ($1::uuid[]) AND client_tx_id IS NULL

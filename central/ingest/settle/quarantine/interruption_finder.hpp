@@ -1,0 +1,29 @@
+// Finds the interrupted pours (../interrupted.hpp) that no later pour of their tap has revealed,
+// and ends the wait of those that have been paid meanwhile.
+#pragma once
+
+#include <cstdint>
+#include <map>
+
+#include "central/db/pg/session.hpp"
+
+namespace tapline::settle {
+
+/// Of the waiting ones, each run looks at so many, and the next run goes on behind them.
+inline constexpr std::int64_t max_examined_interruptions = 20;
+
+class InterruptionFinder {
+  public:
+    /// Call it regularly, outside a transaction. It does nothing while central is on hold.
+    void run(pg::Session& session);
+
+  private:
+    void find_new(pg::Session& session);
+    void close_paid(pg::Session& session);
+
+    /// By tap, the newest booking by hand whose flow reports were read. Reading them is expensive.
+    std::map<std::int64_t, std::int64_t> examined_bookings_us_;
+    std::int64_t examined_id_ = 0;
+};
+
+}  // namespace tapline::settle

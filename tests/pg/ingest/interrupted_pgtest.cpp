@@ -1,0 +1,193 @@
+// A tap loses power during a pour: the backend has a flow report, and the journal has no row.
+#include "central/ingest/settle/quarantine/interruption_finder.hpp"
+#include "central/ingest/settle/quarantine/quarantine_estimate.hpp"
+#include "common/error.hpp"
+#include "tests/pg/ingest/outage_fixture.hpp"
+
+namespace tapline::test {
+
+namespace {
+
+/// Guest 1 has paid 1.00 for a whole pour, and then drawn 317 ml before the cut.
+struct InterruptedFixture : OutageFixture {
+    settle::InterruptionFinder finder;
+    settle::OperatorWord operator_word{"anna", "power cut"};
+
+    InterruptedFixture() {
+        pour_at(10, "whole", 100);
+        deliver();
+        power_cut_at(60, 317);
+    }
+
+    void pi_returns() {
+        idle();
+        finder.run(session);
+    }
+
+    std::int64_t waiting_id() {
+        return bar.number("SELECT quarantine_id FROM tapline.quarantine WHERE state = 'waiting'");
+    }
+
+    std::int64_t receipts_ml() { return bar.number("SELECT sum(volume_ml) FROM tapline.receipt"); }
+
+    std::int64_t locks() { return bar.number("SELECT count(active_tap_id) FROM visits"); }
+
+    void row_arrives(std::int64_t volume_ml) {
+        RawPour row = pour(++recorded, "cut-60", volume_ml);
+        set(row, "card_uid", Text{"card1"});
+        set(row, "recorded_at", Text{evening(65)});
+        set(row, "price_cents", volume_ml);
+        journal.add(std::move(row));
+        deliver();
+    }
+
+    std::string charge() {
+        return settle::resolve_quarantined(session, waiting_id(), {}, operator_word).outcome;
+    }
+};
+
+}  // namespace
+
+TEST_CASE_METHOD(
+    InterruptedFixture,
+    "An interrupted pour waits, and one decision frees its guest",
+    "[interrupted]"
+) {
+    const bool pours_again = GENERATE(false, true);
+    if (pours_again) {
+        pour_at(200, "after", 50);
+        deliver();
+    } else {
+        pi_returns();
+    }
+    REQUIRE(bar.quarantined_code() == "interrupted");
+    const auto estimate = settle::estimate_charge(session, waiting_id(), {});
+    REQUIRE(estimate.candidates.size() == 1);
+    CHECK(estimate.candidates[0].guest_id == guest_id(1));
+    CHECK(estimate.amounts_cents == std::vector<std::int64_t>{317});
+    CHECK(settle::retry_quarantined(session, waiting_id(), operator_word).outcome == "waiting");
+    pi_returns();
+    CHECK(locks() == 1);
+
+    const bool is_charged = GENERATE(true, false);
+    if (is_charged) {
+        CHECK(charge() == "settled");
+    } else {
+        settle::write_off_quarantined(session, waiting_id(), operator_word);
+    }
+    CHECK(backend.left_open() == 0);
+    pi_returns();
+    const std::int64_t paid = 100 + (pours_again ? 50 : 0) + (is_charged ? 317 : 0);
+    CHECK(waiting_id() == 0);
+    CHECK(bar.balance_cents(1) == 10'000 - paid);
+    CHECK(receipts_ml() == paid);
+    CHECK(bar.keg_volume_ml(1) == 50'000 - 417 - (pours_again ? 50 : 0));
+    CHECK(reconcile::read_journals(reconcile::Books(session), std::nullopt).at(0).fault_count == 0);
+    if (is_charged) {
+        check_books(paid);
+    }
+}
+
+TEST_CASE_METHOD(
+    InterruptedFixture, "A pour isn't interrupted while its row may still come", "[interrupted]"
+) {
+    SECTION("the Pi is away") {
+        session.run(
+            "UPDATE tapline.journal SET reported_at = now() - interval '4 minutes', depth = 0"
+        );
+    }
+    SECTION("the Pi has pours to send") {
+        session.run("UPDATE tapline.journal SET reported_at = now(), depth = 1");
+    }
+    SECTION("beer still flows") {
+        session.run("UPDATE tapline.journal SET reported_at = now(), depth = 0");
+        backend.report_flow(1, "now", "cut-60", 900, "updated");
+    }
+    session.run("UPDATE pours SET created_at = least(created_at, now() - interval '1 hour')");
+    finder.run(session);
+    CHECK(waiting_id() == 0);
+}
+
+TEST_CASE_METHOD(
+    InterruptedFixture, "Staff's booking of an interrupted pour gets a receipt", "[interrupted]"
+) {
+    if (GENERATE(true, false)) {
+        pi_returns();
+    }
+    const std::int64_t booked_ml = GENERATE(317, 330);
+    book_at(300, booked_ml);
+    session.run("UPDATE pours SET reconciled_at = now() WHERE is_manual_reconcile");
+    if (waiting_id() != 0) {
+        CHECK_THROWS_AS(settle::write_off_quarantined(session, waiting_id(), operator_word), Error);
+    }
+    pi_returns();
+    CHECK(waiting_id() == 0);
+    CHECK(receipts_ml() == 100 + booked_ml);
+    CHECK(bar.balance_cents(1) == 9'900 - booked_ml);
+    CHECK(
+        bar.text("SELECT tapline.flag_names(flags) FROM tapline.receipt WHERE epoch = 0") ==
+        "{booked_by_staff}"
+    );
+}
+
+TEST_CASE_METHOD(
+    InterruptedFixture, "Nobody pays twice if the tap's row arrives after all", "[interrupted]"
+) {
+    pi_returns();
+    std::int64_t paid = 330;
+    std::int64_t drawn_ml = 330;
+    SECTION("before the decision") {
+        row_arrives(330);
+        if (GENERATE(true, false)) {
+            CHECK(charge() == "duplicate");
+        }
+    }
+    SECTION("after the charge, with the same volume") {
+        CHECK(charge() == "settled");
+        row_arrives(317);
+        paid = drawn_ml = 317;
+    }
+    SECTION("after the charge, with more") {
+        CHECK(charge() == "settled");
+        row_arrives(330);
+        CHECK(bar.quarantined_code() == "interrupted_volume_differs");
+        CHECK(charge() == "waiting");
+        CHECK(charge() == "waiting");
+        settle::write_off_quarantined(session, waiting_id(), operator_word);
+        paid = drawn_ml = 317;
+    }
+    SECTION("after a write-off") {
+        settle::write_off_quarantined(session, waiting_id(), operator_word);
+        row_arrives(330);
+        paid = 0;
+        drawn_ml = 317;
+    }
+    pi_returns();
+    CHECK(waiting_id() == 0);
+    CHECK(bar.balance_cents(1) == 9'900 - paid);
+    CHECK(bar.keg_volume_ml(1) == 49'900 - drawn_ml);
+    CHECK(backend.left_open() == 0);
+}
+
+TEST_CASE_METHOD(
+    InterruptedFixture, "Waiting interruptions don't hide a paid one behind them", "[interrupted]"
+) {
+    for (int i = 0; i < settle::max_examined_interruptions; ++i) {
+        power_cut_at(100 + 10 * i, 10);
+    }
+    pi_returns();
+    session.run(
+        "UPDATE pours SET client_tx_id = (SELECT client_tx_id FROM tapline.quarantine"
+        " ORDER BY quarantine_id DESC LIMIT 1) WHERE client_tx_id = 'whole'"
+    );
+    CHECK(
+        bar.number("SELECT count(*) FROM tapline.quarantine") ==
+        settle::max_examined_interruptions + 1
+    );
+    pi_returns();
+    CHECK(
+        bar.number("SELECT count(*) FROM tapline.quarantine") == settle::max_examined_interruptions
+    );
+}
+
+}  // namespace tapline::test
