@@ -114,6 +114,7 @@ constexpr Right page_rights[] = {
     {"tapline.change_copy", "SELECT, INSERT, UPDATE"},
     {"tapline.correction, tapline.flag_seen, tapline.write_off", "SELECT, INSERT", since_t0014},
     {"tapline.flag_watermark", "SELECT, UPDATE", since_t0014},
+    {"tapline.quarantine", "UPDATE (first_charge)", since_t0014},
     {"tapline.gap", "SELECT, UPDATE (seen_by, seen_at)", since_t0014},
     {"tapline.gap_journal, tapline.accepted_pour", "SELECT", since_t0014},
     {"tapline.period, tapline.archive_file", "SELECT", since_t0014},

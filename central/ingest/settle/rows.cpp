@@ -80,6 +80,14 @@ Decision decide_after_interruption(const SettleRow& row, const ExistingPour& cha
         )};
 }
 
+/// Such a row moved neither money nor beer, so it needn't wait for its lost guest or keg.
+bool is_empty_resend(const SettleRow& row, const Facts& facts) {
+    const auto* pour = std::get_if<CleanPour>(row.pour);
+    return std::holds_alternative<Rejection>(*row.decision) && pour != nullptr &&
+           pour->volume_ml == 0 && row.given.basis == Basis::first_charge &&
+           row.given.amount_cents == 0 && !facts.existing;
+}
+
 /// The pour under this id may have been settled from this very row, in an older epoch or with
 /// another card by an operator: then it is no conflict.
 void recognise_own_pours(
@@ -411,7 +419,9 @@ void queue_rows(
         row.decision = rejection != nullptr ? decide_refused(row, *rejection, facts[i])
                                             : decider.decide_row(row, facts[i], review.rows[i]);
         if (auto* charge = std::get_if<Charge>(&*row.decision)) {
-            charge->flags |= row.extra_flags;
+            charge->flags = (charge->flags & ~row.cleared_flags) | row.extra_flags;
+        } else if (is_empty_resend(row, facts[i])) {
+            row.decision = NoSale{};
         }
     }
     recognise_own_pours(session, rows, facts);

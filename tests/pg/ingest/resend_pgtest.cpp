@@ -12,7 +12,9 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/epochs.hpp"
 #include "central/ingest/settle/group.hpp"
+#include "central/ingest/settle/quarantine/lost_entries.hpp"
 #include "central/ingest/settle/quarantine/quarantine.hpp"
+#include "central/ingest/settle/quarantine/quarantine_estimate.hpp"
 #include "central/ingest/settle/recovery/gaps.hpp"
 #include "common/error.hpp"
 #include "common/system/clock.hpp"
@@ -387,6 +389,62 @@ TEST_CASE_METHOD(RestoreFixture, "A hello stores the device's clock offset", "[r
             bar.number("SELECT round(max(clock_offset_ms) / 3.6e6) FROM tapline.controller") == 3
         );
     }
+}
+
+TEST_CASE_METHOD(
+    RestoreFixture,
+    "One decision for a lost keg and one for a lost guest settle all their pours",
+    "[lost]"
+) {
+    take_backup();
+    add_guest_and_keg();
+    hand_over();
+    const auto pours = GENERATE(Seq{2}, static_cast<Seq>(settle::max_replaced_pours) + 1);
+    session.run("UPDATE guests SET balance = 100000; UPDATE kegs SET current_volume_ml = 900000");
+    for (Seq i = 0; i < pours; ++i) {
+        add_pour(journal, 60);
+    }
+    RawPour empty = pour(pours + 1, "empty", 0);
+    set(empty, "price_cents", std::monostate{});
+    journal.add(empty);
+    const wire::Batch first = acknowledged(journal.batch(1, 2));
+    const wire::Batch second = acknowledged(journal.batch(3, pours + 1));
+    restore();
+    session.run("UPDATE cards SET status = 'inactive'");
+    CHECK(ack(deliver(first)).quarantined.size() == 2);
+    CHECK(std::ssize(ack(deliver(second)).quarantined) == pours - 2);
+    const auto lost = settle::list_lost_entries(session);
+    REQUIRE(lost.size() == 2);
+    CHECK(
+        std::tuple(lost[0].key, lost[1].key, lost[1].amount_cents) ==
+        std::tuple(keg_id(2), guest_id(2), pours * 1'400)
+    );
+    const std::int64_t id = lost[0].ids.front();
+    CHECK(
+        settle::estimate_charge(session, id, anna).amounts_cents == std::vector<std::int64_t>{1'400}
+    );
+
+    bar.guest(3, 1'000'000);
+    bar.keg(3, 900'000, 9'900);
+    const auto replace = [&](settle::LostKind kind, const std::string& key, bool commits = true) {
+        return settle::replace_lost_entry(session, {id, kind, key}, anna, [commits](const auto&) {
+            return commits;
+        });
+    };
+    if (pours > 2) {
+        CHECK(replace(settle::LostKind::keg, keg_id(3)).size() == settle::max_replaced_pours);
+        CHECK(settle::list_lost_entries(session).front().ids.size() == 1);
+        return;
+    }
+    CHECK_THROWS_WITH(replace(settle::LostKind::keg, "typo"), "no keg typo is known");
+    CHECK(replace(settle::LostKind::keg, keg_id(3)).back().result.code == "unknown_guest");
+    CHECK_THROWS_WITH(replace(settle::LostKind::keg, keg_id(1)), Catch::Contains("isn't lost"));
+    CHECK(replace(settle::LostKind::guest, guest_id(1), false).back().amount_cents == 1'400);
+    CHECK(replace(settle::LostKind::guest, guest_id(3)).size() == 2);
+    CHECK(bar.balance_cents(1) == 10'000);
+    CHECK(bar.balance_cents(3) == 1'000'000 - 2'800);
+    CHECK(bar.keg_volume_ml(3) == 898'000);
+    CHECK(flags(journal) == "{resent}");
 }
 
 }  // namespace tapline::test

@@ -35,6 +35,7 @@ struct SettleRow {
     Flags extra_flags = 0;          ///< added to the receipt's flags
     bool was_acknowledged = false;  ///< the agent says that a central has acknowledged it before
     std::optional<Rejection> hold_back{};  ///< it waits for this reason instead of being charged
+    Flags cleared_flags = 0;               ///< its first charge has shown that these don't apply
 
     /// In place of raw->more, after an operator has corrected some. Those stored stay the tap's.
     const std::vector<Column>* given_values = nullptr;

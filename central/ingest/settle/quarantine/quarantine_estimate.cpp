@@ -6,9 +6,28 @@
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/settle/core/closed_period.hpp"
 #include "central/ingest/settle/core/facts.hpp"
+#include "central/ingest/settle/recovery/resend.hpp"
 #include "central/ingest/settle/times/history.hpp"
 
 namespace tapline::settle {
+
+namespace {
+
+/// A resent pour keeps its first price, whichever keg the restored tap has.
+std::optional<std::int64_t> find_first_amount(
+    pg::Session& session, const WaitingRow& item, const CleanPour& pour
+) {
+    const std::variant<CleanPour, Rejection> checked = pour;
+    SettleRow row = settle_row_of(item, checked, item.time);
+    recall_resend(session, row, true);
+    const auto price = row.given.price_cents_per_liter;
+    if (!price) {
+        return std::nullopt;
+    }
+    return row.given.amount_cents.value_or(amount_cents(pour.volume_ml, *price));
+}
+
+}  // namespace
 
 std::variant<CleanPour, Rejection> pour_without_card(
     const WaitingRow& item,
@@ -55,6 +74,7 @@ ChargeEstimate estimate_charge(pg::Session& session, std::int64_t id, const Oper
     if (!item) {
         return estimate;
     }
+    estimate.poured_us = item->time.corrected_us;
     const auto repaired = pour_without_card(*item, std::nullopt, std::nullopt);
     const auto* pour = std::get_if<CleanPour>(&repaired);
     if (pour == nullptr) {
@@ -66,7 +86,9 @@ ChargeEstimate estimate_charge(pg::Session& session, std::int64_t id, const Oper
     for (const Candidate& candidate : estimate.candidates) {
         amounts.insert(candidate.amount_cents);
     }
-    if (amounts.empty() && word.price_from_journal && pour->price_cents) {
+    if (const auto first = find_first_amount(session, *item, *pour); first && amounts.empty()) {
+        amounts.insert(*first);
+    } else if (amounts.empty() && word.price_from_journal && pour->price_cents) {
         amounts.insert(*pour->price_cents);
     } else if (amounts.empty() && item->code != history_missing_code) {
         for (const Keg& keg : possible_kegs(session, *item, *pour)) {

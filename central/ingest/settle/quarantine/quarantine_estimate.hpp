@@ -27,6 +27,7 @@ struct ChargeEstimate {
     std::optional<std::int64_t> volume_ml;
     std::vector<std::int64_t> amounts_cents;  ///< ascending and distinct; empty if unknown
     std::vector<Candidate> candidates;
+    std::optional<std::int64_t> poured_us;
 };
 
 /// A pour without candidates is priced by its tap's keg. The estimate of a pour that no longer

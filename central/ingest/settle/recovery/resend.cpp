@@ -109,6 +109,11 @@ void prescribe_first_charge(
     if (parts.guest && given.guest_id.empty()) {
         given.guest_id = first.guest_id;
     }
+    // The restored data may lack the handover of the card, or the activation of the guest.
+    if (parts.guest) {
+        row.cleared_flags =
+            flag_inactive_card | (given.guest_id == first.guest_id ? flag_inactive_guest : 0);
+    }
     if (parts.guest && !given.visit_id && !first.visit_id.empty()) {
         given.visit_id = first.visit_id;
     }

@@ -1,0 +1,220 @@
+#include "central/ingest/settle/quarantine/lost_entries.hpp"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/settings.hpp"
+#include "central/ingest/settle/core/facts.hpp"
+#include "central/ingest/settle/core/journal_shapes.hpp"
+#include "central/ingest/settle/quarantine/quarantine_row.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+#include "common/wire/wire.hpp"
+
+namespace tapline::settle {
+
+namespace {
+
+constexpr std::string_view waiting_resends_sql = R"sql(
+SELECT quarantine_id, code, revision, raw, (extract(epoch FROM coalesce(corrected_at, created_at)) * 1000000)::bigint,
+    first_charge ->> 'guest_id', first_charge ->> 'keg_id', (first_charge ->> 'volume_ml')::bigint, (first_charge ->> 'amount_cents')::bigint
+FROM tapline.quarantine WHERE state = 'waiting' AND first_charge IS NOT NULL ORDER BY quarantine_id LIMIT $1::bigint
+)sql";
+
+// $1 the pour, $2 the member, $3 its old and $4 its new key. The pour stops waiting for its visit,
+// which may be lost too; the visit of its time is still found.
+constexpr std::string_view replace_key_sql = R"sql(
+UPDATE tapline.quarantine SET first_charge = first_charge || jsonb_build_object($2::text, $4::text, 'visit_id', '')
+WHERE quarantine_id = $1::bigint AND first_charge ->> $2::text = $3::text
+)sql";
+
+struct WaitingResendRow {
+    std::int64_t id = 0;
+    std::string code;
+    std::string revision;
+    pg::Bytes raw;
+    std::int64_t poured_us = 0;
+    std::string guest_id;
+    std::string keg_id;
+    std::int64_t volume_ml = 0;
+    std::int64_t amount_cents = 0;
+};
+
+const char* noun_of(LostKind kind) {
+    return kind == LostKind::guest ? "guest" : "keg";
+}
+
+std::string_view unknown_code_of(LostKind kind) {
+    return kind == LostKind::guest ? unknown_guest_code : unknown_keg_code;
+}
+
+/// Returns nullopt if the rules can't look such a key up.
+std::optional<bool> has_key(
+    pg::Session& session, const bar::Rules& rules, LostKind kind, const std::string& key
+) {
+    if ((kind == LostKind::guest ? rules.payer : rules.keg).empty()) {
+        return std::nullopt;
+    }
+    try {
+        pg::Savepoint savepoint(session);
+        pg::ArrayBuilder any_time;
+        any_time.null();
+        const std::string any_visit;
+        const bool exists = kind == LostKind::guest
+                                ? !session.exec(rules.payer, key, any_visit, any_time).empty()
+                                : find_keg(session, rules, key, std::nullopt).has_value();
+        savepoint.release();
+        return exists;
+    } catch (const Error& error) {
+        if (!error.sqlstate().starts_with("22")) {  // the text isn't of the key's type
+            throw;
+        }
+        return false;
+    }
+}
+
+std::string find_current_key(
+    pg::Session& session, const bar::Rules& rules, LostKind kind, const CleanPour& pour
+) {
+    const Facts facts = probe_facts(session, rules, {{pour.card_uid, pour.tap_id, {}}}).front();
+    if (kind == LostKind::guest) {
+        return facts.holder ? facts.holder->guest_id : "";
+    }
+    return facts.keg ? facts.keg->keg_id : "";
+}
+
+void add_to_entry(LostEntry& entry, const WaitingResendRow& row, const CleanPour& pour) {
+    entry.ids.push_back(row.id);
+    entry.cards.insert(pour.card_uid);
+    entry.tap_ids.insert(pour.tap_id);
+    entry.from_us = std::min(entry.from_us, row.poured_us);
+    entry.until_us = std::max(entry.until_us, row.poured_us);
+    entry.volume_ml += row.volume_ml;
+    entry.amount_cents += row.amount_cents;
+}
+
+std::vector<LostEntry> read_lost_entries(pg::Session& session, const bar::Rules& rules) {
+    std::map<std::pair<LostKind, std::string>, std::optional<bool>> existing;
+    std::map<std::pair<LostKind, std::string>, LostEntry> by_key;
+    for (const pg::Row result : session.query(waiting_resends_sql, max_listed)) {
+        const auto row = pg::decode<WaitingResendRow>(result);
+        const RawPour raw = wire::decode_row(row.raw.value);
+        RawPour scratch;
+        const auto pour = readable_part(translated(row.revision, raw, scratch));
+        for (const LostKind kind : {LostKind::keg, LostKind::guest}) {
+            const std::pair key(kind, kind == LostKind::guest ? row.guest_id : row.keg_id);
+            if (!existing.contains(key)) {
+                existing[key] = has_key(session, rules, kind, key.second);
+            }
+            if (!pour || existing[key].value_or(row.code != unknown_code_of(kind))) {
+                continue;
+            }
+            const auto [entry, is_new] = by_key.try_emplace(key, LostEntry{kind, key.second});
+            if (is_new) {
+                entry->second.current_key = find_current_key(session, rules, kind, *pour);
+            }
+            add_to_entry(entry->second, row, *pour);
+        }
+    }
+    std::vector<LostEntry> entries;
+    entries.reserve(by_key.size());
+    for (auto& [key, entry] : by_key) {
+        entries.push_back(std::move(entry));
+    }
+    std::ranges::sort(entries, {}, [](const LostEntry& entry) {
+        return std::pair(entry.kind, entry.ids.front());
+    });
+    return entries;
+}
+
+/// Call it in a transaction.
+std::vector<LostEntry> find_lost_entries(pg::Session& session) {
+    std::vector<LostEntry> entries;
+    if (bar::has_charge_records(session)) {
+        const bar::Rules& rules = *bar::choose_rules(session).rules;
+        bar::with_settings(session, rules, [&] { entries = read_lost_entries(session, rules); });
+    }
+    return entries;
+}
+
+LostEntry find_replaced_entry(pg::Session& session, const Replacement& replacement) {
+    for (LostEntry& entry : find_lost_entries(session)) {
+        if (entry.kind == replacement.kind && has_item(entry.ids, replacement.id)) {
+            return std::move(entry);
+        }
+    }
+    throw Error(
+        ErrorKind::usage,
+        "not_lost",
+        fmt::format("the {} of pour {} isn't lost", noun_of(replacement.kind), replacement.id),
+        "`tapline-central quarantine list` shows what is lost; resolve other pours singly"
+    );
+}
+
+void require_usable_key(pg::Session& session, const Replacement& replacement) {
+    constexpr std::string_view may_replace_sql =
+        "SELECT has_column_privilege('tapline.quarantine', 'first_charge', 'UPDATE')";
+    if (!session.run(may_replace_sql)[0].boolean(0)) {
+        throw Error(
+            ErrorKind::refused,
+            "missing_grants",
+            "this database role may not replace a lost guest or keg",
+            "connect as the owner, or run `tapline-central grants --page-role ROLE` again"
+        );
+    }
+    const auto& [id, kind, key] = replacement;
+    const bar::Rules& rules = *bar::use_rules(session).rules;
+    if (key.empty() || !has_key(session, rules, kind, key).value_or(true)) {
+        throw Error(
+            ErrorKind::usage,
+            std::string(unknown_code_of(kind)),
+            fmt::format("no {} {} is known", noun_of(kind), printable(key)),
+            "enter it in the bar's program first"
+        );
+    }
+}
+
+}  // namespace
+
+std::vector<LostEntry> list_lost_entries(pg::Session& session) {
+    // A migration that locks the bar's tables must not block the listing.
+    const pg::Transaction reading(
+        session, "SET TRANSACTION READ ONLY; SET LOCAL lock_timeout = '50ms'; SET LOCAL jit = off"
+    );
+    return find_lost_entries(session);
+}
+
+std::vector<Preview> replace_lost_entry(
+    pg::Session& session,
+    const Replacement& replacement,
+    const OperatorWord& word,
+    const std::function<bool(const std::vector<Preview>&)>& agrees
+) {
+    pg::Transaction transaction(session);
+    std::ignore = lock_waiting_row(session, replacement.id);
+    LostEntry entry = find_replaced_entry(session, replacement);
+    require_usable_key(session, replacement);
+    entry.ids.resize(std::min(entry.ids.size(), max_replaced_pours));
+    const std::string member = fmt::format("{}_id", noun_of(entry.kind));
+    std::vector<Preview> results;
+    for (const std::int64_t id : entry.ids) {
+        const WaitingRow item = lock_waiting_row(session, id);
+        // Somebody else may have replaced the key while this transaction waited for the row.
+        if (session.query(replace_key_sql, id, member, entry.key, replacement.new_key).affected() >
+            0) {
+            results.push_back(retry_locked_row(session, item, word));
+            record_decision(session, item, "resolve", word, results.back().result);
+        }
+    }
+    if (agrees(results)) {
+        transaction.commit();
+    }
+    return results;
+}
+
+}  // namespace tapline::settle
