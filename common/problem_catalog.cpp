@@ -444,6 +444,15 @@ constexpr auto rows = std::to_array<ProblemType>({
      warning,
      "A failover to it would lose the newest entries. Check its disk, its network and PostgreSQL's "
      "log there."},
+    {"continuous_copy",
+     warning,
+     "Switch the second machine on, and the copy continues by itself. After a restore, or to end "
+     "it "
+     "for good, see docs/guides/continuous-copy.md. If the machine runs, this says why:",
+     "journalctl -u tapline-copy"},
+    {"continuous_copy_lag",
+     warning,
+     "A lost disk would cost the newest entries. Check the second machine's disk and network."},
     {"unused_slot",
      warning,
      "It can fill the primary's disk. Start its standby. If that is gone for good, remove the slot "

@@ -14,6 +14,7 @@
 #include "central/db/level/schema_level.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/settle/core/decide.hpp"
+#include "central/ops/health/disk_loss.hpp"
 #include "central/ops/health/server_problems.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
@@ -211,6 +212,7 @@ std::string status_text(const StatusReport& report, const StatusOptions& options
         "rollout",
         data.rollout ? split_at(rollout_heading(data.rollout->overview), '\n').front() : "none");
     add("Last backup", "safety", time_with_age(data.backup, data.now));
+    add("Lost disk", "", "would cost " + disk_loss_text(health::disk_loss_of(data), data.now));
     if (const auto& unchecked = report.findings.unchecked; !unchecked.empty()) {
         add("Not checked", "", joined(unchecked) + "; `tapline-central doctor` says why");
     }
@@ -252,6 +254,7 @@ nlohmann::ordered_json status_json(const StatusReport& report, int exit_code) {
         {"rollout",
          data.rollout ? ordered_json(to_string(data.rollout->overview.progress)) : ordered_json()},
         {"last_backup", data.backup.known() ? ordered_json(data.backup.iso_utc()) : ordered_json()},
+        {"disk_loss", disk_loss_json(health::disk_loss_of(data))},
         {"problems", problems_json(report.findings.alerts)},
         {"not_checked", report.findings.unchecked},
         {"accepted", report.findings.accepted},

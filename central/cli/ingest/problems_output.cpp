@@ -32,6 +32,13 @@ nlohmann::ordered_json problems_json(const std::vector<health::Problem>& problem
     return list;
 }
 
+nlohmann::ordered_json disk_loss_json(const health::DiskLoss& loss) {
+    using nlohmann::ordered_json;
+    return {
+        {"extent", loss.extent},
+        {"since", loss.since.known() ? ordered_json(loss.since.iso_utc()) : ordered_json()}};
+}
+
 std::string problems_text(std::vector<health::Problem> problems, health::When now) {
     page::rank_problems(problems);
     std::map<std::string, std::string> by_remedy;

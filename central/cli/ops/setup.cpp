@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/ingest/bars.hpp"
+#include "central/cli/ingest/problems_output.hpp"
 #include "central/cli/ops/backup_offsite.hpp"
 #include "central/cli/ops/backup_sources.hpp"
 #include "central/cli/ops/change_common.hpp"
@@ -17,6 +18,7 @@
 #include "central/ingest/fleet/devices/controllers.hpp"
 #include "central/ingest/trust/address.hpp"
 #include "central/ops/change/apply.hpp"
+#include "central/ops/health/read.hpp"
 #include "central/ops/setup/database.hpp"
 #include "central/ops/setup/systemd.hpp"
 #include "central/schema/catalog/exclusion_checks.hpp"
@@ -171,6 +173,7 @@ class SetupCommand {
         start_central();
         test_stop_at("setup.started");
         text_ += key_advice_;
+        describe_disk_loss();
         invite_first_tap();
         test_stop_at("setup.invited");
         print(context_, json_, text_);
@@ -332,6 +335,18 @@ class SetupCommand {
             in_shell_quotes(files_.config),
             needs_tls_option ? " --tls " + in_shell_quotes(files_.tls_directory) : ""
         );
+    }
+
+    void describe_disk_loss() {
+        pg::Session session = connect_in_zone(context_, "");
+        health::State state = health::read_server_state(session);
+        state.policy = context_.settings().alerts.policy;
+        const health::DiskLoss loss = health::disk_loss_of(state);
+        json_["disk_loss"] = disk_loss_json(loss);
+        text_ += fmt::format("\nA lost disk would cost {}.\n", disk_loss_text(loss, state.now));
+        if (!state.replication.nearest && !state.policy.host_protects_data) {
+            text_ += "A second machine makes that a second: docs/guides/continuous-copy.md\n";
+        }
     }
 
     void invite_first_tap() {

@@ -244,7 +244,8 @@ Settings read_settings(const std::string& path, bool required) {
     settings.alerts.policy = {
         settings.change.backup_age_h,
         settings.alerts.ignore,
-        !settings.backup.copy_command.empty()};
+        !settings.backup.copy_command.empty(),
+        file.boolean("backup.host_protects_data").value_or(false)};
     file.finish();
     if (price != "beverage" && price != "journal") {
         bad_word(path, "settle.price", "beverage, journal");

@@ -33,8 +33,8 @@ std::int64_t normal_for_s(const health::Problem& problem) {
         has_item(setup_codes, health::code_of(problem))) {
         return health::day_s;
     }
-    const bool passes =
-        kind == "hold" || kind == "unread" || kind == "tls_differs" || kind == "webhook";
+    const bool passes = kind == "hold" || kind == "unread" || kind == "tls_differs" ||
+                        kind == "webhook" || kind == "continuous_copy_lag";
     return passes ? health::hour_s / 2 : 0;
 }
 

@@ -61,7 +61,7 @@ class StateChecks {
     void check_replication() {
         const health::Replication& replication = state_.replication;
         const auto problems = take_part("replication");
-        if (replication.standbys.empty() && problems.empty()) {
+        if (replication.standbys.empty() && !replication.copy && problems.empty()) {
             const char* why = replication.is_primary ? "there is no standby" : "this is a standby";
             report_.add({"replication", Verdict::skip, why});
             return;
@@ -73,6 +73,11 @@ class StateChecks {
                 lag_bytes ? fmt::format("{} is {} MiB behind", name, *lag_bytes >> 20)
                           : name + " is connected (its lag needs a slot or pg_read_all_stats)"
             );
+        }
+        if (replication.copy) {
+            parts.push_back(fmt::format(
+                "the continuous copy is {} MiB behind", replication.copy->lag_bytes >> 20
+            ));
         }
         report_.add_problems("replication", problems, joined(parts, "; "));
     }

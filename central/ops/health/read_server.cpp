@@ -1,5 +1,7 @@
 #include "central/ops/health/read_server.hpp"
 
+#include <fmt/format.h>
+
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/ops/health/columns.hpp"
@@ -14,7 +16,8 @@ SELECT pg_is_in_recovery() OR (SELECT reset_val = 'on' FROM pg_settings WHERE na
     (SELECT count(*) FROM pg_stat_activity WHERE datid IS NOT NULL AND usesysid IS NOT NULL),
     current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int,
     archives,
-    CASE WHEN archives AND last_failed_time > coalesce(last_archived_time, '-infinity') THEN last_failed_wal END
+    CASE WHEN archives AND last_failed_time > coalesce(last_archived_time, '-infinity') THEN last_failed_wal END,
+    CASE WHEN archives THEN last_archived_time END
 FROM pg_stat_archiver, (SELECT current_setting('archive_mode') <> 'off' AS archives) mode
 )sql";
 
@@ -22,12 +25,21 @@ FROM pg_stat_archiver, (SELECT current_setting('archive_mode') <> 'off' AS archi
 constexpr std::string_view standbys_sql = R"sql(
 SELECT r.application_name, (pg_current_wal_lsn() - coalesce(s.confirmed_flush_lsn, s.restart_lsn, r.flush_lsn))::bigint
 FROM pg_stat_replication r LEFT JOIN pg_replication_slots s ON s.active_pid = r.pid
-WHERE r.application_name <> 'pg_basebackup' ORDER BY 1
+WHERE r.application_name <> 'pg_basebackup' {}
+)sql";
+constexpr std::string_view all_but_copy_sql =
+    "AND s.slot_name IS DISTINCT FROM 'tapline_copy' ORDER BY 1";
+constexpr std::string_view nearest_sql =
+    "AND s.slot_type IS DISTINCT FROM 'logical' ORDER BY 2 LIMIT 1";
+
+constexpr std::string_view continuous_copy_sql = R"sql(
+SELECT s.active IS TRUE, coalesce(pg_current_wal_lsn() - s.restart_lsn, 0)::bigint
+FROM pg_roles r LEFT JOIN pg_replication_slots s ON s.slot_name = r.rolname WHERE r.rolname = 'tapline_copy'
 )sql";
 
 constexpr std::string_view unused_slots_sql = R"sql(
 SELECT slot_name, coalesce(pg_current_wal_lsn() - restart_lsn, 0)::bigint FROM pg_replication_slots
-WHERE NOT active AND wal_status IS NOT NULL ORDER BY 1
+WHERE NOT active AND wal_status IS NOT NULL AND slot_name <> 'tapline_copy' ORDER BY 1
 )sql";
 
 constexpr std::string_view disabled_settings_sql = R"sql(
@@ -74,7 +86,14 @@ Replication read_replication(pg::Session& session) {
     if (!primary.empty()) {
         replication.is_primary = true;
         replication.synchronous_standby_names = primary[0].text(0);
-        replication.standbys = pg::decode_all<Standby>(session.run(standbys_sql));
+        replication.standbys =
+            pg::decode_all<Standby>(session.run(fmt::format(standbys_sql, all_but_copy_sql)));
+        for (const pg::Row row : session.run(fmt::format(standbys_sql, nearest_sql))) {
+            replication.nearest = pg::decode<Standby>(row);
+        }
+        for (const pg::Row row : session.run(continuous_copy_sql)) {
+            replication.copy = pg::decode<ContinuousCopy>(row);
+        }
         replication.unused_slots = pg::decode_all<UnusedSlot>(session.run(unused_slots_sql));
     }
     return replication;

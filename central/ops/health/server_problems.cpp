@@ -95,6 +95,11 @@ void add_replication_problems(
             problems.push_back({"standby_lag", name, {}, name, std::to_string(*lag_bytes >> 20)});
         }
     }
+    if (const auto& copy = replication.copy; copy && !copy->is_streaming) {
+        problems.push_back({"continuous_copy"});
+    } else if (copy && copy->lag_bytes > max_lag_bytes) {
+        problems.push_back({"continuous_copy_lag", "", {}, std::to_string(copy->lag_bytes >> 20)});
+    }
     for (const auto& [name, kept_bytes] : replication.unused_slots) {
         if (kept_bytes > max_lag_bytes) {
             problems.push_back({"unused_slot", name, {}, name, std::to_string(kept_bytes >> 20)});

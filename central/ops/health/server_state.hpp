@@ -94,6 +94,13 @@ struct DatabaseServer {
     std::int64_t max_connections = 0;  ///< without those reserved for superusers
     bool archives_wal = false;
     std::string unarchived_wal;  ///< the file that archive_command fails on
+    When last_archived{};
+};
+
+/// Its role and its slot are both named tapline_copy (docs/reference/continuous-copy.md).
+struct ContinuousCopy {
+    bool is_streaming = false;  ///< which it does only once it has a base backup
+    std::int64_t lag_bytes = 0;
 };
 
 /// It is empty on a standby, which doesn't know its primary's other standbys.
@@ -102,6 +109,8 @@ struct Replication {
     std::string synchronous_standby_names;
     std::vector<Standby> standbys;
     std::vector<UnusedSlot> unused_slots;
+    std::optional<ContinuousCopy> copy{};  ///< it counts neither as a standby nor as an unused slot
+    std::optional<Standby> nearest{};      ///< of all that receive the whole WAL, the least behind
 };
 
 struct FailingWebhook {

@@ -2,6 +2,7 @@
 #include <numeric>
 #include <set>
 
+#include "central/ops/health/disk_loss.hpp"
 #include "central/web/views/views.hpp"
 #include "common/strings.hpp"
 
@@ -254,9 +255,15 @@ Html safety(const View& view, const DashboardData& dashboard) {
         last = link_to("/change?id=" + url_encoded(newest.key()), newest.id + " " + newest.title) +
                ": " + translate.term("state.", newest.state) + ", " + time_of(when_of(newest.at));
     }
+    const health::DiskLoss loss = health::disk_loss_of(dashboard);
+    const Html lost = translate(
+        "disk_loss." + std::string(loss.extent),
+        {loss.since.known() ? time_of(loss.since) : Html(loss.receiver)}
+    );
     return html(
-        "<dl>{}{}{}{}</dl>",
+        "<dl>{}{}{}{}{}</dl>",
         {fact(translate("safety.backup"), time_ago(view, dashboard.backup)),
+         fact(translate("safety.disk_loss"), lost),
          fact(
              translate("safety.hold"),
              period(dashboard.hold_since, dashboard.hold_until, dashboard.hold_reason)
