@@ -5,6 +5,7 @@
 
 #include "central/db/access/environment.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
+#include "central/ingest/settle/core/decide.hpp"
 #include "central/web/charge_pages.hpp"
 #include "central/web/data/changes.hpp"
 #include "central/web/data/exports.hpp"
@@ -12,8 +13,10 @@
 #include "central/web/forms/passwords.hpp"
 #include "central/web/forms/read_labels.hpp"
 #include "central/web/views/device_forms.hpp"
+#include "central/web/views/view_lost.hpp"
 #include "central/web/views/views.hpp"
 #include "common/revision/embedded.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::page {
 
@@ -36,6 +39,12 @@ Labels labels_of(const View& view, pg::Session& session, const PourStory& story)
         kegs.push_back(candidate.keg_id);
         times.insert(times.end(), {candidate.from_us, candidate.until_us});
     }
+    for (const settle::LostEntry& entry : story.lost) {
+        if (!entry.current_key.empty()) {
+            (entry.kind == settle::LostKind::guest ? guests : kegs).push_back(entry.current_key);
+        }
+        times.insert(times.end(), {entry.from_us, entry.until_us});
+    }
     for (const auto& [id, charge] : story.charges) {
         guests.push_back(charge.guest);
     }
@@ -44,6 +53,31 @@ Labels labels_of(const View& view, pg::Session& session, const PourStory& story)
     labels.kegs_on_tap.insert(labels.beers.begin(), labels.beers.end());
     labels.times = read_local_times(view, session, times);
     return labels;
+}
+
+/// The quarantine must stay readable while the bar's tables aren't.
+std::vector<settle::LostEntry> read_lost_entries(pg::Session& session) {
+    try {
+        return settle::list_lost_entries(session);
+    } catch (const Error&) {
+        if (!session.is_open()) {
+            throw;
+        }
+        return {};
+    }
+}
+
+Page read_quarantine_page(const View& view, pg::Session& session) {
+    const Fields& query = view.query;
+    const auto kinds = health::read_quarantine_kinds(session);
+    const auto pours = read_waiting(session, query.text("code"), query.number("after").value_or(0));
+    PourStory story;
+    story.lost = kinds.empty() ? story.lost : read_lost_entries(session);
+    const bool needs_labels = query.has("code") || !story.lost.empty();
+    const Labels labels = needs_labels ? labels_of(view, session, story) : Labels();
+    Page page = quarantine_page(view, kinds, pours, labels, access::is_production(session));
+    page.body = lost_section(view, story.lost, labels) + page.body;
+    return page;
 }
 
 Page read_pour_page(const View& view, pg::Session& session, const Options& options) {
@@ -60,7 +94,14 @@ Page read_pour_page(const View& view, pg::Session& session, const Options& optio
     }
     const Charges charges = item.state == "settled" ? read_charges(session, {item.id}) : Charges();
     PourStory story{item, line, decisions, charges};
-    if (item.state == "waiting" && item.code == settle::assignment_uncertain_code) {
+    if (item.state == "waiting") {
+        story.lost = read_lost_entries(session);
+        std::erase_if(story.lost, [&item](const auto& entry) {
+            return !has_item(entry.ids, item.id);
+        });
+    }
+    if (item.state == "waiting" &&
+        (item.code == settle::assignment_uncertain_code || item.code == settle::interrupted_code)) {
         story.candidates =
             settle::candidates_of(session, item.id, {"", "", options.price_from_journal});
     }
@@ -192,11 +233,7 @@ Page Pages::page_for(View& view, pg::Session& session) {
         );
     }
     if (path == "/quarantine") {
-        const auto kinds = health::read_quarantine_kinds(session);
-        const auto pours =
-            read_waiting(session, query.text("code"), query.number("after").value_or(0));
-        const Labels labels = query.has("code") ? read_labels(view, session, {}, {}) : Labels();
-        return quarantine_page(view, kinds, pours, labels, access::is_production(session));
+        return read_quarantine_page(view, session);
     }
     if (path == "/pour") {
         return read_pour_page(view, session, options_);

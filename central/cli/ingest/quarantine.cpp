@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/ingest/bars.hpp"
+#include "central/cli/ingest/lost_entries.hpp"
 #include "central/cli/ingest/quarantine_output.hpp"
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/context.hpp"
@@ -67,8 +68,15 @@ pg::Session connect(const Context& context) {
     return session;
 }
 
+/// Times for people are in the bar's zone.
+pg::Session connect_for_display(const Context& context) {
+    pg::Session session = context.json ? connect(context) : connect_in_zone(context, "");
+    settle::require_quarantine(session);
+    return session;
+}
+
 void list_waiting(const Context& context, const QuarantineOptions& options) {
-    pg::Session session = connect(context);
+    pg::Session session = connect_for_display(context);
     settle::QuarantineFilter filter;
     filter.code = options.code;
     filter.journal_id = fleet::complete_journal_id(session, options.journal_id);
@@ -76,28 +84,33 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
     filter.newest_first = !context.json;  // scripts rely on the order by id
     filter.limit = options.limit;
     const auto items = settle::list_quarantine(session, filter);
+    const QuarantinePrinter printer(session, word_of(context, options));
+    const auto lost = items.empty() ? std::vector<settle::LostEntry>() : printer.lost_entries();
     if (context.json) {
         auto json = Json::array();
         for (const auto& item : items) {
             json.push_back(quarantine_item_json(item));
         }
-        std::cout << json_text(Json{{"quarantine", json}}) << '\n';
+        std::cout << json_text(Json{{"quarantine", json}, {"lost", lost_entries_json(lost)}})
+                  << '\n';
         return;
     }
     if (items.empty()) {
         std::cout << "No pours are waiting.\n";
         return;
     }
-    std::cout << QuarantinePrinter(session, word_of(context, options)).list_text(items)
-              << fmt::format("Next: tapline-central quarantine show {}\n", items.front().id);
+    std::cout << printer.list_text(items);
     if (static_cast<std::int64_t>(items.size()) == options.limit) {
         std::cout << fmt::format("(the newest {}; --limit N shows more)\n", options.limit);
     }
+    std::cout
+        << (lost.empty()
+                ? fmt::format("Next: tapline-central quarantine show {}\n", items.front().id)
+                : "\n" + lost_entries_text(session, printer, lost));
 }
 
 void show_waiting(const Context& context, const QuarantineOptions& options) {
-    pg::Session session = context.json ? connect(context) : connect_in_zone(context, "");
-    settle::require_quarantine(session);
+    pg::Session session = connect_for_display(context);
     const auto item = settle::find_quarantined(session, options.id);
     const QuarantinePrinter printer(session, word_of(context, options));
     std::cout
@@ -237,6 +250,47 @@ void warn_of_former_holder(pg::Session& session, const settle::Preview& preview)
     );
 }
 
+void resolve_lost(Context& context, const QuarantineOptions& options) {
+    const bool is_guest = !options.guest.empty();
+    if (is_guest != options.instead.keg_id.empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "usage",
+            "--all needs either --guest or --keg",
+            "`tapline-central quarantine list` prints a command for each lost guest and keg"
+        );
+    }
+    pg::Session session = connect(context);
+    const auto word = word_of(context, options);
+    const settle::Replacement replacement{
+        options.id,
+        is_guest ? settle::LostKind::guest : settle::LostKind::keg,
+        is_guest ? payer_key(session, options.guest) : options.instead.keg_id};
+    const auto replace = [&](bool commits) {
+        std::vector<settle::MoveResult> results;
+        for (const settle::Preview& one : settle::replace_lost_entry(
+                 session, replacement, word, [commits](const auto&) { return commits; }
+             )) {
+            results.push_back(one.result);
+            results.back().pour_id = commits ? one.result.pour_id : "";
+        }
+        return results;
+    };
+    options.require(context, [&] {
+        const QuarantinePrinter printer(session, word);
+        std::string text;
+        for (const settle::MoveResult& result : replace(false)) {
+            text += printer.result_text(result, true);
+        }
+        const std::string& key = replacement.new_key;
+        return text + fmt::format(
+                          "All these pours will name {}.\n",
+                          is_guest ? printer.guest_text(key) : printer.keg_text(key)
+                      );
+    });
+    print_results(context, session, replace(!options.dry_run), options.dry_run);
+}
+
 void resolve(Context& context, const QuarantineOptions& options) {
     pg::Session session = connect(context);
     const auto word = word_of(context, options);
@@ -360,6 +414,7 @@ void add_resolve_command(Command& family, Context& context) {
         "  tapline-central quarantine resolve 18 --volume 400 --reason 'it came as 400.5 ml'\n"
         "  tapline-central quarantine resolve 19 --guest Lovelace --reason 'card entered late'\n"
         "  tapline-central quarantine resolve 20 --candidate 2 --reason 'after the keg change'\n"
+        "  tapline-central quarantine resolve 21 --all --guest Hopper --reason 'entered again'\n"
         "A pour that staff booked by hand replaces that booking, so the guest pays once.\n"
         "Exit code 5: the pour still waits."
     );
@@ -392,7 +447,16 @@ void add_resolve_command(Command& family, Context& context) {
         options->instead.separate,
         "charge in full: what staff booked by hand was other beer"
     );
-    verb->callback([&context, options] { resolve(context, *options); });
+    Option* all = verb->add_flag(
+        "--all", options->all, "with --guest or --keg: all pours of this pour's lost guest or keg"
+    );
+    for (const char* other :
+         {"--card", "--tap", "--volume", "--price", "--candidate", "--value", "--separate"}) {
+        all->excludes(other);
+    }
+    verb->callback([&context, options] {
+        (options->all ? resolve_lost : resolve)(context, *options);
+    });
 }
 
 void add_write_off_commands(Command& family, Context& context) {

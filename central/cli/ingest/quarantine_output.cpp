@@ -38,8 +38,17 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
      "a charge needs a known card. Add this one and `retry`, name the guest's own with `resolve "
      "--card UID`, or `write-off` the "
      "pour"},
-    {"unknown_guest", "name the payer with `resolve --guest GUEST`"},
-    {"unknown_keg", "name the keg with `resolve --keg KEY`"},
+    {"unknown_guest", "enter the guest again, and name them with `resolve --all --guest GUEST`"},
+    {"unknown_keg", "enter the keg again, and name it with `resolve --all --keg KEY`"},
+    {"unknown_visit",
+     "open the visit again or, if the guest has left, mark the gap with `pours seen --gap N`; then "
+     "`retry`"},
+    {"interrupted_volume_differs",
+     "correct that pour with `pours amend POUR --volume ML` and `retry`, or `write-off` the "
+     "difference"},
+    {"interrupted",
+     "the tap probably lost power. Charge the beer with `resolve`, or `write-off` the pour; both "
+     "free the guest. If staff have booked it, `retry`"},
     {"tap_not_yours",
      "first check TAP_ID on the device. If it is wrong, correct it and use `resolve --tap N`. If "
      "it is right, assign the tap with `devices taps` and `retry`"},
@@ -216,6 +225,8 @@ std::string QuarantinePrinter::list_text(const std::vector<settle::QuarantineIte
     for (const auto& item : items) {
         const auto charge = estimate(item.id);
         const auto arrived_us = parse_timestamp_us(item.created_at);
+        const bool names_guest =
+            item.code == settle::interrupted_code && charge.candidates.size() == 1;
         text += table.row(
             item.id,
             item.code,
@@ -223,7 +234,8 @@ std::string QuarantinePrinter::list_text(const std::vector<settle::QuarantineIte
             arrived_us ? age_text((now_ms - *arrived_us / 1'000) / 1'000) : "-",
             charge.volume_ml ? std::to_string(*charge.volume_ml) : "-",
             estimated_amount_text(charge).value_or("-"),
-            printable(item.detail, 100)
+            (names_guest ? guest_text(charge.candidates.front().guest_id) + ": " : "") +
+                printable(item.detail, 100)
         );
     }
     return text;
@@ -245,6 +257,7 @@ Json QuarantinePrinter::details_json(const settle::QuarantineItem& item) const {
     json["amount"] = charge.amounts_cents.size() == 1
                          ? Json(settle::money_text(charge.amounts_cents.front()))
                          : Json();
+    json["poured_at"] = charge.poured_us ? Json(candidate_time_text(*charge.poured_us)) : Json();
     Json candidates = Json::array();
     for (const settle::Candidate& candidate : charge.candidates) {
         candidates.push_back(
@@ -288,6 +301,7 @@ std::string QuarantinePrinter::details_text(const settle::QuarantineItem& item) 
     add("Card", pour.card);
     add("Volume", pour.volume_ml.empty() ? "" : pour.volume_ml + " ml");
     add("Amount", estimated_amount_text(charge).value_or(""));
+    add("Poured", charge.poured_us ? local(candidate_time_text(*charge.poured_us)) : "");
     add("Arrived", waits ? local(item.created_at) : "");
     for (const auto& past : settle::decisions_on(session_, item.id)) {
         std::string action = past.action;
@@ -325,6 +339,10 @@ std::string QuarantinePrinter::candidates_text(const std::vector<settle::Candida
         );
     }
     return text;
+}
+
+std::vector<settle::LostEntry> QuarantinePrinter::lost_entries() const {
+    return empty_if_unreadable([this] { return settle::list_lost_entries(session_); });
 }
 
 settle::ChargeEstimate QuarantinePrinter::estimate(std::int64_t id) const {

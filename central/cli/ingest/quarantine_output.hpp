@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/db/pg/session.hpp"
+#include "central/ingest/settle/quarantine/lost_entries.hpp"
 #include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "central/ingest/settle/quarantine/quarantine_estimate.hpp"
 
@@ -31,12 +32,13 @@ class QuarantinePrinter {
     [[nodiscard]] static nlohmann::ordered_json result_json(const settle::MoveResult& result);
     /// "Ada Lovelace", or "guest KEY".
     [[nodiscard]] std::string guest_text(const std::string& guest_id) const;
+    [[nodiscard]] std::string keg_text(const std::string& keg_id) const;
+    [[nodiscard]] std::vector<settle::LostEntry> lost_entries() const;
 
   private:
     [[nodiscard]] settle::ChargeEstimate estimate(std::int64_t id) const;
     [[nodiscard]] std::string guest_name(const std::string& guest_id) const;
     [[nodiscard]] std::string beer_name(const std::string& keg_id) const;
-    [[nodiscard]] std::string keg_text(const std::string& keg_id) const;
 
     pg::Session& session_;
     settle::OperatorWord word_;

@@ -72,6 +72,8 @@ constexpr Route routes[] = {
     {"/quarantine/resolve", Role::settle, decide_on_pours},
     {"/quarantine/dismiss", Role::settle, decide_on_pours},
     {"/quarantine/write-off", Role::settle, decide_on_pours},
+    {"/quarantine/lost-guest", Role::settle, replace_lost},
+    {"/quarantine/lost-keg", Role::settle, replace_lost},
     {"/charge/void", Role::settle, void_charge},
     {"/charge/amend", Role::settle, amend_charge},
     {"/charge/seen", Role::settle, mark_charge_seen},

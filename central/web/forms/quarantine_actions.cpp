@@ -145,6 +145,46 @@ std::map<std::int64_t, std::string> shown_charges(const Fields& fields) {
     return marks;
 }
 
+Labels labels_of_previews(const Action& action, const std::vector<settle::Preview>& previews) {
+    std::vector<std::string> guests;
+    std::vector<std::string> kegs;
+    for (const settle::Preview& preview : previews) {
+        guests.push_back(preview.guest_id);
+        kegs.push_back(preview.result.keg_id);
+    }
+    return read_labels(action.context.view, action.session, guests, kegs);
+}
+
+std::string mark_of_all(const std::vector<settle::Preview>& previews) {
+    std::string marks;
+    for (const settle::Preview& preview : previews) {
+        marks += fmt::format("{}-{}.", preview.result.id, mark_of(preview));
+    }
+    return to_hex(sha256(marks));
+}
+
+/// Names the replacement too, because a pour that goes on waiting doesn't show it.
+Page replacement_preview(
+    const Action& action,
+    const settle::Replacement& replacement,
+    const std::vector<settle::Preview>& previews
+) {
+    const View& view = action.context.view;
+    const bool is_guest = replacement.kind == settle::LostKind::guest;
+    const std::string& key = replacement.new_key;
+    const std::vector<std::string> none;
+    const Labels named = read_labels(
+        view, action.session, is_guest ? std::vector{key} : none, is_guest ? none : std::vector{key}
+    );
+    const Html name = is_guest ? guest_link(view, key, name_of(named.guests, key))
+                               : keg_label(key, name_of(named.beers, key));
+    const Html fields =
+        hidden("guest", is_guest ? key : "") + hidden("shown", mark_of_all(previews));
+    const Html next = paragraph(view.translate("lost.will_name", {name})) +
+                      repeated_form(action, fields, view.translate("lost.confirm"));
+    return preview_page(view, previews, labels_of_previews(action, previews), next);
+}
+
 /// A mistyped card or volume is easily overlooked, so the person first sees who would pay how much.
 http::Response preview_charges(
     Action& action, const settle::Override& instead, const settle::OperatorWord& word
@@ -174,13 +214,7 @@ http::Response preview_charges(
                    view.translate("preview.confirm")
                );
     }
-    std::vector<std::string> guests;
-    std::vector<std::string> kegs;
-    for (const settle::Preview& preview : previews) {
-        guests.push_back(preview.guest_id);
-        kegs.push_back(preview.result.keg_id);
-    }
-    const Labels labels = read_labels(view, action.session, guests, kegs);
+    const Labels labels = labels_of_previews(action, previews);
     if (next.empty() && !previews.empty()) {
         next = resolve_again_form(view, action.fields, previews.front().result.code, labels);
     }
@@ -248,6 +282,34 @@ Page result_of_deciding(
 }
 
 }  // namespace
+
+http::Response replace_lost(Action& action) {
+    const Options& options = action.context.options;
+    const settle::OperatorWord word{
+        action.who(), required_reason(action), options.price_from_journal, options.guess_uncertain};
+    const auto guest = choose_guest(action);
+    if (const auto* choice = std::get_if<Page>(&guest)) {
+        action.outcome = "previewed";
+        return answer_with(action.context, *choice);
+    }
+    const bool is_guest = action.context.request.target.ends_with("guest");
+    const settle::Replacement replacement{
+        action.fields.number("id").value_or(0),
+        is_guest ? settle::LostKind::guest : settle::LostKind::keg,
+        is_guest ? std::get<std::string>(guest) : action.fields.trimmed("keg")};
+    const auto is_as_shown = [&action](const std::vector<settle::Preview>& now) {
+        return mark_of_all(now) == action.fields.text("shown");
+    };
+    const auto previews =
+        settle::replace_lost_entry(action.session, replacement, word, is_as_shown);
+    if (!is_as_shown(previews)) {
+        action.outcome = "previewed";
+        return answer_with(action.context, replacement_preview(action, replacement, previews));
+    }
+    std::vector<settle::MoveResult> results;
+    std::ranges::transform(previews, std::back_inserter(results), &settle::Preview::result);
+    return answer_with(action.context, result_of_deciding(action, results, "", {}));
+}
 
 http::Response decide_on_pours(Action& action) {
     const View& view = action.context.view;

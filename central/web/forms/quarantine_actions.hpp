@@ -9,4 +9,7 @@ namespace tapline::page {
 /// confirmation.
 [[nodiscard]] http::Response decide_on_pours(Action& action);
 
+/// Names the new key of a lost guest or keg, after a preview of all its pours.
+[[nodiscard]] http::Response replace_lost(Action& action);
+
 }  // namespace tapline::page

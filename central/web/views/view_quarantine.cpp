@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/ingest/settle/core/decide.hpp"
+#include "central/web/views/view_lost.hpp"
 #include "central/web/views/views.hpp"
 #include "common/one_line.hpp"
 #include "common/row_hash.hpp"
@@ -238,7 +239,7 @@ Page quarantine_page(
 }
 
 Page pour_page(const View& view, const PourStory& story, bool production) {
-    const auto& [item, line, decisions, charges, candidates, shared_taps, labels] = story;
+    const auto& [item, line, decisions, charges, candidates, shared_taps, labels, lost] = story;
     const auto& translate = view.translate;
     const bool waits = item.state == "waiting";
     const std::string state =
@@ -286,6 +287,7 @@ Page pour_page(const View& view, const PourStory& story, bool production) {
          verbatim(item.raw)}
     );
     if (waits) {
+        body += lost_forms_section(view, lost, labels, item.id);
         // Two forms charge the pour, and the first that is written shows an error.
         const bool chose_candidate = view.refused && view.refused->fields.has("candidate");
         body += chose_candidate ? candidates_section(view, story) : Html();

@@ -1,6 +1,7 @@
 // Each page, from what was read. Pure.
 #pragma once
 
+#include "central/ingest/settle/quarantine/lost_entries.hpp"
 #include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "central/web/views/labels.hpp"
 #include "central/web/views/view.hpp"
@@ -105,6 +106,7 @@ struct PourStory {
     std::vector<fleet::SharedTap>
         shared_taps{};  ///< the devices that have a tap which isn't its own
     Labels labels{};
+    std::vector<settle::LostEntry> lost{};  ///< its guest and keg, if a gap has lost them
 };
 
 /// Names a candidate in a form. Its number wouldn't do, because the list may change meanwhile.

@@ -1,0 +1,95 @@
+"""Only last night's dump is left of an evening of 60 pours by 10 new guests from a new keg."""
+
+import re
+import shlex
+import unittest
+import uuid
+
+from lab import wait_until
+from lab.page_case import PageCase
+from lab.programs import run_command
+
+CARDS = [f"c0ffee{number:02}" for number in range(10)]
+ENTER_GUEST = """WITH g AS (INSERT INTO guests (guest_id, last_name, first_name, phone_number, date_of_birth,
+    id_document, balance, is_active)
+VALUES (gen_random_uuid(), %(card)s, 'New', %(card)s, '1990-01-01', 'd', 900000, true) RETURNING guest_id)
+INSERT INTO cards (card_uid, guest_id, status) SELECT %(card)s, guest_id, 'active' FROM g"""
+ENTER_KEG = """INSERT INTO beverages (beverage_id, name, sell_price_per_liter) VALUES (%(key)s, 'Stout', %(price)s);
+INSERT INTO kegs (keg_id, beverage_id, initial_volume_ml, current_volume_ml, purchase_price, status)
+VALUES (%(key)s, %(key)s, 900000, 900000, 1, 'in_use'); UPDATE taps SET keg_id = %(key)s"""
+BOOKS = """SELECT last_name, balance FROM guests
+UNION ALL SELECT 'keg', current_volume_ml FROM kegs JOIN taps USING (keg_id) ORDER BY 1"""
+
+
+class LostEvening(PageCase):
+    STAGE = {**PageCase.STAGE, "taps": 1}
+
+    def enter_evening(self, price):
+        key = str(uuid.uuid4())
+        self.sql(ENTER_KEG, {"key": key, "price": price})
+        for card in CARDS:
+            self.sql(ENTER_GUEST, {"card": card})
+        return key
+
+    def type_in(self, command):
+        self.commands += 1
+        done = run_command("tapline-central", [*shlex.split(command), "--config", self.config],
+                           env={"DATABASE_URL": self.stage.database_url}, timeout_s=120)
+        self.assertIn(done.returncode, (0, 5), done.stdout + done.stderr)
+        return done.stdout
+
+    def lose_evening(self):
+        stage = self.stage
+        self.commands = 0
+        self.good("backup", "take")
+        self.enter_evening(800)
+        self.sql("DELETE FROM tapline.card_guest_history; DELETE FROM tapline.tap_keg_history")
+        journal = stage.new_journal()
+        agent = stage.add_agent(journal, retry_cap_ms=1000).start()
+        for card in CARDS:
+            stage.add_tap(journal, count=6, rate=500, cards=[card]).run()
+        wait_until(lambda: self.sql("SELECT count(*) FROM pours") == [(60,)] and not stage.unmarked(), 60, "paid")
+        books = self.sql(BOOKS)
+        agent.stop()
+        stage.central.stop()
+        self.sql("DROP DATABASE bar WITH (FORCE)", database="postgres")
+        self.type_in("backup restore newest --into bar")
+        stage.central.start().wait_ready()
+        agent.start()
+        wait_until(lambda: stage.settled() == 60, 60, "the tap has resent its pours")
+        return books
+
+    def test_the_printed_commands_restore_the_books(self):
+        books = self.lose_evening()
+        listed = self.type_in("quarantine list")
+        keg = self.enter_evening(999)
+        decisions = re.findall(r"^- A \w+ \w+ (?:tap|the card) (\w+)(?s:.*?)tapline-central (.*)", listed, re.M)
+        self.assertEqual([name for name, _ in decisions], ["1", *CARDS])
+        for name, command in decisions:
+            self.type_in(command.replace("KEY", keg).replace("GUEST", name))
+        self.type_in("pours seen --gap 1")
+        self.type_in("backup take")
+        self.assertEqual((self.sql(BOOKS), self.commands), (books, 15))
+        self.assertEqual(self.good("quarantine", "list"), {"quarantine": [], "lost": []})
+        self.good("reconcile")
+
+    def test_the_page_does_the_same(self):
+        books = self.lose_evening()
+        keg = self.enter_evening(999)
+        anna = self.person(self.serve(), "anna", "settle")
+        self.assertIn("A lost disk would costeverything", anna.get("/").text("safety"))
+        self.assertEqual(len(anna.get("/quarantine").rows("lost")), 11)
+        guests = self.sql("SELECT 'guest with the card ' || card_uid, 'guest', guest_id::text FROM cards")
+        self.assertIn(guests[0][2], anna.get("/quarantine").text("lost"))
+        for name, kind, key in [("keg on tap 1", "keg", keg), *guests]:
+            action = f"/quarantine/lost-{kind}"
+            before = self.sql(BOOKS)
+            preview = anna.submit(anna.get("/quarantine").link(f"A {name}"), action, reason="again", **{kind: key})
+            self.assertEqual(self.sql(BOOKS), before)
+            self.assertEqual(anna.confirm(preview, action).status, 200)
+        self.assertEqual(self.sql(BOOKS), books)
+        self.assertEqual(self.good("quarantine", "list")["quarantine"], [])
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
