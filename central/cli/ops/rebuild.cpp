@@ -141,7 +141,8 @@ void print_rebuilt(
 ) {
     std::string text =
         rebuild_notes(progress) + fmt::format(
-                                      "\nThe server of {} was rebuilt from the backup {}.\n",
+                                      "\nThe {} of {} was rebuilt from the backup {}.\n",
+                                      progress.kept_database ? "setup" : "server",
                                       printable(progress.database),
                                       progress.backup
                                   );
@@ -161,8 +162,8 @@ void print_rebuilt(
     text += serve_command.empty() ? "\nCentral is serving, and nightly backups are on.\n"
                                   : fmt::format("\nStart central with:\n  {}\n", serve_command);
     const Json lost{
-        {"from", progress.taken_at},
-        {"until", progress.restored_at},
+        {"from", report.lost_from},
+        {"until", report.lost_until},
         {"gap", report.gap ? Json(*report.gap) : Json()},
         {"resent_pours", report.resent_pours},
         {"outstanding_pours", report.outstanding_pours}};
@@ -171,7 +172,7 @@ void print_rebuilt(
         {"database", progress.database},
         {"notes", progress.notes},
         {"roles", progress.roles},
-        {"lost", progress.kept_database ? Json() : lost},
+        {"lost", report.lost_from.empty() ? Json() : lost},
         {"returned", report.returned},
         {"absent", report.absent},
         {"pending", report.pending},

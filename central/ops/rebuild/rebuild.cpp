@@ -1,5 +1,7 @@
 #include "central/ops/rebuild/rebuild.hpp"
 
+#include <algorithm>
+
 #include <fcntl.h>
 #include <sys/file.h>
 
@@ -90,6 +92,9 @@ setup::Problems Rebuild::check() {
     progress_.old_cluster = source.manifest.cluster;
     progress_.kept_database = request_.keep_database;
     note(source.notes);
+    if (!request_.keep_database) {
+        warn_of_later_copy(source.bundle);
+    }
     if (!source.bundle.sealed_to.empty() && !request_.source.key && request_.ca_key.empty()) {
         setup::add_problem(
             problems,
@@ -120,6 +125,24 @@ setup::Problems Rebuild::check() {
         }
     });
     return problems;
+}
+
+void Rebuild::warn_of_later_copy(const backup::Bundle& bundle) {
+    const auto role = std::ranges::find_if(bundle.roles, [](const backup::BundledRole& each) {
+        return each.replication && !each.superuser;
+    });
+    if (role == bundle.roles.end()) {
+        return;
+    }
+    const std::string warning = fmt::format(
+        "this database had a continuous copy or a standby (role {}), which may hold what was "
+        "entered "
+        "after {}. If that has survived, follow docs/runbooks/dead-disk.md instead",
+        printable(role->name),
+        progress_.taken_at
+    );
+    request_.work.say("warning: " + warning);
+    note({warning});
 }
 
 void Rebuild::lock() {

@@ -54,6 +54,7 @@ class Rebuild {
     [[nodiscard]] pg::ConnectOptions database() const;
 
   private:
+    void warn_of_later_copy(const backup::Bundle& bundle);
     void lock();
     [[nodiscard]] bool resume();
     void connect();

@@ -26,14 +26,19 @@ WHERE status = 'enrolled' OR (status = 'pending' AND name IN (TABLE pending))
 ORDER BY name
 )sql";
 
-std::string loss_text(const Report& report, const Progress& progress) {
+constexpr std::string_view gap_sql = R"sql(
+SELECT max(gap_id) FROM tapline.gap
+WHERE CASE WHEN $1::boolean THEN seen_at IS NULL ELSE $2::timestamptz BETWEEN lost_from AND lost_until END
+)sql";
+
+std::string loss_text(const Report& report) {
     std::string text = fmt::format(
         "\nLost: what was written between {} and {:.19}Z.\n"
         "Taps resend that period's pours. Enter its top-ups, guests, cards, kegs, prices and "
         "corrections again,\nand repeat its revocations (docs/runbooks/restore.md, from "
         "\"Look\").\n",
-        progress.taken_at,
-        progress.restored_at
+        report.lost_from,
+        report.lost_until
     );
     if (!report.gap) {
         return text +
@@ -57,26 +62,29 @@ Report read_report(pg::Session& session, const Progress& progress) {
         auto& admitted = row.boolean(2) ? report.returned : report.absent;
         (row.boolean(1) ? report.pending : admitted).emplace_back(row.text(0));
     }
-    if (progress.kept_database || !level::has(session, level::Feature::gaps)) {
+    if (!progress.kept_database) {
+        report.lost_from = progress.taken_at;
+        report.lost_until = progress.restored_at;
+    }
+    if (!level::has(session, level::Feature::gaps)) {
         return report;
     }
-    const pg::Result covering = session.query(
-        "SELECT max(gap_id) FROM tapline.gap WHERE $1::timestamptz BETWEEN lost_from AND "
-        "lost_until",
-        progress.taken_at
-    );
-    report.gap = covering[0].optional_integer(0);
+    // A database that was recovered from a continuous copy has brought its gap along.
+    report.gap =
+        session.query(gap_sql, progress.kept_database, progress.taken_at)[0].optional_integer(0);
     for (const settle::Gap& gap : settle::list_gaps(session, settle::GapFilter::all)) {
         if (gap.id == report.gap) {
             report.resent_pours = gap.missing_rows - gap.outstanding_rows;
             report.outstanding_pours = gap.outstanding_rows;
+            report.lost_from = progress.kept_database ? gap.lost_from : report.lost_from;
+            report.lost_until = progress.kept_database ? gap.lost_until : report.lost_until;
         }
     }
     return report;
 }
 
 std::string report_text(const Report& report, const Progress& progress) {
-    std::string text = progress.kept_database ? "" : loss_text(report, progress);
+    std::string text = report.lost_from.empty() ? "" : loss_text(report);
     text += fmt::format(
         "\nDevices back: {} of {}.\n",
         report.returned.size(),

@@ -17,6 +17,8 @@ struct Report {
     std::vector<std::string>
         pending;  ///< they wait for approval, because the backup lacks their keys
     std::optional<std::int64_t> gap;  ///< nullopt before t0012_gaps
+    std::string lost_from;            ///< empty if a kept database has no open gap
+    std::string lost_until;
     std::int64_t resent_pours = 0;
     std::int64_t outstanding_pours = 0;  ///< that returned devices have yet to resend
 
