@@ -44,6 +44,19 @@ tapline-tap-sim writes pours into a journal as each release of the tap's program
 tapline-bench measures agent and central on this machine and prints ratios as JSON.")
 endif()
 
+# It holds only scripts, so one package serves every machine.
+if(TAPLINE_CENTRAL AND NOT CMAKE_CROSSCOMPILING)
+    list(APPEND CPACK_COMPONENTS_ALL copy)
+    set(CPACK_DEBIAN_COPY_PACKAGE_NAME tapline-copy)
+    set(CPACK_DEBIAN_COPY_PACKAGE_SECTION database)
+    set(CPACK_DEBIAN_COPY_PACKAGE_ARCHITECTURE all)
+    set(CPACK_DEBIAN_COPY_PACKAGE_SHLIBDEPS OFF)
+    set(CPACK_DEBIAN_COPY_PACKAGE_DEPENDS "systemd, postgresql") # only the server's package has pg_archivecleanup
+    set(CPACK_DEBIAN_COPY_PACKAGE_CONTROL_EXTRA ${control}/copy/postinst ${control}/copy/prerm ${control}/copy/postrm)
+    set(CPACK_COMPONENT_COPY_DESCRIPTION "keeps a continuous copy of the bar's PostgreSQL on a second machine
+Runs pg_receivewal and pg_basebackup, so that a dead disk in the server costs about a second.")
+endif()
+
 # A static program has no Depends to find; what is built for another machine is looked up in its sysroot.
 if(TAPLINE_STATIC)
     set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS OFF)

@@ -1,4 +1,4 @@
-# Which file goes where, in which Debian package: components agent, central and tools. ./package makes them.
+# Which file goes where, in which Debian package: components agent, central, copy and tools. ./package makes them.
 set(TAPLINE_PAPERS ${CMAKE_BINARY_DIR}/papers CACHE PATH
     "Manual pages, completions, change logs: made by ./package, since they come from programs that run here")
 
@@ -98,6 +98,13 @@ if(TAPLINE_CENTRAL)
     foreach(task IN ITEMS backup remind)
         tapline_install_units(central tapline-${task}.service tapline-${task}.timer)
     endforeach()
+    install(FILES ${CMAKE_SOURCE_DIR}/systemd/copy/allow.sql DESTINATION share/tapline/copy COMPONENT central)
+    install(PROGRAMS ${CMAKE_SOURCE_DIR}/systemd/copy/restore DESTINATION share/tapline/copy COMPONENT central)
+    install(PROGRAMS ${CMAKE_SOURCE_DIR}/systemd/copy/tapline-copy DESTINATION bin COMPONENT copy)
+    install(FILES ${CMAKE_SOURCE_DIR}/systemd/sysusers-copy.conf
+        DESTINATION lib/sysusers.d RENAME tapline-copy.conf COMPONENT copy)
+    tapline_install_units(copy tapline-copy.service tapline-copy-renew.service tapline-copy-renew.timer)
+    tapline_install_papers(copy)
     tapline_install_program(tapline-tap-sim tools)
     tapline_install_program(tapline-bench tools)
     tapline_install_papers(tools)

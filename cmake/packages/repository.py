@@ -82,7 +82,7 @@ def read_package(file: Path) -> Package:
     name, version, architecture = (fields.get(field, "") for field in ("Package", "Version", "Architecture"))
     if not all(re.fullmatch(r"\w[\w.+~:-]*", word) for word in (name, version)):
         raise Refused(failure)
-    if architecture not in ARCHITECTURES:
+    if architecture not in (*ARCHITECTURES, "all"):
         raise Refused(f"{file} is for {architecture}, not for one of {', '.join(ARCHITECTURES)}; remove it")
     return Package(name, version, architecture, control, file.read_bytes())
 
@@ -206,7 +206,8 @@ class Repository:
         indexes = {}
         for architecture in ARCHITECTURES:
             folder = f"main/binary-{architecture}"
-            indexes[folder] = "".join(one.index_entry for one in packages if one.architecture == architecture).encode()
+            indexes[folder] = "".join(one.index_entry for one in packages
+                                      if one.architecture in (architecture, "all")).encode()
             files[self.index_file(wave, folder, sha256(indexes[folder]))] = indexes[folder]
         files[self.keyring] = run("gpg", "--no-armor", "--export", key, failure=f"gpg can't export {key}")
         files[self.release_file(wave)] = run(

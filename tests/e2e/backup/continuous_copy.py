@@ -1,0 +1,183 @@
+"""The scripts of the continuous copy, against a server that they reach only by TCP, as one in a container.
+
+tests/packages/dead_disk.py follows the guide and the runbook on booted machines.
+"""
+# ctest: pg18
+
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import unittest
+
+import psycopg2
+
+from lab import Cluster, wait_until
+from lab.change_case import ChangeCase
+from lab.cluster import server_programs
+from lab.lan import Loopback
+from lab.programs import ROOT, Program, clean_environment
+
+SCRIPTS = pathlib.Path(ROOT, "systemd/copy")
+TOP_UP = """SET synchronous_commit = on; INSERT INTO transactions (transaction_id, guest_id, amount, type)
+SELECT gen_random_uuid(), guest_id, 0, 'top-up' FROM guests LIMIT 1"""
+SLOT = "SELECT {} FROM pg_replication_slots WHERE slot_name = 'tapline_copy'"
+
+
+class ContinuousCopy(ChangeCase):
+    def setUp(self):
+        super().setUp()
+        self.cluster = self.stage.cluster
+        self.sql = self.cluster.rows
+        self.address = Loopback(["server"]).addresses["server"]
+        self.listen(self.cluster)
+        self.copy = pathlib.Path(self.stage.path("copy"))
+        self.copy.mkdir()
+        self.env = {"TAPLINE_COPY_DIR": str(self.copy), "PGSERVICEFILE": self.stage.path("service"),
+                    "TAPLINE_POSTGRES": server_programs(), "TAPLINE_COPY_PAUSE_S": "0"}
+        self.connect_copy()
+        self.stream = Program("stream", self.stage.directory, [str(SCRIPTS / "tapline-copy"), "stream"], self.env)
+        self.addCleanup(self.stream.sigkill)
+        self.start_stream()
+
+    def listen(self, cluster):
+        cluster.rows(f"ALTER SYSTEM SET listen_addresses = '{self.address}'", database="postgres")
+        cluster.halt()
+        cluster.start()
+
+    def run_script(self, *command, code=0, **env):
+        done = subprocess.run(command, env=clean_environment({**self.env, **env}), text=True, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, timeout=120, check=False)
+        self.assertEqual(done.returncode, code, done.stdout)
+        return done.stdout
+
+    def allow(self, address, code=0):
+        return self.run_script("psql", "-X", f"postgresql://{Cluster.USER}@{self.address}/postgres",
+                               "-v", f"copy={address}", "-f", SCRIPTS / "allow.sql", code=code)
+
+    def connect_copy(self):
+        self.password = re.search(r"machine: (\w+)", self.allow("127.0.0.0/8"))[1]
+        pathlib.Path(self.env["PGSERVICEFILE"]).write_text(
+            f"[tapline-copy]\nhost={self.address}\nuser=tapline_copy\npassword={self.password}\n")
+
+    def start_stream(self):
+        self.stream.start()
+        wait_until(lambda: self.cluster.one(SLOT.format("active")), 120, self.stream.log_tail)
+
+    def wait_for_stream(self):
+        written = self.cluster.one("SELECT pg_current_wal_flush_lsn()")
+        wait_until(lambda: self.cluster.one(SLOT.format(f"restart_lsn >= '{written}'")), 60, self.stream.log_tail)
+
+    def stop_stream(self):
+        self.stream.sigkill()
+        wait_until(lambda: not self.cluster.one(SLOT.format("active")), 60, "the server notices")
+
+    def fill_segments(self, count):
+        for _ in range(count):
+            self.sql(TOP_UP + "; SELECT pg_switch_wal()")
+
+    def status(self):
+        said = self.verb("status")[1]
+        return said["disk_loss"]["extent"], [one["kind"] for one in said["problems"] if "continuous" in one["kind"]]
+
+    def restore(self, *options, code=0):
+        """With BusyBox's shell and tools, if it is installed, as in PostgreSQL's Alpine image."""
+        tools = pathlib.Path(self.stage.path("busybox"))
+        if shutil.which("busybox") and not tools.exists():
+            tools.mkdir()
+            subprocess.run(["busybox", "--install", "-s", tools], check=True)
+        return self.run_script("env", "sh", SCRIPTS / "restore", *options, self.copy, self.stage.path("backups"),
+                               code=code, PATH=f"{server_programs()}:{tools}:/usr/bin:/bin")
+
+    def pour(self, journal):
+        self.stage.add_tap(journal, count=10, rate=500).run()
+        self.stage.finish_taps()
+        self.stage.wait_quiet()
+
+    def test_the_copy_heals_and_brings_back_every_commit(self):
+        stage = self.stage
+        with self.assertRaisesRegex(psycopg2.OperationalError, "rejects"):
+            psycopg2.connect(host=self.address, user="tapline_copy", password=self.password, dbname="bar")
+        self.assertEqual(self.cluster.one("SHOW max_slot_wal_keep_size"), "2GB")
+        self.good("backup", "take")
+        self.wait_for_stream()
+        self.assertEqual(self.status(), ("seconds", []))
+
+        self.stop_stream()
+        self.sql("ALTER SYSTEM SET max_slot_wal_keep_size = 0")
+        self.sql("SELECT pg_reload_conf()")
+        self.fill_segments(4)
+        self.sql("CHECKPOINT")
+        self.assertEqual(self.cluster.one(SLOT.format("wal_status")), "lost")
+        self.assertEqual(self.status(), ("since_if_kept", ["continuous_copy"]))
+        self.sql("ALTER SYSTEM RESET max_slot_wal_keep_size")
+        self.sql("SELECT pg_reload_conf()")
+        self.start_stream()
+        self.fill_segments(2)
+        self.wait_for_stream()
+        oldest = min(self.copy.glob("*/wal/*"))
+        self.run_script(SCRIPTS / "tapline-copy", "renew")
+        self.assertEqual((list(self.copy.glob("*/base-*")), oldest.exists()),
+                         ([self.copy / "chain-000002/base-000002"], False))
+
+        journal = stage.new_journal()
+        stage.add_agent(journal, retry_cap_ms=1000).start()
+        self.pour(journal)
+        self.sql(TOP_UP)
+        self.wait_for_stream()
+        self.assertIn("The drill has passed", self.restore("--drill"))
+        self.stop_stream()
+        copied_until = self.cluster.one("SELECT now()")
+        self.pour(journal)
+        self.cluster.sigkill()
+        shutil.rmtree(self.cluster.data)
+        pathlib.Path(self.cluster.data, "tapline-restoring").mkdir(parents=True)  # what a killed restore leaves
+        pathlib.Path(self.cluster.data, "base").mkdir()
+        self.assertIn("its gap 1", self.restore("--into", self.cluster.data))
+        self.assertIn("isn't empty", self.restore("--into", self.cluster.data, code=3))
+        self.cluster.start()
+        self.assertEqual(self.sql("SELECT lost_from BETWEEN (SELECT max(created_at) FROM transactions) AND %s, cause"
+                                  " FROM tapline.gap", (copied_until,)), [(True, "restore")])
+        self.assertEqual(self.cluster.one("SELECT count(*) FROM transactions"), 7)
+        self.pour(journal)
+        self.assertTrue(stage.compare()["ok"])
+        self.start_stream()
+        self.assertIn("has ended", self.allow("off"))
+        self.assertEqual(self.status(), ("since_if_kept", []))
+
+    def test_a_damaged_stale_or_foreign_copy_is_refused(self):
+        self.assertIn("address is missing", self.allow("spare", code=3))
+        self.assertIn("no verified backup", self.restore("--drill", code=2))
+        backup = self.good("backup", "take")["backup"]
+        self.fill_segments(4)
+        self.sql(TOP_UP)
+        self.wait_for_stream()
+        self.stop_stream()
+        [partial] = self.copy.glob("*/wal/*.partial")
+        os.truncate(partial, 8192)  # as on a full disk
+        self.start_stream()
+        self.fill_segments(1)
+        self.wait_for_stream()
+        self.stop_stream()
+        sorted(self.copy.glob("*/wal/*"))[-4].unlink()
+        self.assertIn("--accept-damage", self.restore("--drill", code=5))
+        self.restore("--drill", "--accept-damage")
+        later = self.good("backup", "take")["backup"]
+        self.assertNotEqual(later, backup)
+        into = pathlib.Path(self.cluster.directory, "new")
+        self.assertIn(f"before the backup {later}", self.restore("--accept-damage", "--into", into, code=3))
+        self.assertEqual(list(into.iterdir()), [])
+
+        with Cluster() as other:
+            self.cluster.halt()
+            self.listen(other)
+            self.connect_copy()
+            self.assertIn("another PostgreSQL", self.run_script(SCRIPTS / "tapline-copy", "stream", code=3))
+            warned = self.start("rebuild", "--check", "--source", self.stage.path("backups"),
+                                env={"DATABASE_URL": other.url("postgres")})
+            self.assertIn("had a continuous copy", warned.stderr)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
