@@ -40,8 +40,9 @@ Labels labels_of(const View& view, pg::Session& session, const PourStory& story)
         times.insert(times.end(), {candidate.from_us, candidate.until_us});
     }
     for (const settle::LostEntry& entry : story.lost) {
-        if (!entry.current_key.empty()) {
-            (entry.kind == settle::LostKind::guest ? guests : kegs).push_back(entry.current_key);
+        const std::string& key = entry.named_key.empty() ? entry.current_key : entry.named_key;
+        if (!key.empty()) {
+            (entry.kind == settle::LostKind::guest ? guests : kegs).push_back(key);
         }
         times.insert(times.end(), {entry.from_us, entry.until_us});
     }

@@ -32,7 +32,12 @@ std::string lost_entry_text(
         entry.volume_ml,
         settle::money_text(entry.amount_cents)
     );
-    if (!current.empty()) {
+    if (const std::string& named = entry.named_key; !named.empty()) {
+        text += fmt::format(
+            " Decided: {}. To change that:",
+            is_guest ? printer.guest_text(named) : printer.keg_text(named)
+        );
+    } else if (!current.empty()) {
         text += is_guest ? fmt::format(" {} has the card now.", printer.guest_text(current))
                          : fmt::format(
                                " The tap has {} now, whose key is {}.",
@@ -59,6 +64,9 @@ nlohmann::ordered_json lost_entries_json(const std::vector<settle::LostEntry>& e
         json.push_back(
             {{"kind", entry.kind == settle::LostKind::guest ? "guest" : "keg"},
              {"key", entry.key},
+             {"new_key",
+              entry.named_key.empty() ? nlohmann::ordered_json()
+                                      : nlohmann::ordered_json(entry.named_key)},
              {"ids", entry.ids},
              {"cards", entry.cards},
              {"taps", entry.tap_ids},

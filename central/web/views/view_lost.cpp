@@ -20,14 +20,17 @@ Html lost_table(
     );
     for (const settle::LostEntry& entry : entries) {
         const bool is_guest = entry.kind == settle::LostKind::guest;
-        const std::string& key = entry.current_key;
+        const std::string& key = entry.named_key.empty() ? entry.current_key : entry.named_key;
         const Html what = translate(
             lost_text_key(entry, ""), {is_guest ? joined(entry.cards) : joined(entry.tap_ids)}
         );
         // Without names, the form needs the guest's whole key.
         const std::string name = name_of(labels.guests, key);
-        const Html current = is_guest ? guest_link(view, key, name.empty() ? key : name)
-                                      : keg_label(key, name_of(labels.beers, key));
+        Html current = "–";
+        if (!key.empty()) {
+            current = is_guest ? guest_link(view, key, name.empty() ? key : name)
+                               : keg_label(key, name_of(labels.beers, key));
+        }
         table.add(
             {link_to("/pour?id=" + std::to_string(entry.ids.front()), what),
              precise_time(labels.times, entry.from_us) + " – " +
@@ -35,7 +38,7 @@ Html lost_table(
              translate.number(std::ssize(entry.ids)),
              translate.number(entry.volume_ml),
              view.money(entry.amount_cents),
-             key.empty() ? Html("–") : current}
+             entry.named_key.empty() ? current : translate("lost.decided", {current})}
         );
     }
     return note(translate("lost.about")) + table.whole("list.none");

@@ -80,7 +80,6 @@ class LostEvening(PageCase):
         self.assertIn("A lost disk would costeverything", anna.get("/").text("safety"))
         self.assertEqual(len(anna.get("/quarantine").rows("lost")), 11)
         guests = self.sql("SELECT 'guest with the card ' || card_uid, 'guest', guest_id::text FROM cards")
-        self.assertIn(guests[0][2], anna.get("/quarantine").text("lost"))
         for name, kind, key in [("keg on tap 1", "keg", keg), *guests]:
             action = f"/quarantine/lost-{kind}"
             before = self.sql(BOOKS)

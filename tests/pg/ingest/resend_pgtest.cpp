@@ -433,12 +433,16 @@ TEST_CASE_METHOD(
     };
     if (pours > 2) {
         CHECK(replace(settle::LostKind::keg, keg_id(3)).size() == settle::max_replaced_pours);
-        CHECK(settle::list_lost_entries(session).front().ids.size() == 1);
+        CHECK(replace(settle::LostKind::keg, keg_id(3)).size() == 1);
         return;
     }
     CHECK_THROWS_WITH(replace(settle::LostKind::keg, "typo"), "no keg typo is known");
-    CHECK(replace(settle::LostKind::keg, keg_id(3)).back().result.code == "unknown_guest");
-    CHECK_THROWS_WITH(replace(settle::LostKind::keg, keg_id(1)), Catch::Contains("isn't lost"));
+    CHECK(lost[1].current_key.empty());  // guest 1 has the card only in the restored data
+    session.query("UPDATE taps SET keg_id = $1::uuid", keg_id(3));
+    CHECK(settle::list_lost_entries(session).front().current_key == keg_id(3));
+    CHECK(replace(settle::LostKind::keg, keg_id(1)).back().result.code == "unknown_guest");
+    CHECK(settle::list_lost_entries(session).front().named_key == keg_id(1));
+    CHECK(replace(settle::LostKind::keg, keg_id(3)).size() == 2);
     CHECK(replace(settle::LostKind::guest, guest_id(1), false).back().amount_cents == 1'400);
     CHECK(replace(settle::LostKind::guest, guest_id(3)).size() == 2);
     CHECK(bar.balance_cents(1) == 10'000);

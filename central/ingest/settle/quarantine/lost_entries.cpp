@@ -22,14 +22,16 @@ namespace {
 
 constexpr std::string_view waiting_resends_sql = R"sql(
 SELECT quarantine_id, code, revision, raw, (extract(epoch FROM coalesce(corrected_at, created_at)) * 1000000)::bigint,
-    first_charge ->> 'guest_id', first_charge ->> 'keg_id', (first_charge ->> 'volume_ml')::bigint, (first_charge ->> 'amount_cents')::bigint
+    first_charge ->> 'guest_id', first_charge ->> 'keg_id', (first_charge ->> 'volume_ml')::bigint, (first_charge ->> 'amount_cents')::bigint,
+    first_charge ->> 'lost_guest_id', first_charge ->> 'lost_keg_id'
 FROM tapline.quarantine WHERE state = 'waiting' AND first_charge IS NOT NULL ORDER BY quarantine_id LIMIT $1::bigint
 )sql";
 
-// $1 the pour, $2 the member, $3 its old and $4 its new key. The pour stops waiting for its visit,
-// which may be lost too; the visit of its time is still found.
+// $1 the pour, $2 the member, $3 its old and $4 its new key. The key that was lost stays, so that
+// a mistake can be corrected. The pour stops waiting for its visit, which may be lost too.
 constexpr std::string_view replace_key_sql = R"sql(
-UPDATE tapline.quarantine SET first_charge = first_charge || jsonb_build_object($2::text, $4::text, 'visit_id', '')
+UPDATE tapline.quarantine SET first_charge = jsonb_build_object('lost_' || $2::text, $3::text) || first_charge
+    || jsonb_build_object($2::text, $4::text, 'visit_id', '')
 WHERE quarantine_id = $1::bigint AND first_charge ->> $2::text = $3::text
 )sql";
 
@@ -43,6 +45,8 @@ struct WaitingResendRow {
     std::string keg_id;
     std::int64_t volume_ml = 0;
     std::int64_t amount_cents = 0;
+    std::string lost_guest_id;  ///< empty unless it has been replaced
+    std::string lost_keg_id;
 };
 
 const char* noun_of(LostKind kind) {
@@ -78,18 +82,28 @@ std::optional<bool> has_key(
     }
 }
 
+/// A holder or keg that the restored data shows for the pour's time too is only out of date.
 std::string find_current_key(
-    pg::Session& session, const bar::Rules& rules, LostKind kind, const CleanPour& pour
+    pg::Session& session, const bar::Rules& rules, const LostEntry& entry, const CleanPour& pour
 ) {
-    const Facts facts = probe_facts(session, rules, {{pour.card_uid, pour.tap_id, {}}}).front();
-    if (kind == LostKind::guest) {
-        return facts.holder ? facts.holder->guest_id : "";
-    }
-    return facts.keg ? facts.keg->keg_id : "";
+    const auto key_in = [&entry](const Facts& facts) -> std::string {
+        if (entry.kind == LostKind::guest) {
+            return facts.holder ? facts.holder->guest_id : "";
+        }
+        return facts.keg ? facts.keg->keg_id : "";
+    };
+    const auto facts = probe_facts(
+        session,
+        rules,
+        {{pour.card_uid, pour.tap_id, {}}, {pour.card_uid, pour.tap_id, entry.from_us}}
+    );
+    return key_in(facts[0]) == key_in(facts[1]) ? "" : key_in(facts[0]);
 }
 
 void add_to_entry(LostEntry& entry, const WaitingResendRow& row, const CleanPour& pour) {
     entry.ids.push_back(row.id);
+    entry.keys.push_back(entry.kind == LostKind::guest ? row.guest_id : row.keg_id);
+    entry.named_key = entry.keys.back() == entry.key ? "" : entry.keys.back();
     entry.cards.insert(pour.card_uid);
     entry.tap_ids.insert(pour.tap_id);
     entry.from_us = std::min(entry.from_us, row.poured_us);
@@ -107,18 +121,22 @@ std::vector<LostEntry> read_lost_entries(pg::Session& session, const bar::Rules&
         RawPour scratch;
         const auto pour = readable_part(translated(row.revision, raw, scratch));
         for (const LostKind kind : {LostKind::keg, LostKind::guest}) {
-            const std::pair key(kind, kind == LostKind::guest ? row.guest_id : row.keg_id);
+            const bool is_guest = kind == LostKind::guest;
+            const std::string& replaced = is_guest ? row.lost_guest_id : row.lost_keg_id;
+            const std::string& named = is_guest ? row.guest_id : row.keg_id;
+            const std::pair key(kind, replaced.empty() ? named : replaced);
             if (!existing.contains(key)) {
                 existing[key] = has_key(session, rules, kind, key.second);
             }
-            if (!pour || existing[key].value_or(row.code != unknown_code_of(kind))) {
+            if (!pour ||
+                (replaced.empty() && existing[key].value_or(row.code != unknown_code_of(kind)))) {
                 continue;
             }
             const auto [entry, is_new] = by_key.try_emplace(key, LostEntry{kind, key.second});
-            if (is_new) {
-                entry->second.current_key = find_current_key(session, rules, kind, *pour);
-            }
             add_to_entry(entry->second, row, *pour);
+            if (is_new) {
+                entry->second.current_key = find_current_key(session, rules, entry->second, *pour);
+            }
         }
     }
     std::vector<LostEntry> entries;
@@ -197,16 +215,20 @@ std::vector<Preview> replace_lost_entry(
 ) {
     pg::Transaction transaction(session);
     std::ignore = lock_waiting_row(session, replacement.id);
-    LostEntry entry = find_replaced_entry(session, replacement);
+    const LostEntry entry = find_replaced_entry(session, replacement);
     require_usable_key(session, replacement);
-    entry.ids.resize(std::min(entry.ids.size(), max_replaced_pours));
     const std::string member = fmt::format("{}_id", noun_of(entry.kind));
+    const bool is_repeated =
+        std::ranges::count(entry.keys, replacement.new_key) == std::ssize(entry.keys);
     std::vector<Preview> results;
-    for (const std::int64_t id : entry.ids) {
-        const WaitingRow item = lock_waiting_row(session, id);
+    for (std::size_t i = 0; i < entry.ids.size() && results.size() < max_replaced_pours; ++i) {
+        if (entry.keys[i] == replacement.new_key && !is_repeated) {
+            continue;
+        }
+        const WaitingRow item = lock_waiting_row(session, entry.ids[i]);
         // Somebody else may have replaced the key while this transaction waited for the row.
-        if (session.query(replace_key_sql, id, member, entry.key, replacement.new_key).affected() >
-            0) {
+        if (session.query(replace_key_sql, item.id, member, entry.keys[i], replacement.new_key)
+                .affected() > 0) {
             results.push_back(retry_locked_row(session, item, word));
             record_decision(session, item, "resolve", word, results.back().result);
         }

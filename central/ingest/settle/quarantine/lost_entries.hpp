@@ -28,8 +28,11 @@ struct LostEntry {
     std::int64_t until_us = INT64_MIN;
     std::int64_t volume_ml = 0;
     std::int64_t amount_cents = 0;  ///< of the first charges
-    /// Today's holder of its first pour's card, or today's keg on that tap. It is only a hint.
+    /// A hint: who has got its first pour's card since, or the keg that has come onto that tap.
     std::string current_key{};
+    /// What an operator has named instead. That can be changed while the pours wait.
+    std::string named_key{};
+    std::vector<std::string> keys{};  ///< what each of `ids` names now
 };
 
 /// Kegs come first, because a pour is charged only once it has both. It reads the oldest max_listed
