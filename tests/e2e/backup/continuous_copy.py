@@ -112,6 +112,7 @@ class ContinuousCopy(ChangeCase):
         self.assertEqual(self.cluster.one(SLOT.format("wal_status")), "lost")
         self.assertEqual(self.status(), ("since_if_kept", ["continuous_copy"]))
         self.sql("ALTER SYSTEM RESET max_slot_wal_keep_size")
+        self.sql("ALTER SYSTEM SET restore_command = 'false'")  # as a former standby has it
         self.sql("SELECT pg_reload_conf()")
         self.start_stream()
         self.fill_segments(2)
@@ -143,6 +144,8 @@ class ContinuousCopy(ChangeCase):
         self.pour(journal)
         self.assertTrue(stage.compare()["ok"])
         self.start_stream()
+        shutil.rmtree(max(self.copy.glob("*/base-*")))
+        wait_until(lambda: self.status()[1] == ["continuous_copy"], 60, "the stream of a deleted copy ends")
         self.assertIn("has ended", self.allow("off"))
         self.assertEqual(self.status(), ("since_if_kept", []))
 
@@ -155,12 +158,19 @@ class ContinuousCopy(ChangeCase):
         self.wait_for_stream()
         self.stop_stream()
         [partial] = self.copy.glob("*/wal/*.partial")
-        os.truncate(partial, 8192)  # as on a full disk
+        os.truncate(partial, 8192)
+        self.assertIn("--accept-damage", self.restore("--drill", code=5))
+        partial.write_bytes(bytes(8192))  # as on a full disk
+        self.restore("--drill")
         self.start_stream()
         self.fill_segments(1)
+        self.sql(TOP_UP)
         self.wait_for_stream()
         self.stop_stream()
-        sorted(self.copy.glob("*/wal/*"))[-4].unlink()
+        last_whole = sorted(self.copy.glob("*/wal/*"))[-2]
+        last_whole.write_bytes(last_whole.read_bytes()[:64].ljust(last_whole.stat().st_size, b"\0"))
+        self.assertIn("--accept-damage", self.restore("--drill", code=5))
+        last_whole.unlink()
         self.assertIn("--accept-damage", self.restore("--drill", code=5))
         self.restore("--drill", "--accept-damage")
         later = self.good("backup", "take")["backup"]
