@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "central/db/level/schema_level.hpp"
+#include "central/db/pg/texts.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/rollback/table_policy.hpp"
 #include "common/counted.hpp"
@@ -24,8 +25,14 @@ FROM {5} WHERE $1::text[] IS NOT NULL AND {6} ORDER BY {1}
 
 constexpr std::string_view last_archived_sql = R"sql(
 SELECT DISTINCT ON (journal_id, epoch) journal_id, epoch, block * 128 + (SELECT max(o) FROM unnest(offsets) AS o)
-FROM tapline.archived_block ORDER BY journal_id, epoch, block DESC
+FROM tapline.archived_block WHERE epoch > 0 ORDER BY journal_id, epoch, block DESC
 )sql";
+// Interrupted pours have epoch 0, which has no cursor, so each is looked for.
+constexpr std::string_view archived_interruptions_sql =
+    "SELECT journal_id || '/' || block * 128 + o FROM tapline.archived_block, unnest(offsets) AS o "
+    "WHERE epoch = 0";
+constexpr std::string_view settled_interruptions_sql =
+    "SELECT journal_id || '/' || seq FROM tapline.receipt WHERE epoch = 0";
 constexpr std::string_view cursor_reaches_sql =
     "SELECT FROM tapline.cursor WHERE journal_id = $1::uuid AND epoch = $2::bigint AND cursor >= "
     "$3::bigint";
@@ -62,6 +69,27 @@ pg::ArrayBuilder steps_that_may_write(
         }
     }
     return steps;
+}
+
+bool has_archived_pours_of(pg::Session& copy, pg::Session& failed) {
+    const bool has_cursors = level::has(copy, level::Feature::settling);
+    for (const pg::Row row : failed.run(last_archived_sql)) {
+        if (!has_cursors ||
+            copy.query(cursor_reaches_sql, row.text(0), row.text(1), row.text(2)).empty()) {
+            return false;
+        }
+    }
+    std::vector<std::string> missing = pg::first_column(failed.run(archived_interruptions_sql));
+    for (const auto& [feature, sql] :
+         {std::pair(level::Feature::settling, settled_interruptions_sql),
+          std::pair(level::Feature::periods, archived_interruptions_sql)}) {
+        if (!missing.empty() && level::has(copy, feature)) {
+            for (const pg::Row known : copy.run(sql)) {
+                std::erase(missing, known.text(0));
+            }
+        }
+    }
+    return missing.empty();
 }
 
 }  // namespace
@@ -137,21 +165,14 @@ std::vector<std::string> decision_tables(pg::Session& session) {
 }
 
 void refuse_archived_pours(pg::Session& failed, pg::Session& copy) {
-    if (!level::has(failed, level::Feature::periods)) {
-        return;
-    }
-    const bool has_cursors = level::has(copy, level::Feature::settling);
-    for (const pg::Row row : failed.run(last_archived_sql)) {
-        if (!has_cursors ||
-            copy.query(cursor_reaches_sql, row.text(0), row.text(1), row.text(2)).empty()) {
-            throw Error(
-                ErrorKind::refused,
-                "archived_since_backup",
-                "pours that were settled after this change's backup have been archived, so a "
-                "restore couldn't keep their charges",
-                "nothing was rolled back; fix forward instead: docs/runbooks/hotfix.md"
-            );
-        }
+    if (level::has(failed, level::Feature::periods) && !has_archived_pours_of(copy, failed)) {
+        throw Error(
+            ErrorKind::refused,
+            "archived_since_backup",
+            "pours that were settled after this change's backup have been archived, so a "
+            "restore couldn't keep their charges",
+            "nothing was rolled back; fix forward instead: docs/runbooks/hotfix.md"
+        );
     }
 }
 
