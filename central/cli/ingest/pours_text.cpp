@@ -7,6 +7,7 @@
 #include "central/cli/ingest/pours_output.hpp"
 #include "central/ingest/settle/core/assignment.hpp"
 #include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/settle_row.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -70,7 +71,10 @@ std::string charge_text(const pours::ChargeValues& charge, const Explanation& ex
 std::string time_sentences(pg::Session& session, const Explanation& explanation) {
     const std::string& quality = explanation.pour.time_quality;
     std::string text = "Its time is unknown, so it is listed by the time of settling.\n";
-    if (quality == "exact") {
+    if (explanation.pour.receipt.epoch == settle::interrupted_epoch) {
+        text =
+            "It was interrupted, so its time is that of the tap's first report to the backend.\n";
+    } else if (quality == "exact") {
         text = "Its time comes from the device's synchronised clock.\n";
     } else if (quality == "corrected") {
         text = "Its time was corrected by the measured error of the device's clock.\n";
@@ -268,8 +272,9 @@ std::string explanation_text(pg::Session& session, const Explanation& explanatio
         text += fmt::format("The charge is now {}.\n", charge_text(pour.charge, explanation));
     }
     text += fmt::format(
-        "\nThe device {} recorded it{} (receipt {}).\n",
+        "\nThe device {} {} it{} (receipt {}).\n",
         printable(pour.controller),
+        pour.receipt.epoch == settle::interrupted_epoch ? "reported" : "recorded",
         pour.client_tx_id.empty() ? "" : " as " + printable(pour.client_tx_id),
         pours::to_string(pour.receipt)
     );

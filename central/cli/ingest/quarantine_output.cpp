@@ -43,9 +43,13 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
     {"unknown_visit",
      "open the visit again or, if the guest has left, mark the gap with `pours seen --gap N`; then "
      "`retry`"},
+    {"booking_ambiguous",
+     "let the device send all its pours, and decide on the others first. Then `resolve` this one, "
+     "or "
+     "use `resolve --separate` if the booking was for other beer"},
     {"interrupted_volume_differs",
-     "correct that pour with `pours amend POUR --volume ML` and `retry`, or `write-off` the "
-     "difference"},
+     "correct that pour with `pours amend POUR --volume ML` and `retry`, or `write-off` this "
+     "row to leave it as it is"},
     {"interrupted",
      "the tap probably lost power. Charge the beer with `resolve`, or `write-off` the pour; both "
      "free the guest. If staff have booked it, `retry`"},

@@ -21,6 +21,13 @@ constexpr pg::Statement find_waived_ids{"settle_waived_ids", R"sql(
 SELECT client_tx_id FROM tapline.quarantine WHERE client_tx_id = ANY ($1::text[]) AND epoch = 0 AND state = 'dismissed'
 )sql"};
 
+// $1 journal, $2 when it was booked, $3 when the interrupted pour began
+constexpr std::string_view other_pours_sql = R"sql(
+SELECT NOT EXISTS (SELECT FROM tapline.journal WHERE journal_id = $1::uuid AND depth = 0 AND reported_at > to_timestamp($2::bigint / 1e6))
+    OR EXISTS (SELECT FROM tapline.quarantine
+        WHERE journal_id = $1::uuid AND state = 'waiting' AND epoch > 0 AND created_at > to_timestamp($3::bigint / 1e6))
+)sql";
+
 /// Several centrals must give the pour the same place.
 Seq seq_of(const RowHash& hash) {
     Seq seq = 0;
@@ -84,6 +91,15 @@ void quarantine_interrupted(
             "settle: a pour of {} ml on tap {} was interrupted", flow.volume_ml, flow.tap_id
         );
     }
+}
+
+bool may_be_booked_for_other(
+    pg::Session& session, const SettleRow& interrupted, std::int64_t booked_us
+) {
+    const pg::Result answer = session.query(
+        other_pours_sql, *interrupted.journal_id, booked_us, interrupted.time->poured_us
+    );
+    return answer[0].boolean(0);
 }
 
 pg::Pending queue_waived_ids(pg::Session& session, const std::vector<SettleRow>& rows) {

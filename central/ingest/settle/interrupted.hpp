@@ -19,6 +19,12 @@ void quarantine_interrupted(
     pg::Session& session, const std::string& journal_id, const ReportedFlow& flow
 );
 
+/// Whether a booking of this time may be for another pour of the journal: one that is still on the
+/// device, or that waits in quarantine.
+[[nodiscard]] bool may_be_booked_for_other(
+    pg::Session& session, const SettleRow& interrupted, std::int64_t booked_us
+);
+
 /// Asks which of the late rows were written off as interrupted.
 [[nodiscard]] pg::Pending queue_waived_ids(
     pg::Session& session, const std::vector<SettleRow>& rows

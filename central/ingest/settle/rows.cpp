@@ -243,6 +243,11 @@ class RowDecider {
         const auto& pour = std::get<CleanPour>(*row.pour);
         const Booking& booking = *review.match.booking;
         const bool ambiguous = review.match.kind == MatchKind::ambiguous;
+        const bool is_confirmed = options_.operator_decided && booking.volume_ml == pour.volume_ml;
+        if (row.is_interrupted() && !is_confirmed &&
+            may_be_booked_for_other(session_, row, booking.booked_us)) {
+            return booking_rejection(pour, booking, true);
+        }
         // A flow report is only a lower bound, so the volume that staff have seen counts.
         const bool any_volume = row.is_interrupted() && !ambiguous;
         if (!options_.operator_decided && review.match.kind != MatchKind::paid && !any_volume) {

@@ -81,18 +81,16 @@ WHERE f.card_uid IS NOT NULL AND f.volume_ml > 0 AND NOT EXISTS (SELECT FROM pou
             AND lower(substring(u.details::text FROM '"card_uid" *: *"([^"]*)"')) = lower(f.card_uid))
 
 -- tapline: unfinished taps
--- -> each tap with an old pending row, or with a booking by hand of the last 30 days that no pour has claimed, whose journal
--- has nothing to send: tap_id, journal_id, the first such authorisation, when the journal was empty, and the newest booking or
--- NULL if there is a pending row (microseconds). A tap's journals are found as in `idle taps`.
--- Uses: pours SELECT (pour_id, client_tx_id, tap_id, sync_status, created_at, reconciled_at)
+-- -> each old pending row, and each booking by hand of the last 30 days that no pour has claimed, on a tap whose journal has
+-- nothing to send: tap_id, journal_id, card, when it was authorised, when the journal was empty, and when it was booked or
+-- NULL (microseconds). A tap's journals are found as in `idle taps`.
+-- Uses: pours SELECT (pour_id, client_tx_id, card_uid, tap_id, sync_status, created_at, reconciled_at)
 WITH unfinished AS MATERIALIZED (
-    SELECT p.tap_id, min(p.created_at)::timestamptz AS since,
-        CASE WHEN bool_and(p.sync_status = 'reconciled') THEN max(p.reconciled_at)::timestamptz END AS booked_at
+    SELECT p.pour_id, p.tap_id, p.card_uid, p.created_at::timestamptz AS since, p.reconciled_at::timestamptz AS booked_at
     FROM pours p
     WHERE p.sync_status = 'pending_sync' AND p.created_at < now() - interval '1 minute'
-        OR p.sync_status = 'reconciled' AND p.reconciled_at > now() - interval '30 days' AND p.client_tx_id LIKE 'pending-sync:%'
-    GROUP BY p.tap_id)
-SELECT DISTINCT ON (u.tap_id) u.tap_id, j.journal_id, (extract(epoch FROM u.since) * 1000000)::bigint,
+        OR p.sync_status = 'reconciled' AND p.reconciled_at > now() - interval '30 days' AND p.client_tx_id LIKE 'pending-sync:%')
+SELECT DISTINCT ON (u.pour_id) u.tap_id, j.journal_id, u.card_uid, (extract(epoch FROM u.since) * 1000000)::bigint,
     (extract(epoch FROM j.reported_at) * 1000000)::bigint, (extract(epoch FROM u.booked_at) * 1000000)::bigint
 FROM tapline.journal j
 CROSS JOIN LATERAL (
@@ -103,7 +101,7 @@ CROSS JOIN LATERAL (
     SELECT c.tap_id FROM tapline.controller_tap c WHERE c.controller = j.controller) t
 JOIN unfinished u ON u.tap_id = t.tap_id
 WHERE EXISTS (TABLE unfinished) AND j.depth = 0 AND j.reported_at > now() - interval '3 minutes' AND j.contested_at IS NULL
-ORDER BY u.tap_id, j.reported_at DESC
+ORDER BY u.pour_id, j.reported_at DESC
 
 -- tapline: tell amendment
 -- $1 pour_id; $2 is -1 before `amend` and 1 after it. The till gets a negative sale and then the corrected one, each with an

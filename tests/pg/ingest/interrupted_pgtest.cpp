@@ -1,6 +1,7 @@
 // A tap loses power during a pour: the backend has a flow report, and the journal has no row.
 #include "central/ingest/settle/quarantine/interruption_finder.hpp"
 #include "central/ingest/settle/quarantine/quarantine_estimate.hpp"
+#include "central/ops/rollback/lost_decisions.hpp"
 #include "common/error.hpp"
 #include "tests/pg/ingest/outage_fixture.hpp"
 
@@ -188,6 +189,69 @@ TEST_CASE_METHOD(
     CHECK(
         bar.number("SELECT count(*) FROM tapline.quarantine") == settle::max_examined_interruptions
     );
+}
+
+TEST_CASE_METHOD(
+    InterruptedFixture,
+    "An interrupted pour doesn't take the booking of a pour that is still away",
+    "[interrupted]"
+) {
+    pi_returns();
+    reports_flow = GENERATE(true, false);
+    pour_at(200, "away", 120);
+    book_at(300, 120);
+    session.run("UPDATE pours SET reconciled_at = now() WHERE is_manual_reconcile");
+    session.run("UPDATE tapline.journal SET depth = 1");
+    finder.run(session);
+    if (!reports_flow) {  // a report would show that the booking is the other pour's
+        CHECK(charge() == "waiting");
+        CHECK_THROWS_WITH(
+            settle::write_off_quarantined(session, waiting_id(), operator_word),
+            Catch::Contains("by hand")
+        );
+    }
+    deliver();
+    pi_returns();
+    retry_all();
+    CHECK(paid_cents() == 220);
+    for (const auto& item : settle::list_quarantine(session, {"booking_ambiguous", ""})) {
+        settle::resolve_quarantined(session, item.id, {}, operator_word);
+    }
+    CHECK(charge() == "settled");
+    check_books(100 + 120 + 317);
+}
+
+TEST_CASE_METHOD(
+    InterruptedFixture,
+    "Another guest's deleted pour isn't taken for an interrupted one",
+    "[interrupted]"
+) {
+    pour_at(100, "deleted", 50, 2);
+    deliver();
+    session.run("DELETE FROM pours WHERE client_tx_id = 'deleted'");
+    pour_at(200, "after", 50);
+    deliver();
+    pi_returns();
+    CHECK(quarantined() == "cut-60 interrupted");
+}
+
+TEST_CASE_METHOD(
+    InterruptedFixture,
+    "An archived interrupted pour blocks only the undo to a backup without it",
+    "[interrupted]"
+) {
+    pi_returns();
+    CHECK(charge() == "settled");
+    session.run(
+        "INSERT INTO tapline.archived_block (journal_id, epoch, block, offsets, hash_prefixes)"
+        " SELECT journal_id, 0, seq / 128, ARRAY[seq % 128], ARRAY[tapline.hash_prefix(row_hash)]"
+        " FROM tapline.receipt WHERE epoch = 0"
+    );
+    pg::Session same = database.connect();
+    CHECK_NOTHROW(change::refuse_archived_pours(session, same));
+    const TestDatabase earlier;
+    pg::Session without = earlier.connect();
+    CHECK_THROWS_WITH(change::refuse_archived_pours(session, without), Catch::Contains("archived"));
 }
 
 }  // namespace tapline::test

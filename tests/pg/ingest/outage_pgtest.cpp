@@ -160,6 +160,7 @@ TEST_CASE("An interrupted pour stays for staff to book", "[outage]") {
     f.book_at(300, 450);
     f.pour_at(301, "last", 450);
     f.deliver();
+    f.idle();
     settle::InterruptionFinder().run(f.session);
     f.check_books(next_visit == 1 ? 1'900 : 1'000);
 }
@@ -171,15 +172,10 @@ TEST_CASE("The booking of an interrupted pour doesn't pay for the guest's next p
     f.pour_at(100, "next", next_ml);
     f.book_at(200, 450);
     f.deliver();
-    settle::InterruptionFinder finder;
-    finder.run(f.session);
-    CHECK(f.quarantined() == (next_ml == 450 ? "next booking_ambiguous, cut-10 interrupted" : ""));
+    CHECK(f.quarantined() == (next_ml == 450 ? "next booking_ambiguous" : ""));
     settle::Override instead;
     instead.separate = true;
-    for (const auto& item : settle::list_quarantine(f.session, {"booking_ambiguous", ""})) {
-        settle::resolve_quarantined(f.session, item.id, instead, {"tester", "checked"});
-    }
-    finder.run(f.session);
+    f.resolve_all(instead);
     f.check_books(450 + next_ml);
 }
 

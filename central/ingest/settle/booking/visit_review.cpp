@@ -98,7 +98,7 @@ class VisitReviewer {
         std::erase_if(review.abandoned, [&flows](const Authorisation& authorisation) {
             return authorisation.covers_any(flows);
         });
-        review.interrupted = find_interrupted(flows);
+        review.interrupted = find_interrupted(open, flows);
         return review;
     }
 
@@ -114,7 +114,7 @@ class VisitReviewer {
 
     /// A journal is in the order of its sessions, so no row of an earlier flow can follow.
     [[nodiscard]] std::vector<std::pair<std::size_t, ReportedFlow>> find_interrupted(
-        const std::vector<ReportedFlow>& flows
+        const std::vector<Authorisation>& open, const std::vector<ReportedFlow>& flows
     ) {
         std::vector<std::pair<std::size_t, ReportedFlow>> interrupted;
         for (const ReportedFlow& flow : flows) {
@@ -125,7 +125,9 @@ class VisitReviewer {
             const auto is_its_row = [&flow](const SettleRow& row) {
                 return storable_id(*row.raw) == flow.client_tx_id;
             };
-            if (later != of_tap.end() && std::ranges::none_of(rows_, is_its_row)) {
+            const auto covers = [&flow](const Authorisation& one) { return one.covers(flow); };
+            if (later != of_tap.end() && std::ranges::any_of(open, covers) &&
+                std::ranges::none_of(rows_, is_its_row)) {
                 interrupted.emplace_back(row_of_[*later], flow);
             }
         }

@@ -7,6 +7,7 @@
 #include "central/ingest/settle/core/hold_guard.hpp"
 #include "central/ingest/settle/interrupted.hpp"
 #include "central/ingest/settle/quarantine/quarantine_row.hpp"
+#include "common/card_uid.hpp"
 
 namespace tapline::settle {
 
@@ -15,12 +16,10 @@ namespace {
 /// A tap reports every second while beer flows, and writes its row soon after the last report.
 constexpr std::int64_t row_is_due_us = 60'000'000;
 
-// The role of `serve` may not be allowed to decide. A retry then ends the wait. If another pour of
-// the journal may own the booking, a person decides on that one first.
+// The role of `serve` may not be allowed to decide. A retry then ends the wait.
 constexpr std::string_view waiting_interruptions_sql = R"sql(
-SELECT quarantine_id FROM tapline.quarantine q
+SELECT quarantine_id FROM tapline.quarantine
 WHERE state = 'waiting' AND epoch = 0 AND quarantine_id > $1::bigint AND has_table_privilege('tapline.quarantine', 'DELETE')
-    AND NOT EXISTS (SELECT FROM tapline.quarantine o WHERE o.journal_id = q.journal_id AND o.state = 'waiting' AND o.code LIKE 'booking%')
 ORDER BY 1 LIMIT $2::bigint
 )sql";
 
@@ -28,6 +27,7 @@ ORDER BY 1 LIMIT $2::bigint
 struct UnfinishedTap {
     std::int64_t tap_id = 0;
     std::string journal_id;
+    std::string card_uid;
     std::int64_t since_us = 0;
     std::int64_t empty_at_us = 0;
     std::optional<std::int64_t> booked_us;
@@ -42,7 +42,10 @@ bool quarantine_flows(
 ) {
     bool is_complete = true;
     for (const ReportedFlow& flow : flows) {
-        if (flow.tap_id != tap.tap_id || flow.reported_us < tap.since_us) {
+        // Other flows may be of pours that the bar has since deleted.
+        if (flow.tap_id != tap.tap_id || flow.card != normalised_card(tap.card_uid) ||
+            flow.reported_us < tap.since_us ||
+            flow.reported_us > tap.booked_us.value_or(INT64_MAX)) {
             continue;
         }
         if (std::ranges::count(recent, flow.client_tx_id, &ReportedFlow::client_tx_id) > 0) {
@@ -78,8 +81,13 @@ void InterruptionFinder::find_new(pg::Session& session) {
     auto taps = pg::decode_all<UnfinishedTap>(
         bar::ask(session, rules.unfinished_taps, pg::column_count<UnfinishedTap>)
     );
-    std::erase_if(taps, [this](const UnfinishedTap& tap) {
-        return tap.booked_us && examined_bookings_us_[tap.tap_id] == tap.booked_us;
+    std::set<std::int64_t> examined;
+    std::erase_if(taps, [&](const UnfinishedTap& tap) {
+        const bool is_examined = tap.booked_us && examined_bookings_us_.contains(*tap.booked_us);
+        if (is_examined) {
+            examined.insert(*tap.booked_us);
+        }
+        return is_examined;
     });
     FlowQuery all;
     FlowQuery last_minute;
@@ -89,10 +97,9 @@ void InterruptionFinder::find_new(pg::Session& session) {
     }
     const auto flows = all.run(session, rules);
     const auto recent = flows.empty() ? flows : last_minute.run(session, rules);
-    auto examined = examined_bookings_us_;
     for (const UnfinishedTap& tap : taps) {
         if (quarantine_flows(session, tap, flows, recent) && tap.booked_us) {
-            examined[tap.tap_id] = *tap.booked_us;
+            examined.insert(*tap.booked_us);
         }
     }
     transaction.commit();

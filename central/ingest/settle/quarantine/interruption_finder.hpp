@@ -3,7 +3,7 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
+#include <set>
 
 #include "central/db/pg/session.hpp"
 
@@ -21,8 +21,8 @@ class InterruptionFinder {
     void find_new(pg::Session& session);
     void close_paid(pg::Session& session);
 
-    /// By tap, the newest booking by hand whose flow reports were read. Reading them is expensive.
-    std::map<std::int64_t, std::int64_t> examined_bookings_us_;
+    /// The times of the bookings by hand whose flow reports were read, which is expensive.
+    std::set<std::int64_t> examined_bookings_us_;
     std::int64_t examined_id_ = 0;
 };
 

@@ -155,13 +155,17 @@ MoveResult deduct_written_off(
     return result;
 }
 
-/// Until now, an interrupted pour has kept its visit locked.
+/// Until now, an interrupted pour has kept its visit locked. With `guesses_volume`, the caller
+/// would deduct the reported volume.
 void free_interrupted_guest(
-    pg::Session& session, const WaitingRow& item, const OperatorWord& word
+    pg::Session& session, const WaitingRow& item, const OperatorWord& word, bool guesses_volume
 ) {
-    if (item.epoch == interrupted_epoch &&
-        retry_locked_row(session, item, word, IfInterrupted::free_guest).result.outcome !=
-            "waiting") {
+    if (item.epoch != interrupted_epoch) {
+        return;
+    }
+    const MoveResult retried =
+        retry_locked_row(session, item, word, IfInterrupted::free_guest).result;
+    if (retried.outcome != "waiting") {
         throw Error(
             ErrorKind::refused,
             "already_paid",
@@ -169,6 +173,14 @@ void free_interrupted_guest(
             fmt::format(
                 "run `tapline-central quarantine retry {}`; `pours amend` refunds it", item.id
             )
+        );
+    }
+    if (guesses_volume && retried.code == booking_ambiguous_code) {
+        throw Error(
+            ErrorKind::refused,
+            retried.code,
+            retried.detail,
+            "if that booking was for other beer, give this pour's --volume; otherwise resolve it"
         );
     }
 }
@@ -196,7 +208,7 @@ MoveResult write_off_quarantined(
     require_write_offs(session);
     pg::Transaction transaction(session);
     const auto item = lock_waiting_row(session, id);
-    free_interrupted_guest(session, item, word);
+    free_interrupted_guest(session, item, word, !options.volume_ml);
     MoveResult result = deduct_written_off(session, item, options);
     result.id = id;
     result.outcome = "written_off";
@@ -230,7 +242,7 @@ MoveResult dismiss_quarantined(pg::Session& session, std::int64_t id, const Oper
             "resolve it, or use `quarantine write-off` if nobody should pay"
         );
     }
-    free_interrupted_guest(session, item, word);
+    free_interrupted_guest(session, item, word, false);
     MoveResult result = keep_uncharged(session, item, "dismiss", word);
     if (!word.is_preview) {
         transaction.commit();
