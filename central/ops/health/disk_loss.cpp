@@ -38,7 +38,7 @@ std::string disk_loss_text(const DiskLoss& loss, When now) {
         return fmt::format(
             "everything since {}{}",
             loss.since.day() == now.day() ? loss.since.clock() : loss.since.local(),
-            loss.extent == "since" ? "" : ", or more if the backups are on it"
+            loss.extent == "since" ? "" : ", if the backups survive"
         );
     }
     if (loss.extent == "seconds") {

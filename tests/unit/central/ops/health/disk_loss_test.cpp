@@ -12,7 +12,7 @@ TEST_CASE("A lost disk costs what the best protection lacks", "[disk_loss]") {
     const auto cost = [&state] { return disk_loss_text(disk_loss_of(state), state.now); };
     CHECK(cost() == "everything");
     state.backup = when_of("2026-11-20 03:00:00+01");
-    CHECK(cost() == "everything since 03:00, or more if the backups are on it");
+    CHECK(cost() == "everything since 03:00, if the backups survive");
     state.offsite.newest = when_of("2026-11-19 03:00:00+01");
     state.replication.copy.emplace();
     CHECK(cost() == "everything since 2026-11-19 03:00");
