@@ -55,6 +55,8 @@ class Restorable(TenantBar):
         self.central("upgrade", *self.dir)
         self.central("environment", "production")
         self.say("backup", "take", code=-signal.SIGKILL, TAPLINE_TEST_STOP_AT="backup.restore:2")  # the stepwise one
+        left = self.cluster.one("SELECT datname FROM pg_database WHERE datname LIKE 'tapline_restored%'")
+        self.addCleanup(self.cluster.rows, f"DROP DATABASE IF EXISTS {left} WITH (FORCE)")
         self.assertEqual([backup["verified_at"] for backup in self.central("backup", "list")["backups"]], [""])
         backup = self.central("backup", "take")
         self.assertTrue(backup["verified_at"])
