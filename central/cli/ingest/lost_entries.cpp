@@ -45,12 +45,11 @@ std::string lost_entry_text(
                                printable(current)
                            );
     }
-    return wrapped(text, "- ") +
-           fmt::format(
-               "    tapline-central quarantine resolve {} --all {} --reason WHY\n",
-               entry.ids.front(),
-               is_guest ? "--guest GUEST" : "--keg KEY"
-           );
+    const char* command =
+        is_guest ? "tapline-central quarantine resolve {} --all --guest GUEST --reason WHY"
+                 : "tapline-central quarantine resolve {} --all --keg KEY --reason WHY";
+    return wrapped(text, "- ") + "    " + fmt::format(fmt::runtime(command), entry.ids.front()) +
+           "\n";
 }
 
 }  // namespace
