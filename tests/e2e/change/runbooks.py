@@ -18,7 +18,8 @@ from lab.runbook_case import BLOCK, PAGES, AtTerminal, commands_of, read
 
 # These need more than one server, so each has a script of its own.
 OWN_SCRIPTS = {"major-upgrade.md": "postgres_upgrade.py", "lost-server.md": "lost_server.py",
-               "failover.md": "cluster_runbooks.py", "point-in-time.md": "cluster_runbooks.py"}
+               "failover.md": "cluster_runbooks.py", "point-in-time.md": "cluster_runbooks.py",
+               "dead-disk.md": "dead_disk.py"}  # except its command for Docker, as the reference says
 MORE = revision("aaaa", "0001_m1_baseline", "CREATE TABLE more (id int PRIMARY KEY, note text NOT NULL);", "DROP TABLE more;")
 TRAP = revision("bbbb", "aaaa", """DO $$ BEGIN
     IF EXISTS (SELECT FROM system_states WHERE key = 'trap') THEN RAISE EXCEPTION 'the trap is shut'; END IF;
@@ -56,7 +57,7 @@ class Pages(unittest.TestCase):
         self.assertIn("change", verbs)
         routes = [route for case in vars(Runbooks).values() for route in getattr(case, "routes", [])]
         for page, script in OWN_SCRIPTS.items():
-            [path] = glob.glob(os.path.join(ROOT, "tests", "e2e", "*", script))
+            [path] = glob.glob(f"{ROOT}/tests/e2e/*/{script}") or glob.glob(f"{ROOT}/tests/packages/{script}")
             with open(path, encoding="utf-8") as file:
                 self.assertIn(page, file.read())
             routes.append((page, None))
