@@ -22,6 +22,12 @@ constexpr std::chrono::seconds longest_deciding{20};
 /// The confirmation names each of them, and has to fit into a form.
 constexpr std::int64_t max_previewed = 200;
 
+settle::OperatorWord operator_of(const Action& action) {
+    const Options& options = action.context.options;
+    return {
+        action.who(), required_reason(action), options.price_from_journal, options.guess_uncertain};
+}
+
 bool writes_off(const Action& action) {
     return action.context.request.target.ends_with("write-off");
 }
@@ -284,9 +290,7 @@ Page result_of_deciding(
 }  // namespace
 
 http::Response replace_lost(Action& action) {
-    const Options& options = action.context.options;
-    const settle::OperatorWord word{
-        action.who(), required_reason(action), options.price_from_journal, options.guess_uncertain};
+    const settle::OperatorWord word = operator_of(action);
     const auto guest = choose_guest(action);
     if (const auto* choice = std::get_if<Page>(&guest)) {
         action.outcome = "previewed";
@@ -314,9 +318,7 @@ http::Response replace_lost(Action& action) {
 http::Response decide_on_pours(Action& action) {
     const View& view = action.context.view;
     const std::string& target = action.context.request.target;
-    const Options& options = action.context.options;
-    const settle::OperatorWord word{
-        action.who(), required_reason(action), options.price_from_journal, options.guess_uncertain};
+    const settle::OperatorWord word = operator_of(action);
     const auto guest = choose_guest(action);
     if (const auto* choice = std::get_if<Page>(&guest)) {
         action.outcome = "previewed";
