@@ -345,7 +345,7 @@ class SetupCommand {
         json_["disk_loss"] = disk_loss_json(loss);
         text_ += fmt::format("\nA lost disk would cost {}.\n", disk_loss_text(loss, state.now));
         if (!state.replication.nearest && !state.policy.host_protects_data) {
-            text_ += "A second machine makes that a second: docs/guides/continuous-copy.md\n";
+            text_ += "To lose only about a second, follow docs/guides/continuous-copy.md.\n";
         }
     }
 
