@@ -243,7 +243,7 @@ class RowDecider {
         const auto& pour = std::get<CleanPour>(*row.pour);
         const Booking& booking = *review.match.booking;
         const bool ambiguous = review.match.kind == MatchKind::ambiguous;
-        const bool is_confirmed = options_.operator_decided && booking.volume_ml == pour.volume_ml;
+        const bool is_confirmed = options_.has_given_volume && booking.volume_ml == pour.volume_ml;
         if (row.is_interrupted() && !is_confirmed &&
             may_be_booked_for_other(session_, row, booking.booked_us)) {
             return booking_rejection(pour, booking, true);

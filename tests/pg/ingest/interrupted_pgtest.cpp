@@ -223,6 +223,25 @@ TEST_CASE_METHOD(
 
 TEST_CASE_METHOD(
     InterruptedFixture,
+    "Only a named volume confirms a booking that may be another pour's",
+    "[interrupted]"
+) {
+    pi_returns();
+    book_at(300, 317);
+    session.run("UPDATE pours SET reconciled_at = now() WHERE is_manual_reconcile");
+    session.run("UPDATE tapline.journal SET depth = 1");
+    REQUIRE(charge() == "waiting");
+    settle::Override booked;
+    booked.volume_ml = 317;
+    CHECK(
+        settle::resolve_quarantined(session, waiting_id(), booked, operator_word).outcome ==
+        "duplicate"
+    );
+    CHECK(paid_cents() == 100 + 317);
+}
+
+TEST_CASE_METHOD(
+    InterruptedFixture,
     "Another guest's deleted pour isn't taken for an interrupted one",
     "[interrupted]"
 ) {

@@ -100,6 +100,7 @@ struct DecideOptions {
     bool operator_decided = false;       ///< legacy rows may be charged, flag_resolved is set
     bool separate_from_booking = false;  ///< the operator says that no booking by hand paid for it
     bool was_ambiguous = false;    ///< a retry sees one pour alone, which must not settle the doubt
+    bool has_given_volume = false;  ///< the operator has named the volume
     bool is_from_quarantine = false;
     bool ends_interruption =
         false;  ///< an interrupted pour frees its guest although it isn't charged

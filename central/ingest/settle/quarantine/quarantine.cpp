@@ -58,6 +58,7 @@ DecideOptions options_of_decision(
     options.was_ambiguous = item.code == booking_ambiguous_code;
     options.is_from_quarantine = true;
     options.operator_decided = instead != nullptr;
+    options.has_given_volume = instead != nullptr && instead->volume_ml;
     options.separate_from_booking = instead != nullptr && instead->separate;
     return options;
 }
