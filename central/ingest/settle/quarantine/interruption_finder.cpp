@@ -65,7 +65,7 @@ void InterruptionFinder::run(pg::Session& session) {
         close_paid(session);
     } catch (const Error& error) {
         // A hold has begun, or a person has decided first.
-        if (error.kind() != ErrorKind::refused) {
+        if (error.code() != "hold" && error.code() != "decided" && error.code() != "dismissed") {
             throw;
         }
     }
