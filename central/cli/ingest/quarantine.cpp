@@ -91,8 +91,8 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
         for (const auto& item : items) {
             json.push_back(quarantine_item_json(item));
         }
-        std::cout << json_text(Json{{"quarantine", json}, {"lost", lost_entries_json(lost)}})
-                  << '\n';
+        const Json lost_json = lost ? lost_entries_json(*lost) : Json();
+        std::cout << json_text(Json{{"quarantine", json}, {"lost", lost_json}}) << '\n';
         return;
     }
     if (items.empty()) {
@@ -103,10 +103,13 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
     if (static_cast<std::int64_t>(items.size()) == options.limit) {
         std::cout << fmt::format("(the newest {}; --limit N shows more)\n", options.limit);
     }
+    if (!lost) {
+        std::cout << "The bar's tables can't be read now, so lost guests and kegs aren't listed.\n";
+    }
     std::cout
-        << (lost.empty()
-                ? fmt::format("Next: tapline-central quarantine show {}\n", items.front().id)
-                : "\n" + lost_entries_text(session, printer, lost));
+        << (lost && !lost->empty()
+                ? "\n" + lost_entries_text(session, printer, *lost)
+                : fmt::format("Next: tapline-central quarantine show {}\n", items.front().id));
 }
 
 void show_waiting(const Context& context, const QuarantineOptions& options) {

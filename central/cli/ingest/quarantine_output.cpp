@@ -45,8 +45,8 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
      "`retry`"},
     {"booking_ambiguous",
      "let the device send all its pours, and decide on the others first. Then `resolve` this one, "
-     "or "
-     "use `resolve --separate` if the booking was for other beer"},
+     "or use `resolve --separate` if the booking was for other beer. If the device is gone, "
+     "`resolve --volume ML` with the booked volume confirms the booking"},
     {"interrupted_volume_differs",
      "correct that pour with `pours amend POUR --volume ML` and `retry`, or `write-off` this "
      "row to leave it as it is"},
@@ -345,8 +345,9 @@ std::string QuarantinePrinter::candidates_text(const std::vector<settle::Candida
     return text;
 }
 
-std::vector<settle::LostEntry> QuarantinePrinter::lost_entries() const {
-    return empty_if_unreadable([this] { return settle::list_lost_entries(session_); });
+std::optional<std::vector<settle::LostEntry>> QuarantinePrinter::lost_entries() const {
+    return empty_if_unreadable([this] { return std::optional(settle::list_lost_entries(session_)); }
+    );
 }
 
 settle::ChargeEstimate QuarantinePrinter::estimate(std::int64_t id) const {

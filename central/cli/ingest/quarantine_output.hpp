@@ -1,6 +1,7 @@
 // How the quarantine's commands print pours, candidates and decisions.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -33,7 +34,8 @@ class QuarantinePrinter {
     /// "Ada Lovelace", or "guest KEY".
     [[nodiscard]] std::string guest_text(const std::string& guest_id) const;
     [[nodiscard]] std::string keg_text(const std::string& keg_id) const;
-    [[nodiscard]] std::vector<settle::LostEntry> lost_entries() const;
+    /// Returns nothing if the bar's tables can't be read now.
+    [[nodiscard]] std::optional<std::vector<settle::LostEntry>> lost_entries() const;
 
   private:
     [[nodiscard]] settle::ChargeEstimate estimate(std::int64_t id) const;

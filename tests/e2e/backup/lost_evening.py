@@ -1,9 +1,12 @@
 """Only last night's dump is left of an evening of 60 pours by 10 new guests from a new keg."""
 
+import contextlib
 import re
 import shlex
 import unittest
 import uuid
+
+import psycopg2
 
 from lab import wait_until
 from lab.page_case import PageCase
@@ -61,6 +64,9 @@ class LostEvening(PageCase):
 
     def test_the_printed_commands_restore_the_books(self):
         books = self.lose_evening()
+        with contextlib.closing(psycopg2.connect(self.stage.database_url)) as migration:
+            migration.cursor().execute("LOCK TABLE guests")
+            self.assertIsNone(self.good("quarantine", "list")["lost"])
         listed = self.type_in("quarantine list")
         keg = self.enter_evening(999)
         decisions = re.findall(r"^- A \w+ \w+ (?:tap|the card) (\w+)(?s:.*?)tapline-central (.*)", listed, re.M)
