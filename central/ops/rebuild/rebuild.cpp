@@ -136,8 +136,7 @@ void Rebuild::warn_of_later_copy(const backup::Bundle& bundle) {
     }
     const std::string warning = fmt::format(
         "this database had a continuous copy or a standby (role {}), which may hold what was "
-        "entered "
-        "after {}. If that has survived, follow docs/runbooks/dead-disk.md instead",
+        "entered after {}. If that has survived, follow docs/runbooks/dead-disk.md instead",
         printable(role->name),
         progress_.taken_at
     );

@@ -152,6 +152,8 @@ class ContinuousCopy(ChangeCase):
     def test_a_damaged_stale_or_foreign_copy_is_refused(self):
         self.assertIn("address is missing", self.allow("spare", code=3))
         self.assertIn("no verified backup", self.restore("--drill", code=2))
+        self.run_script("sh", SCRIPTS / "restore", "--drill", self.copy, "--without-backups",
+                        PATH=f"{server_programs()}:/usr/bin:/bin")
         backup = self.good("backup", "take")["backup"]
         self.fill_segments(4)
         self.sql(TOP_UP)

@@ -72,7 +72,10 @@ class Setup(ExistingBar):
              env={"TAPLINE_CONFIG": f"{self.home}/agent.toml"})
 
         self.assertEqual(self.cluster.rows("SELECT bar FROM tapline.controller"), [("Harbour",)])
+        self.assertEqual(result["disk_loss"]["extent"], "everything")
+        self.config.write_text(self.config.read_text().replace("[backup]\n", "[backup]\nhost_protects_data = true\n"))
         again = self.central("setup", "--recovery-key", f"{self.home}/recovery.key", DATABASE_URL="")
+        self.assertEqual(again["disk_loss"]["extent"], "host")
         self.assertEqual((self.home / "recovery.key").stat().st_mode & 0o777, 0o600)
         self.assertTrue((self.config.parent / "recovery.pub").exists())
         self.assertEqual((again["change"], again["token"], again["url"]), (None, None, result["url"]))
