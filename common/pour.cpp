@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "common/json_text.hpp"
 #include "common/salvage_note.hpp"
+#include "common/time_value.hpp"
 
 namespace tapline {
 
@@ -97,7 +99,7 @@ Verdict take_client_tx_id(const RawPour& pour, CleanPour& clean) {
 Verdict take_card_uid(const RawPour& pour, CleanPour& clean) {
     const auto* value = pour.find("card_uid");
     if (value == nullptr) {
-        return reject("card_missing", "card_uid is NULL");
+        return std::nullopt;
     }
     if (auto verdict = take_text(*value, "card_uid", "card", clean.card_uid)) {
         return verdict;
@@ -122,20 +124,20 @@ Verdict take_tap_id(const RawPour& pour, CleanPour& clean) {
         return reject("tap_not_integer", fmt::format("tap_id is {}", kind_of(*value)));
     }
     // taps.tap_id is PostgreSQL's integer, 4 bytes.
-    if (*number < 1 || *number > INT32_MAX) {
+    if (*number < 0 || *number > INT32_MAX) {
         return reject("tap_out_of_range", fmt::format("tap_id is {}", *number));
     }
     clean.tap_id = *number;
     return std::nullopt;
 }
 
-Verdict take_volumes(const RawPour& pour, CleanPour& clean) {
+Verdict take_volume(const RawPour& pour, CleanPour& clean) {
     const auto* value = pour.find("volume_ml");
     if (value == nullptr) {
         return reject("volume_missing", "volume_ml is NULL");
     }
-    const auto* volume_ml = std::get_if<std::int64_t>(value);
-    if (volume_ml == nullptr) {
+    const auto volume_ml = whole_number(value);
+    if (!volume_ml) {
         return reject("volume_not_integer", fmt::format("volume_ml is {}", kind_of(*value)));
     }
     if (*volume_ml < 0) {
@@ -148,88 +150,42 @@ Verdict take_volumes(const RawPour& pour, CleanPour& clean) {
         );
     }
     clean.volume_ml = *volume_ml;
-    const auto* tail = pour.find("tail_volume_ml");
-    if (tail == nullptr) {
-        return std::nullopt;
-    }
-    const auto* tail_ml = std::get_if<std::int64_t>(tail);
-    if (tail_ml == nullptr) {
-        return reject("tail_not_integer", fmt::format("tail_volume_ml is {}", kind_of(*tail)));
-    }
-    if (*tail_ml < 0 || *tail_ml > *volume_ml) {
-        return reject(
-            "tail_out_of_range",
-            fmt::format(
-                "tail_volume_ml is {}; it must be from 0 to volume_ml ({})", *tail_ml, *volume_ml
-            )
-        );
-    }
-    clean.tail_volume_ml = *tail_ml;
     return std::nullopt;
 }
 
-Verdict take_price(const RawPour& pour, CleanPour& clean) {
-    const auto* value = pour.find("price_cents");
+/// `read` returns nullopt for a value that it can't use.
+auto read_optional(const RawPour& pour, std::string_view column, CleanPour& clean, const auto& read)
+    -> decltype(read(Value())) {
+    const Value* value = pour.find(column);
     if (value == nullptr) {
         return std::nullopt;
     }
-    const auto* cents = std::get_if<std::int64_t>(value);
-    if (cents == nullptr) {
-        return reject("price_not_integer", fmt::format("price_cents is {}", kind_of(*value)));
-    }
-    if (*cents < 0) {
-        return reject("price_negative", fmt::format("price_cents is {}", *cents));
-    }
-    if (*cents > max_price_cents) {
-        return reject(
-            "price_too_large",
-            fmt::format("price_cents is {}, more than {}", *cents, max_price_cents)
-        );
-    }
-    clean.price_cents = *cents;
-    return std::nullopt;
+    auto result = read(*value);
+    clean.has_unreadable_value = clean.has_unreadable_value || !result;
+    return result;
 }
 
-Verdict take_timestamp(
-    const RawPour& pour, std::string_view column, std::optional<std::int64_t>& out
-) {
-    const auto* value = pour.find(column);
-    if (value == nullptr) {
-        return std::nullopt;
-    }
-    const auto* text = std::get_if<Text>(value);
-    const auto parsed = text == nullptr ? std::nullopt : parse_timestamp_us(text->bytes);
-    if (!parsed) {
-        return reject(
-            "timestamp_invalid", fmt::format("{} isn't an ISO 8601 time with an offset", column)
-        );
-    }
-    out = parsed;
-    return std::nullopt;
+auto number_up_to(std::int64_t most) {
+    return [most](const Value& value) {
+        const auto number = whole_number(&value);
+        return number >= 0 && number <= most ? number : std::nullopt;
+    };
 }
 
-Verdict take_times(const RawPour& pour, CleanPour& clean) {
-    if (auto verdict = take_timestamp(pour, "start_ts", clean.start_us)) {
-        return verdict;
-    }
-    if (auto verdict = take_timestamp(pour, "end_ts", clean.end_us)) {
-        return verdict;
-    }
-    if (auto verdict = take_timestamp(pour, "recorded_at", clean.recorded_us)) {
-        return verdict;
-    }
-    const auto* value = pour.find("duration_ms");
-    if (value == nullptr) {
-        return std::nullopt;
-    }
-    const auto* duration_ms = std::get_if<std::int64_t>(value);
-    if (duration_ms == nullptr || *duration_ms < 0 || *duration_ms > max_duration_ms) {
-        return reject(
-            "duration_invalid", "duration_ms isn't a whole number of milliseconds within a day"
-        );
-    }
-    clean.duration_ms = *duration_ms;
-    return std::nullopt;
+void read_optional_values(const RawPour& pour, CleanPour& clean) {
+    clean.tail_volume_ml =
+        read_optional(pour, "tail_volume_ml", clean, number_up_to(clean.volume_ml)).value_or(0);
+    // Money is never rounded: 4.5 is more likely a price in another unit.
+    clean.price_cents = read_optional(pour, "price_cents", clean, [](const Value& value) {
+        return std::holds_alternative<double>(value) ? std::nullopt
+                                                     : number_up_to(max_price_cents)(value);
+    });
+    clean.has_unreadable_price = !clean.price_cents && pour.find("price_cents") != nullptr;
+    clean.short_id = read_optional(pour, "short_id", clean, [](const Value& value) {
+        std::string text;
+        return take_text(value, "short_id", "short_id", text) ? std::nullopt : std::optional(text);
+    });
+    read_times(pour, clean);
 }
 
 /// gen3 kept a whole pour as JSON text in `data`; its fields stand where the columns are NULL.
@@ -274,16 +230,14 @@ std::variant<RawPour, Rejection> unfold_data(const RawPour& pour, const Value& d
 
 Verdict take_all(const RawPour& pour, CleanPour& clean) {
     using Taker = Verdict (*)(const RawPour&, CleanPour&);
-    static constexpr std::array<Taker, 6> takers{
-        take_client_tx_id, take_card_uid, take_tap_id, take_volumes, take_price, take_times};
+    static constexpr std::array<Taker, 4> takers{
+        take_client_tx_id, take_card_uid, take_tap_id, take_volume};
     for (const auto taker : takers) {
         if (auto verdict = taker(pour, clean)) {
             return verdict;
         }
     }
-    if (auto verdict = take_optional_text(pour, "short_id", clean.short_id)) {
-        return verdict;
-    }
+    read_optional_values(pour, clean);
     return take_optional_text(pour, "legacy_status", clean.legacy_status);
 }
 
@@ -296,6 +250,44 @@ const Value* RawPour::find(std::string_view name) const noexcept {
         }
     }
     return nullptr;
+}
+
+std::optional<std::int64_t> whole_number(const Value* value) noexcept {
+    if (const auto* integer = std::get_if<std::int64_t>(value)) {
+        return *integer;
+    }
+    const auto* real = std::get_if<double>(value);
+    if (real == nullptr || std::isnan(*real)) {
+        return std::nullopt;
+    }
+    constexpr double beyond_any_limit = 1e18;
+    const double bounded = std::clamp(*real, -beyond_any_limit, beyond_any_limit);
+    return std::llround(bounded < 0 ? std::floor(bounded) : bounded);
+}
+
+void read_times(const RawPour& pour, CleanPour& clean) {
+    clean.duration_ms = read_optional(pour, "duration_ms", clean, number_up_to(max_duration_ms));
+    clean.recorded_us = read_optional(pour, "recorded_at", clean, [](const Value& value) {
+        return lacks_offset(value) ? std::nullopt : read_time_us(value);
+    });
+    clean.start_us = read_optional(pour, "start_ts", clean, read_time_us);
+    clean.end_us = read_optional(pour, "end_ts", clean, read_time_us);
+    const bool local_start = clean.start_us && lacks_offset(*pour.find("start_ts"));
+    const bool local_end = clean.end_us && lacks_offset(*pour.find("end_ts"));
+    if (!clean.recorded_us) {
+        clean.lacks_offset = local_start || (local_end && !clean.start_us);
+        return;
+    }
+    // Two local times still tell how long the pour took.
+    const std::int64_t length_us = local_start && local_end ? *clean.end_us - *clean.start_us : -1;
+    if (local_start) {
+        const bool has_length =
+            !clean.duration_ms && length_us >= 0 && length_us <= max_duration_ms * 1'000;
+        clean.start_us = has_length ? std::optional(*clean.recorded_us - length_us) : std::nullopt;
+    }
+    if (local_end) {
+        clean.end_us.reset();
+    }
 }
 
 std::variant<CleanPour, Rejection> check_pour(const RawPour& pour) {

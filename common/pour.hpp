@@ -58,7 +58,7 @@ inline constexpr std::size_t max_card_uid_chars = 50;       // pours.card_uid va
 struct CleanPour {
     Seq seq = 0;
     std::string client_tx_id;
-    std::string card_uid;
+    std::string card_uid;  ///< empty without a card; the settling rules say whether one is needed
     std::int64_t tap_id = 0;
     std::int64_t volume_ml = 0;
     std::int64_t tail_volume_ml = 0;
@@ -69,6 +69,11 @@ struct CleanPour {
     std::optional<std::int64_t> recorded_us;  ///< recorded_at
     std::optional<std::string> short_id;
     std::optional<std::string> legacy_status;  ///< present for rows that were there at adoption
+    /// start_us and end_us had no offset and were read as UTC. They are kept like that only in a
+    /// row without recorded_at.
+    bool lacks_offset = false;
+    bool has_unreadable_value = false;  ///< an optional one, which counts as absent
+    bool has_unreadable_price = false;
 };
 
 /// Why a pour can't be settled as it is. code is stable: operators and dashboards filter by it.
@@ -77,13 +82,19 @@ struct Rejection {
     std::string detail;
 };
 
-/// Codes: id_missing, id_empty, id_too_long, id_not_text, card_missing, card_not_text,
-/// card_too_long, tap_missing, tap_not_integer, tap_out_of_range, volume_missing,
-/// volume_not_integer, volume_negative, volume_too_large, tail_not_integer, tail_out_of_range,
-/// price_not_integer, price_negative, price_too_large, timestamp_invalid, duration_invalid,
-/// invalid_utf8, nul_byte, salvaged, data_invalid (a gen3 `data` that isn't the JSON of a pour).
+/// Codes: id_missing, id_empty, id_too_long, id_not_text, card_not_text, card_too_long,
+/// tap_missing, tap_not_integer, tap_out_of_range, volume_missing, volume_not_integer (it is no
+/// number), volume_negative, volume_too_large, invalid_utf8, nul_byte, salvaged, data_invalid (a
+/// gen3 `data` that isn't the JSON of a pour).
 /// A row whose `data` column is set (gen3) is read from that JSON text.
 [[nodiscard]] std::variant<CleanPour, Rejection> check_pour(const RawPour& pour);
+
+/// Sets the times and the duration as check_pour() does. It also serves for a rejected row.
+void read_times(const RawPour& pour, CleanPour& clean);
+
+/// The one rounding of volumes and durations: to the nearest whole number, and halves up. A
+/// negative number stays negative. Returns nullopt for null, and for a value that is no number.
+[[nodiscard]] std::optional<std::int64_t> whole_number(const Value* value) noexcept;
 
 /// ISO 8601 with a date, a time, and an offset or Z ("2026-02-12T18:03:11.123456+00:00"); a
 /// fraction of 0–9 digits is cut to microseconds. Year 1–9999. nullopt when it is anything else.

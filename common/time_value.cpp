@@ -12,6 +12,7 @@ namespace tapline {
 
 namespace {
 
+constexpr std::size_t date_bytes = 10;
 constexpr double year_2000_us = 946'684'800e6;
 constexpr double year_2100_us = 4'102'444'800e6;
 constexpr double julian_day_of_1970 = 2'440'587.5;
@@ -42,7 +43,6 @@ std::string iso_offset(std::string_view zone) {
 }
 
 std::optional<std::int64_t> text_time_us(std::string_view text) {
-    constexpr std::size_t date_bytes = 10;
     if (text.size() <= date_bytes) {
         return parse_timestamp_us(std::string(text) + "T00:00:00Z");
     }
@@ -86,6 +86,15 @@ std::optional<std::int64_t> read_time_us(const Value& value) {
     }
     const auto* text = std::get_if<Text>(&value);
     return text == nullptr ? std::nullopt : text_time_us(trimmed(text->bytes));
+}
+
+bool lacks_offset(const Value& value) {
+    const auto* text = std::get_if<Text>(&value);
+    if (text == nullptr || read_number(value)) {
+        return false;
+    }
+    const std::string_view time = trimmed(text->bytes);
+    return time.find_first_not_of("0123456789:.", date_bytes + 1) == std::string_view::npos;
 }
 
 }  // namespace tapline

@@ -13,6 +13,9 @@ namespace tapline {
 /// nanoseconds; it must lie in the years 2000 to 2099, because its size tells the unit.
 [[nodiscard]] std::optional<std::int64_t> read_time_us(const Value& value);
 
+/// Whether a value that read_time_us() can read is text without a zone, and so may be local time.
+[[nodiscard]] bool lacks_offset(const Value& value);
+
 /// Returns the finite number that the value is or spells.
 [[nodiscard]] std::optional<double> read_number(const Value& value);
 

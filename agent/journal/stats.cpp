@@ -20,16 +20,16 @@ constexpr std::string_view sql_counts_per_status =
 constexpr std::string_view sql_waiting_per_tap =
     "SELECT CAST(COALESCE(tap_id, '') AS TEXT), count(*) FROM pours WHERE seq > ?1 GROUP BY 1 "
     "ORDER BY 2 DESC LIMIT 100";
-constexpr std::string_view sql_sum =
-    "SELECT count(*), COALESCE(sum(iif(typeof(volume_ml) = 'integer' AND volume_ml BETWEEN "
-    "-1000000 AND 1000000, volume_ml, 0)), 0), COALESCE(sum(iif(typeof(price_cents) = 'integer' "
-    "AND price_cents BETWEEN -1000000 AND 1000000, price_cents, 0)), 0) FROM pours WHERE seq > ?1";
-constexpr std::string_view sql_days =
-    "SELECT CAST(COALESCE(substr(start_ts, 1, 10), substr(recorded_at, 1, 10), '') AS TEXT), "
-    "CAST(COALESCE(tap_id, '') AS TEXT), count(*), sum(iif(typeof(volume_ml) = 'integer' AND "
-    "volume_ml BETWEEN -1000000 AND 1000000, volume_ml, 0)), sum(iif(typeof(price_cents) = "
-    "'integer' AND price_cents BETWEEN -1000000 AND 1000000, price_cents, 0)) FROM pours GROUP BY "
-    "1, 2 ORDER BY 1 DESC, 2 LIMIT ?1";
+// Text and blobs sort above all numbers. round() agrees with whole_number().
+constexpr std::string_view sql_sum = R"sql(
+SELECT count(*), coalesce(sum(iif(volume_ml BETWEEN -1000000 AND 1000000, round(volume_ml), 0)), 0),
+    coalesce(sum(iif(typeof(price_cents) = 'integer' AND price_cents BETWEEN -1000000 AND 1000000, price_cents, 0)), 0)
+FROM pours WHERE seq > ?1)sql";
+constexpr std::string_view sql_days = R"sql(
+SELECT CAST(coalesce(substr(start_ts, 1, 10), substr(recorded_at, 1, 10), '') AS TEXT), CAST(coalesce(tap_id, '') AS TEXT),
+    count(*), sum(iif(volume_ml BETWEEN -1000000 AND 1000000, round(volume_ml), 0)),
+    sum(iif(typeof(price_cents) = 'integer' AND price_cents BETWEEN -1000000 AND 1000000, price_cents, 0))
+FROM pours GROUP BY 1, 2 ORDER BY 1 DESC, 2 LIMIT ?1)sql";
 constexpr std::string_view sql_schema =
     "SELECT type, name, COALESCE(sql, '') FROM sqlite_schema ORDER BY type, name LIMIT 1000";
 

@@ -31,9 +31,9 @@ from lab import (
 ACTS = 4
 ACT_S = 7  # each act's pours are spread over this time
 MAX_RATE_PER_TAP = 110  # pours a second
-BAD_FRESH = ["null-id", "negative", "unknown-card", "text-volume", "nul", "huge-price"]
+BAD_FRESH = ["null-id", "negative", "unknown-card", "text-volume", "nul", "null-card"]
 BAD_GEN5 = ["huge-volume", "invalid-utf8", "empty-id", "unknown-tap", "long-id"]
-BAD_DEAD_END = ["null-volume", "real-volume", "bad-time", "unknown-card"]
+BAD_DEAD_END = ["null-volume", "long-card", "text-tap", "unknown-card"]
 # What an old sync had done with the first rows of a backlog: no operator, no charge.
 OLD_STATUSES = ["confirmed", "confirmed", "failed", "rejected", "audit_only"]
 SHAPES = ("fresh", "gen5 in place", "dead end")

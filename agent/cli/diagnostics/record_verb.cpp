@@ -167,7 +167,7 @@ void add_record_verb(Command& app, int& exit_code) {
         ->type_name("FILE");
     add_config_flag(*verb, arguments->flags);
     verb->add_option("--tap", arguments->tap, "The tap number (default: that of the newest pour)")
-        ->in_range(std::int64_t{1}, highest_tap);
+        ->in_range(std::int64_t{0}, highest_tap);
     verb->add_option(
             "--timeout,--wait", arguments->wait_s, "How long to wait for central (default 10)"
     )

@@ -10,7 +10,7 @@ namespace {
 constexpr std::string_view sql_recent_pours = R"sql(
 SELECT substr(client_tx_id, 1, 100), substr(short_id, 1, 8), substr(card_uid, 1, 50), tap_id, duration_ms, volume_ml,
        coalesce(tail_volume_ml, 0), price_cents,
-       typeof(tap_id) || typeof(duration_ms) || typeof(volume_ml) || typeof(price_cents) = 'integerintegerintegerinteger'
+       typeof(tap_id) || typeof(duration_ms) || typeof(price_cents) = 'integerintegerinteger'
            AND length(client_tx_id) BETWEEN 1 AND 100 AND length(short_id) BETWEEN 6 AND 8 AND length(card_uid) <= 50
            AND duration_ms >= 0 AND volume_ml <= ?2 AND coalesce(tail_volume_ml, 0) BETWEEN 0 AND volume_ml,
        seq <= (SELECT acked_through FROM tapline_journal), status = 'held'
@@ -38,7 +38,8 @@ std::vector<RecentPour> read_recent_pours(Database& database) {
               &pour.volume_ml,
               &pour.tail_volume_ml,
               &pour.price_cents}) {
-            *number = row.integer(column++);
+            const Value value = row.value(column++);
+            *number = whole_number(&value).value_or(0);
         }
         for (bool* flag : {&pour.is_valid, &pour.acknowledged, &pour.held}) {
             *flag = row.integer(column++) != 0;

@@ -71,7 +71,8 @@ std::vector<UnchargedPour> read_uncharged(Database& database) {
         pour.client_tx_id = row.text(UnchargedColumn::client_tx_id);
         pour.card_uid = row.text(UnchargedColumn::card_uid);
         pour.tap_id = row.integer(UnchargedColumn::tap_id);
-        pour.volume_ml = row.integer(UnchargedColumn::volume_ml);
+        const Value volume = row.value(UnchargedColumn::volume_ml);
+        pour.volume_ml = whole_number(&volume).value_or(row.integer(UnchargedColumn::volume_ml));
         pour.price_cents = row.integer(UnchargedColumn::price_cents);
         pour.quarantined = row.integer(UnchargedColumn::quarantined) != 0;
         pour.recorded_us = parse_timestamp_us(row.text(UnchargedColumn::recorded_at));

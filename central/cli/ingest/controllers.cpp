@@ -382,7 +382,7 @@ void set_taps(const Context& context, const ControllerFlags& flags) {
 
 void add_taps(Command& verb, ControllerFlags& flags) {
     verb.add_option("--tap", flags.taps, "a tap that the device may report for; repeatable")
-        ->in_range(std::int64_t{1}, std::int64_t{INT32_MAX})
+        ->in_range(std::int64_t{0}, std::int64_t{INT32_MAX})
         ->type_name("N");
 }
 

@@ -396,7 +396,7 @@ void add_retry_verb(Command& family, Context& context) {
 void add_pour_value_options(Command& command, QuarantineOptions& options) {
     command.add_option("id", options.id, "a pour's id from `quarantine list`")->required();
     command.add_option("--tap", options.instead.tap_id, "the number of the tap to use instead")
-        ->in_range(1, 2147483647);
+        ->in_range(0, 2147483647);
     command.add_option("--volume", options.instead.volume_ml, "the volume poured")
         ->volume()
         ->in_range(std::int64_t{0}, max_volume_ml);

@@ -44,7 +44,7 @@ struct ReconcileOptions : Confirmation {
     std::string keg;
     std::string journal;
     bool z_reports = false;
-    std::int64_t tap_id = 0;
+    std::optional<std::int64_t> tap_id;
     std::string zone;
     std::optional<std::string> bar;
     reconcile::ReportRequest request;
@@ -86,7 +86,7 @@ void check(const ReconcileOptions& options) {
     if (!options.change_id.empty() && (!options.correct || has_price)) {
         usage("--change requires --correct, and can't be combined with --price");
     }
-    if (options.tap_id != 0 && options.request.day.empty()) {
+    if (options.tap_id && options.request.day.empty()) {
         usage("--tap requires --day");
     }
     if (options.bar && (options.request.day.empty() || !options.zone.empty())) {
@@ -120,7 +120,7 @@ reconcile::ReportRequest to_request(const ReconcileOptions& options) {
         request.scope = Scope::z_reports;
     } else if (!request.day.empty()) {
         request.scope = Scope::day;
-        request.tap_id = options.tap_id == 0 ? std::nullopt : std::optional(options.tap_id);
+        request.tap_id = options.tap_id;
     }
     return request;
 }
@@ -341,7 +341,7 @@ void add_reconcile_verb(Command& app, Context& context) {
         ->type_name("UUID");
     verb->add_flag("--z-reports", options->z_reports, "only the pours that Z reports lack");
     verb->add_option("--tap", options->tap_id, "with --day: only this tap")
-        ->in_range(1, 2147483647)
+        ->in_range(0, 2147483647)
         ->type_name("N");
     verb->add_option("--day", options->request.day, "show that day's pours, per tap")
         ->type_name("DAY");

@@ -162,9 +162,9 @@ void add_waiting(
     TapDay& day = days[*tap_id];
     day.tap_id = *tap_id;
     ++day.waiting;
-    const auto* ml = std::get_if<std::int64_t>(row.find("volume_ml"));
+    const auto ml = whole_number(row.find("volume_ml"));
     constexpr std::int64_t most_ml = 1'000'000;
-    if (ml != nullptr && *ml >= 0 && *ml <= most_ml) {
+    if (ml && *ml >= 0 && *ml <= most_ml) {
         day.waiting_ml += *ml;
     }
 }

@@ -66,7 +66,7 @@ class GatewayRole(unittest.TestCase):
         with Stage(taps=2, tls=True, central_url=Stage.as_gateway_role, central_toml=toml) as stage:
             state = stage.enroll("bar-1", 1)
             agent = stage.add_agent(stage.new_journal(), "bar-1", state_dir=state).start()
-            stage.add_tap(agent.journals[0], 1, count=120, rate=200, bad=["unknown-card", "unknown-tap", "bad-time"]).start()
+            stage.add_tap(agent.journals[0], 1, count=120, rate=200, bad=["unknown-card", "unknown-tap", "negative"]).start()
             stage.finish_taps()
             stage.wait_quiet()
             verdict = stage.compare()

@@ -5,6 +5,7 @@ import json
 import unittest
 
 from lab import CODE_OF_KIND, Stage, adopt, must, sql
+from lab.oracle import HARMLESS_KINDS
 
 RELEASES = ("gen1", "gen2", "gen3", "gen4", "gen5", "gen6", "gen7", "gen8")
 
@@ -29,12 +30,12 @@ class EveryRelease(unittest.TestCase):
         with Stage(taps=2) as stage:
             journal = stage.new_journal()
             stage.add_agent(journal).start()
-            stage.add_tap(journal, tap=1, release="gen8", count=60, bad=sorted(CODE_OF_KIND)).run()
+            stage.add_tap(journal, tap=1, release="gen8", count=60, bad=[*CODE_OF_KIND, *HARMLESS_KINDS]).run()
             stage.add_tap(journal, tap=2, release="gen4", count=30, bad=["bad-time", "negative", "nul"]).run()
             verdict = self.verify(stage)
-            self.assertEqual(sum(verdict["in_quarantine"].values()), len(CODE_OF_KIND) + 3)
+            self.assertEqual(sum(verdict["in_quarantine"].values()), len(CODE_OF_KIND) + 2)
             self.assertEqual(
-                sql(journal, "SELECT count(*) FROM pours WHERE status = 'quarantined'")[0][0], len(CODE_OF_KIND) + 3
+                sql(journal, "SELECT count(*) FROM pours WHERE status = 'quarantined'")[0][0], len(CODE_OF_KIND) + 2
             )
 
     def test_writes_on_after_a_downgrade_and_is_charged_once_after_the_next_adoption(self):

@@ -107,7 +107,7 @@ TEST_CASE("a resolve puts the operator's card, volume, tap or keg in place") {
         instead.keg_id = keg_id(1);
     }
     SECTION("volume") {
-        id = room.keep("volume_ml", 1000.5);
+        id = room.keep("volume_ml", Text{"a litre"});
         instead.volume_ml = 1'000;
     }
     SECTION("negative volume") {
@@ -119,12 +119,6 @@ TEST_CASE("a resolve puts the operator's card, volume, tap or keg in place") {
     }
     SECTION("bytes of the id") {
         id = room.keep("client_tx_id", Text{"\xff"});
-    }
-    SECTION("time") {
-        id = room.keep("recorded_at", Text{"yesterday"});
-    }
-    SECTION("price") {
-        id = room.keep("price_cents", std::int64_t{-3});
     }
     SECTION("legacy") {
         id = room.keep("legacy_status", Text{"failed"});
@@ -157,7 +151,7 @@ TEST_CASE("a mistyped replacement doesn't become the cause for which a pour wait
     QuarantineRoom room;
     const auto id = room.keep("card_uid", Text{"DEADBEEF"});
     settle::Override instead;
-    instead.tap_id = 0;
+    instead.tap_id = -1;
     CHECK(settle::resolve_quarantined(room.session, id, instead, word).code == "tap_out_of_range");
     CHECK(settle::find_quarantined(room.session, id).code == "unknown_card");
 }

@@ -15,7 +15,6 @@ CODE_OF_KIND = {
     "huge-volume": "volume_too_large",
     "int64-volume": "volume_too_large",
     "text-volume": "volume_not_integer",
-    "real-volume": "volume_not_integer",
     "null-volume": "volume_missing",
     "unknown-card": "unknown_card",
     "null-card": "card_missing",
@@ -23,18 +22,14 @@ CODE_OF_KIND = {
     "unknown-tap": "unknown_tap",
     "null-tap": "tap_missing",
     "text-tap": "tap_not_integer",
-    "bad-time": "timestamp_invalid",
     "invalid-utf8": "invalid_utf8",
     "nul": "nul_byte",
-    "huge-price": "price_too_large",
-    "text-price": "price_not_integer",
-    "negative-price": "price_negative",
-    "huge-tail": "tail_out_of_range",
-    "negative-duration": "duration_invalid",
 }
+# These planted rows settle all the same.
+HARMLESS_KINDS = ["real-volume", "bad-time", "huge-price", "text-price", "negative-price", "huge-tail",
+                  "negative-duration"]
 # The planted rows that the oracle recognises in a journal. A tap that gets killed may plant only these.
-RECOGNISED_KINDS = ["negative", "unknown-card", "null-id", "text-volume", "huge-price"]
-MOST_PRICE_CENTS = 1_000_000
+RECOGNISED_KINDS = ["negative", "unknown-card", "null-id", "text-volume"]
 LEGACY_CODE = {"confirmed": "legacy_confirmed_missing"}
 
 SELECT_POURS = (
@@ -66,10 +61,10 @@ class Oracle:
             status = (legacy or {}).get(line["id"], "new")
             if status != "new":
                 self.quarantine[LEGACY_CODE.get(status, "legacy_unpaid")] += 1
-            elif line["kind"] != "good":
+            elif line["kind"] not in ("good", *HARMLESS_KINDS):
                 self.quarantine[CODE_OF_KIND[line["kind"]]] += 1
             else:
-                self.expect_pour(line["id"], line["card"], line["tap"], line["volume_ml"])
+                self.expect_pour(line["id"], line["card"], line["tap"], int(line["volume_ml"] + 0.5))
 
     def expect_pour(self, pour_id, card, tap, volume_ml):
         if pour_id in self.pours:
@@ -93,8 +88,6 @@ class Oracle:
             return "text-volume"
         if row["volume_ml"] < 0:
             return "negative"
-        if row["price_cents"] > MOST_PRICE_CENTS:
-            return "huge-price"
         return "good" if normalise_card(row["card"]) in self.bar.cards else "unknown-card"
 
     def expect_quarantine(self, code, count=1):

@@ -1,5 +1,7 @@
 #include "common/pour.hpp"
 
+#include <cmath>
+
 #include <catch2/catch.hpp>
 
 using namespace tapline;  // NOLINT(google-build-using-namespace): test file
@@ -55,10 +57,7 @@ TEST_CASE("A sound pour keeps every value") {
 }
 
 TEST_CASE("Volume 0 and a missing price are settled") {
-    CHECK(code_of(with("volume_ml", std::int64_t{0})) == "tail_out_of_range");
-    auto zero = with("volume_ml", std::int64_t{0});
-    zero.columns[5].value = std::int64_t{0};
-    CHECK(code_of(zero).empty());
+    CHECK(code_of(with("volume_ml", std::int64_t{0})).empty());
     CHECK(code_of(with("price_cents", std::monostate{})).empty());
 }
 
@@ -76,34 +75,68 @@ TEST_CASE("Every absurd value has its own code") {
         {"client_tx_id", Blob{"abc"}, "id_not_text"},
         {"client_tx_id", Text{"\xff\xfe"}, "invalid_utf8"},
         {"client_tx_id", Text{std::string("a\0b", 3)}, "nul_byte"},
-        {"card_uid", std::monostate{}, "card_missing"},
         {"card_uid", std::int64_t{5}, "card_not_text"},
         {"card_uid", Text{std::string(51, '8')}, "card_too_long"},
         {"card_uid", Text{std::string("8c\0", 3)}, "nul_byte"},
         {"tap_id", std::monostate{}, "tap_missing"},
         {"tap_id", Text{"3"}, "tap_not_integer"},
-        {"tap_id", std::int64_t{0}, "tap_out_of_range"},
+        {"tap_id", std::int64_t{-1}, "tap_out_of_range"},
         {"tap_id", std::int64_t{2'147'483'648}, "tap_out_of_range"},
         {"volume_ml", std::monostate{}, "volume_missing"},
         {"volume_ml", Text{"viel"}, "volume_not_integer"},
-        {"volume_ml", 250.5, "volume_not_integer"},
-        {"volume_ml", 9.3e18, "volume_not_integer"},
+        {"volume_ml", -0.2, "volume_negative"},
+        {"volume_ml", 10'000.5, "volume_too_large"},
+        {"volume_ml", 9.3e18, "volume_too_large"},
+        {"volume_ml", HUGE_VAL, "volume_too_large"},
         {"volume_ml", std::int64_t{-1}, "volume_negative"},
         {"volume_ml", std::int64_t{10'001}, "volume_too_large"},
-        {"tail_volume_ml", Text{"x"}, "tail_not_integer"},
-        {"tail_volume_ml", std::int64_t{251}, "tail_out_of_range"},
-        {"price_cents", 3.5, "price_not_integer"},
-        {"price_cents", std::int64_t{-1}, "price_negative"},
-        {"price_cents", std::int64_t{1'000'001}, "price_too_large"},
-        {"start_ts", Text{"gestern"}, "timestamp_invalid"},
-        {"end_ts", std::int64_t{1'770'000'000}, "timestamp_invalid"},
-        {"recorded_at", Text{"2026-02-30T00:00:00Z"}, "timestamp_invalid"},
-        {"duration_ms", std::int64_t{-5}, "duration_invalid"},
         {"data", Text{"{]"}, "data_invalid"},
         {"data", Text{"[1]"}, "data_invalid"},
     }));
     CAPTURE(row.column, row.code);
     CHECK(code_of(with(row.column, row.value)) == row.code);
+}
+
+TEST_CASE("A fractional volume is rounded to the nearest millilitre, and a half up") {
+    for (const auto& [written, rounded] :
+         {std::pair{250.49, 250}, {250.5, 251}, {251.5, 252}, {0.4, 0}, {10'000.4, 10'000}}) {
+        CHECK(std::get<CleanPour>(check_pour(with("volume_ml", written))).volume_ml == rounded);
+    }
+}
+
+TEST_CASE("Tap 0 is a tap, and the settling rules decide about a missing card") {
+    CHECK(std::get<CleanPour>(check_pour(with("tap_id", std::int64_t{0}))).tap_id == 0);
+    CHECK(std::get<CleanPour>(check_pour(with("card_uid", {}))).card_uid.empty());
+}
+
+TEST_CASE("An optional value that can't be read counts as absent") {
+    const auto read = [](const std::string& name, Value value) {
+        const auto clean = std::get<CleanPour>(check_pour(with(name, std::move(value))));
+        CHECK(clean.has_unreadable_value);
+        CHECK(clean.has_unreadable_price == (name == "price_cents"));
+        return clean;
+    };
+    CHECK(read("tail_volume_ml", Text{"x"}).tail_volume_ml == 0);
+    CHECK(read("tail_volume_ml", std::int64_t{251}).tail_volume_ml == 0);
+    CHECK_FALSE(read("price_cents", 3.5).price_cents);
+    CHECK_FALSE(read("price_cents", std::int64_t{-1}).price_cents);
+    CHECK_FALSE(read("price_cents", std::int64_t{1'000'001}).price_cents);
+    CHECK_FALSE(read("start_ts", Text{"gestern"}).start_us);
+    CHECK_FALSE(read("recorded_at", Text{"2026-02-30T00:00:00Z"}).recorded_us);
+    CHECK_FALSE(read("duration_ms", std::int64_t{-5}).duration_ms);
+    CHECK_FALSE(read("short_id", Blob{"x"}).short_id);
+}
+
+TEST_CASE("A time without an offset never overrides recorded_at, but gives the pour's length") {
+    auto pour = with("duration_ms", {});
+    pour.columns.push_back({"start_ts", Text{"2026-03-20 21:03:00"}});
+    CHECK_FALSE(std::get<CleanPour>(check_pour(pour)).start_us);
+    pour.columns.push_back({"end_ts", Text{"2026-03-20 21:03:09"}});
+    const auto clean = std::get<CleanPour>(check_pour(pour));
+    CHECK(clean.start_us == *clean.recorded_us - 9'000'000);
+    CHECK_FALSE(clean.end_us);
+    const auto in_seconds = check_pour(with("start_ts", std::int64_t{1'774'029'780}));
+    CHECK(std::get<CleanPour>(in_seconds).start_us == 1'774'029'780'000'000);
 }
 
 TEST_CASE("The limits themselves are still settled") {
@@ -132,7 +165,7 @@ TEST_CASE("A gen3 row is read from its data text, columns first") {
     pour.columns.push_back({"client_tx_id", Text{"column"}});
     CHECK(std::get<CleanPour>(check_pour(pour)).client_tx_id == "column");
     pour.columns[0].value = Text{R"({"volume_ml":18446744073709551615})"};
-    CHECK(code_of(pour) == "card_missing");
+    CHECK(code_of(pour) == "tap_missing");
 }
 
 TEST_CASE("Timestamps are ISO 8601 with an offset and nothing else") {

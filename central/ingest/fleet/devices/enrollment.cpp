@@ -251,7 +251,7 @@ EnrollOutcome enroll_with_image_token(
     if (known.empty() && tokens[0].is_used_up) {
         return problems::code_used_up();
     }
-    const auto is_tap = [](std::int64_t tap) { return tap >= 1 && tap <= INT32_MAX; };
+    const auto is_tap = [](std::int64_t tap) { return tap >= 0 && tap <= INT32_MAX; };
     if (!std::all_of(request.taps.begin(), request.taps.end(), is_tap)) {
         return settle::problems::bad_request("bad_request", "a tap's number is out of range");
     }

@@ -23,6 +23,9 @@ constexpr std::int64_t max_pour_length_us = 600'000'000;
 /// How long a tap is assumed to pour at most after a boot, before an older agent has started.
 constexpr std::int64_t max_agent_start_us = 300'000'000;
 
+/// How far a local time can be ahead of UTC.
+constexpr std::int64_t max_zone_us = 14 * 3'600'000'000;
+
 bool plausible(std::int64_t time_us) noexcept {
     return time_us >= first_plausible_us && time_us < end_plausible_us;
 }
@@ -110,6 +113,8 @@ class BatchDater {
         std::int64_t written_us = 0;       ///< by that boot's final clock
         std::int64_t length_doubt_us = 0;  ///< by how much it may be longer than stamp.length_us
         bool may_be_of_next_boot = false;
+        /// The agent has copied it from the program's own table, any time after its pour.
+        bool is_copied = false;
 
         /// A length beyond the limits comes from a clock that was set during the pour.
         [[nodiscard]] bool has_length() const {
@@ -126,7 +131,9 @@ class BatchDater {
         RowStamp& stamp = row.stamp;
         const auto* boot = clock_.boots != nullptr ? boot_of(*clock_.boots, stamp.seq) : nullptr;
         const auto steps_us = boot != nullptr ? later_steps_us(*boot, stamp.seq) : std::nullopt;
-        if (!steps_us || !stamp.started_us || !was_observed(*boot, stamp.seq)) {
+        row.is_copied = stamp.is_legacy && boot != nullptr;
+        if (!steps_us || !stamp.started_us || !was_observed(*boot, stamp.seq) || row.is_copied ||
+            stamp.lacks_offset) {
             return;
         }
         row.boot = boot;
@@ -244,6 +251,9 @@ class BatchDater {
                 written_us = *row.time.earliest_us + (row.has_length() ? row.stamp.length_us : 0);
                 continue;
             }
+            if (row.is_copied) {
+                continue;
+            }
             if (written_us && i > 0) {
                 *written_us += least_gap_us(rows_[i - 1], row);
             }
@@ -271,16 +281,22 @@ class BatchDater {
             const std::int64_t likely_us = std::max(*time.recorded_us, previous_us);
             time.poured_us = std::clamp(likely_us, *time.earliest_us, *time.latest_us);
             time.corrected_us = time.poured_us;
-        } else if (plausible(*time.recorded_us) && *time.recorded_us <= *time.latest_us) {
-            // Nothing else limits the age of a row from before adoption. An unset clock is behind.
-            if (row.stamp.is_legacy) {
-                time.earliest_us = *time.recorded_us - clocks_differ_us;
-            }
-            // A later row keeps its upper bound, which can't precede the adoption. Without a dated
-            // boot that bound is only the batch's arrival, which says less than the row.
-            if (row.stamp.is_legacy || !has_dated_boot()) {
-                time.poured_us = *time.recorded_us;
-            }
+            return;
+        }
+        const RowStamp& stamp = row.stamp;
+        const std::int64_t earliest_us = *time.recorded_us - (stamp.lacks_offset ? max_zone_us : 0);
+        if (!plausible(*time.recorded_us) || earliest_us > *time.latest_us) {
+            return;
+        }
+        // Nothing else limits the age of a row from before adoption. An unset clock is behind.
+        if (stamp.is_legacy) {
+            time.earliest_us = earliest_us - clocks_differ_us;
+        }
+        // A later row keeps its upper bound, which can't precede the adoption, unless it was copied
+        // in by hand. Without a dated boot that bound is only the batch's arrival, which says less
+        // than the row.
+        if (stamp.is_legacy || !stamp.has_recorded_at || !has_dated_boot()) {
+            time.poured_us = std::min(*time.recorded_us, *time.latest_us);
         }
     }
 
@@ -331,15 +347,18 @@ RowStamp stamp_of(const CleanPour& pour) {
     RowStamp stamp;
     stamp.seq = pour.seq;
     stamp.is_legacy = pour.legacy_status.has_value();
+    stamp.has_recorded_at = pour.recorded_us.has_value();
+    stamp.lacks_offset = pour.lacks_offset;
     stamp.length_us = pour.duration_ms.value_or(0) * 1'000;
+    const auto written_us = pour.recorded_us ? pour.recorded_us : pour.end_us;
     if (pour.start_us) {
         stamp.started_us = pour.start_us;
         stamp.has_start_ts = true;
-        if (const auto written_us = pour.recorded_us ? pour.recorded_us : pour.end_us) {
+        if (written_us) {
             stamp.length_us = *written_us - *pour.start_us;
         }
-    } else if (pour.recorded_us) {
-        stamp.started_us = *pour.recorded_us - stamp.length_us;
+    } else if (written_us) {
+        stamp.started_us = *written_us - stamp.length_us;
     }
     if (stamp.started_us < us_of(std::chrono::year(1) / 1 / 1)) {
         stamp.started_us.reset();  // It couldn't be stored as a timestamp.

@@ -65,6 +65,8 @@ struct RowStamp {
     std::int64_t length_us = 0;              ///< from the start until the row was written
     bool has_start_ts = false;
     bool is_legacy = false;
+    bool has_recorded_at = true;
+    bool lacks_offset = false;  ///< started_us may be a local time
 };
 
 [[nodiscard]] RowStamp stamp_of(const CleanPour& pour);

@@ -121,22 +121,11 @@ bool columns_ascend(const RawPour& row) noexcept {
            row.columns.end();
 }
 
-std::optional<std::int64_t> readable_time(const RawPour& row, std::string_view column) {
-    const auto* text = std::get_if<Text>(row.find(column));
-    return text == nullptr ? std::nullopt : parse_timestamp_us(text->bytes);
-}
-
 /// A row that waits in quarantine is settled later by its own time, as far as it can be read.
 RowStamp stamp_of_refused(const RawPour& row) {
-    constexpr std::int64_t day_ms = 86'400'000;
     CleanPour part;
     part.seq = row.seq;
-    part.start_us = readable_time(row, "start_ts");
-    part.recorded_us = readable_time(row, "recorded_at");
-    const auto* duration_ms = std::get_if<std::int64_t>(row.find("duration_ms"));
-    if (duration_ms != nullptr && *duration_ms >= 0 && *duration_ms <= day_ms) {
-        part.duration_ms = *duration_ms;
-    }
+    read_times(row, part);
     return stamp_of(part);
 }
 

@@ -41,38 +41,14 @@ bool drop(RawPour& row, std::initializer_list<std::string_view> names, Bad bad) 
     return std::erase_if(row.columns, is_dropped) > 0;
 }
 
-bool is_no_time(const Value& value) {
-    const auto* text = std::get_if<Text>(&value);
-    return text == nullptr || !parse_timestamp_us(text->bytes);
-}
-
 /// True when the row was changed and is worth another look.
 bool mend(RawPour& row, const std::string& code, const RowHash& hash) {
     const auto always = [](const Value&) { return true; };
     const auto unstorable = [](const Value& value) { return !storable(value); };
-    const auto no_text = [](const Value& value) { return !std::holds_alternative<Text>(value); };
     if (code == salvaged_code) {
         return drop(row, {salvage_column}, always);
     }
-    if (code == "timestamp_invalid") {
-        return drop(row, {"start_ts", "end_ts", "recorded_at"}, is_no_time);
-    }
-    if (code == "duration_invalid") {
-        return drop(row, {"duration_ms"}, always);
-    }
-    if (code.starts_with("price_")) {
-        return drop(row, {"price_cents"}, always);
-    }
-    if (code.starts_with("tail_")) {
-        return drop(row, {"tail_volume_ml"}, always);
-    }
-    if (code == "short_id_not_text") {
-        return drop(row, {"short_id"}, no_text);
-    }
     const bool unreadable = code == "invalid_utf8" || code == "nul_byte";
-    if (unreadable && drop(row, {"short_id"}, unstorable)) {
-        return true;
-    }
     if (code.starts_with("id_") || (unreadable && drop(row, {"client_tx_id"}, unstorable))) {
         put(row, "client_tx_id", Text{made_id(hash)});
         return true;

@@ -56,6 +56,22 @@ TEST_CASE("start_ts goes before recorded_at") {
     CHECK(view.of(pour).poured_us == now_us - 100 * s);
 }
 
+TEST_CASE("a row that was copied late keeps its own time, which may be local") {
+    const View view{{{"b2", 1, true, {}}}};
+    CleanPour pour;
+    pour.seq = 5;
+    pour.legacy_status = "new";
+    pour.end_us = now_us - 3'600 * s;
+    const auto with_offset = view.of(pour);
+    CHECK(with_offset.quality == TimeQuality::unknown);
+    CHECK(with_offset.poured_us == pour.end_us);
+    pour.lacks_offset = true;
+    CHECK(view.of(pour).poured_us == pour.end_us);
+    CHECK(view.of(pour).earliest_us == *with_offset.earliest_us - 14 * hour_ms * 1'000);
+    pour.end_us = now_us + 3'600 * s;
+    CHECK(view.of(pour).poured_us <= now_us);
+}
+
 TEST_CASE("steps after the row correct it, steps before it don't") {
     const View view{{{"b2", 1, true, {{4, hour_ms}, {5, 2 * hour_ms}, {9, 1'000}}}}};
     const auto time = view.of(recorded(5, now_us - 8 * 3'600 * s));
