@@ -252,12 +252,12 @@ Json account_json(const AccountReport& report) {
 
 std::string journal_heading(const reconcile::JournalState& state) {
     return fmt::format(
-        "{}: complete through pour {}; {}, {} ml, {} charged\n",
+        "{}: complete through pour {}; {}, {} ml{}\n",
         state.controller.empty() ? "unknown to central" : printable(state.controller, 64),
         state.complete_through,
         counted(state.rows, "row"),
         state.volume_ml,
-        settle::money_text(state.amount_cents)
+        state.amount_cents == 0 ? "" : ", " + settle::money_text(state.amount_cents) + " charged"
     );
 }
 

@@ -7,6 +7,7 @@
 
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/takings_csv.hpp"
 #include "central/ingest/settle/core/decide.hpp"
 #include "common/counted.hpp"
@@ -63,8 +64,10 @@ nlohmann::ordered_json takings_json(const pours::TakingsReport& report, const st
         {"unsent", unsent}};
 }
 
-std::string takings_text(const pours::TakingsReport& report, const std::string& by) {
-    std::string text = fmt::format("Takings from {} to {}\n", report.from, report.until);
+std::string takings_text(const pours::TakingsReport& report, const std::string& by, bool charges) {
+    std::string text = fmt::format(
+        "{} from {} to {}\n", charges ? "Takings" : "Volumes", report.from, report.until
+    );
     if (report.rows.empty()) {
         return text + "no settled pours\n";
     }
@@ -72,15 +75,15 @@ std::string takings_text(const pours::TakingsReport& report, const std::string& 
         {{by, 10},
          {"pours", 9, TextTable::right},
          {"litres", 12, TextTable::right},
-         {"amount", 12, TextTable::right, 2},
+         {charges ? "amount" : "", charges ? 12U : 0U, TextTable::right, 2},
          {"bar"}}
     );
-    const auto line = [&table](std::string_view day, const pours::TakingsRow& row) {
+    const auto line = [&](std::string_view day, const pours::TakingsRow& row) {
         return table.row(
             day,
             row.sum.pours,
             fmt::format("{:.3f}", static_cast<double>(row.sum.charged_ml) / 1'000),
-            settle::money_text(row.sum.charged_cents),
+            charges ? settle::money_text(row.sum.charged_cents) : "",
             (row.bar.empty() ? "(no bar)" : printable(row.bar)) +
                 (row.is_complete ? "" : "  (incomplete)")
         );
@@ -119,7 +122,11 @@ void run_takings(Context& context, const TakingsOptions& options) {
     if (options.csv) {
         std::cout << pours::takings_csv(report);
     } else {
-        print(context, takings_json(report, by), takings_text(report, by));
+        print(
+            context,
+            takings_json(report, by),
+            takings_text(report, by, report.total.charged_cents != 0 || !bar::only_records(session))
+        );
     }
     if (report.quarantined_pours > 0) {
         std::cerr << fmt::format(

@@ -146,7 +146,7 @@ std::vector<std::string> write_column_pair(
 }
 
 void refuse_beside_alembic(const Context& context, const std::string& directory) {
-    if (reaches_alembic_database(context)) {
+    if (reach_database(context).keeps_alembic) {
         throw Error(
             ErrorKind::refused,
             "keeps_alembic",
@@ -177,9 +177,11 @@ void require_taps_ready(const Context& context, const std::string& retired_by) {
 
 }  // namespace
 
-bool reaches_alembic_database(const Context& context) {
+ReachedDatabase reach_database(const Context& context) {
     auto session = connect_if_possible(context, "whether the bar keeps its own Alembic");
-    return session && revision::keeps_alembic(*session);
+    return {
+        session && revision::keeps_alembic(*session),
+        session && revision::has_recording_table(*session)};
 }
 
 void write_column_revisions(const Context& context, const ColumnRequest& request) {

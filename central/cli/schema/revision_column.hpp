@@ -19,7 +19,12 @@ struct ColumnRequest {
 /// Writes all files or none. If the bar keeps its own Alembic, PostgreSQL's part is a file of that.
 void write_column_revisions(const Context& context, const ColumnRequest& request);
 
-/// Whether a database is in reach, and leaves the bar's tables to its own Alembic.
-[[nodiscard]] bool reaches_alembic_database(const Context& context);
+/// What `init` must know of the database. Both are false if none is in reach.
+struct ReachedDatabase {
+    bool keeps_alembic = false;
+    bool has_recording_table = false;
+};
+
+[[nodiscard]] ReachedDatabase reach_database(const Context& context);
 
 }  // namespace tapline::cli

@@ -28,6 +28,7 @@ namespace fs = std::filesystem;
 
 struct InitOptions : RevisionOptions {
     bool is_existing = false;
+    bool only_records = false;
 };
 
 void init(const Context& context, const InitOptions& options) {
@@ -47,12 +48,14 @@ void init(const Context& context, const InitOptions& options) {
         );
         return;
     }
-    const bool keeps_alembic = options.lineage.empty() && reaches_alembic_database(context);
+    const bool asks_database = options.lineage.empty() && !options.only_records;
+    const auto [keeps_alembic, records] =
+        asks_database ? reach_database(context) : ReachedDatabase();
     const bool only_journal = keeps_alembic || options.lineage == revision::user_lineage_name;
     if (only_journal) {
         migration::init_journal_directory(directory);
     } else {
-        written = migration::init_directory(directory);
+        written = migration::init_directory(directory, records || options.only_records);
     }
     const std::string remembered = remember_directory(directory);
     const bool is_found = is_project_directory(directory);
@@ -144,6 +147,13 @@ void add_init_verbs(Command& app, Context& context) {
     verb->add_flag(
         "--existing", options->is_existing, "only remember a directory that has revisions"
     );
+    verb->add_flag(
+            "--record-only",
+            options->only_records,
+            "begin with the table of a bar that charges nobody; default: so if the database has it"
+    )
+        ->excludes("--lineage")
+        ->excludes("--existing");
     verb->footer("Example:\n  tapline-central init migrations");
     verb->callback([&context, options] { init(context, *options); });
     add_edit_verb(app, context);

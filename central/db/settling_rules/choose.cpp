@@ -107,6 +107,10 @@ SELECT ({}
 )sql";
 constexpr std::string_view stored_sql =
     "SELECT name, body FROM tapline.settling_rules ORDER BY place LIMIT $1";
+constexpr std::string_view has_charged_sql = R"sql(
+SELECT EXISTS (SELECT FROM (SELECT amount FROM tapline.receipt WHERE settled_at IS NOT NULL
+    ORDER BY settled_at DESC LIMIT 100) r WHERE amount <> 0)
+)sql";
 constexpr std::int64_t max_stored_rules = 1'000;
 
 /// A few databases at a time; a program that goes through many starts again.
@@ -208,6 +212,10 @@ RuleCandidates read_candidates(pg::Session& session) {
     for (const Rules& rules : built_in) {
         newest_first.push_back(&rules);
     }
+    // A missing column must never turn charging off, or on.
+    std::erase_if(newest_first, [charges = newest_first.front()->charges()](const Rules* rules) {
+        return rules->charges() != charges;
+    });
     return {std::move(newest_first), find_legacy_rules(session, stored), std::move(added_columns)};
 }
 
@@ -243,6 +251,9 @@ Schema read_schema(pg::Session& session, const RuleCandidates& candidates) {
             schema.unfit.insert(each->name);
         }
     }
+    schema.has_charged = !candidates.newest_first.front()->charges() &&
+                         schema.columns.contains("tapline.receipt.amount") &&
+                         session.run(has_charged_sql)[0].boolean(0);
     return schema;
 }
 
@@ -479,6 +490,10 @@ void require_rollout_tables(pg::Session& session) {
         );
     }
     level::throw_missing(level::Feature::pour_values, "this command");
+}
+
+bool only_records(pg::Session& session) {
+    return !read_candidates(session).newest_first.front()->charges();
 }
 
 Situation inspect_schema(pg::Session& session) {

@@ -24,6 +24,9 @@ struct Situation {
 
 [[nodiscard]] Situation inspect_schema(pg::Session& session);
 
+/// Whether the newest rules only record pours. It is much cheaper than inspect_schema().
+[[nodiscard]] bool only_records(pg::Session& session);
+
 /// Whether the revisions t0011 to t0014 are applied, and this role may use their tables. It asks
 /// the catalog; Rules::has_charge_records caches the answer.
 [[nodiscard]] bool has_charge_records(pg::Session& session);

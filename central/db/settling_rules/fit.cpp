@@ -118,7 +118,7 @@ std::variant<const Rules*, std::string> usable(
     const std::vector<const Rules*>& newest_first, const Schema& schema
 ) {
     const Rules* rules = readable(newest_first, schema);
-    if (rules != nullptr && !rules->fill.empty()) {
+    if (rules != nullptr && !rules->fill.empty() && rules->charges()) {
         return rules;
     }
     return fitting(newest_first, schema);
@@ -147,6 +147,13 @@ std::variant<const Rules*, std::string> fitting(
     const std::vector<const Rules*>& newest_first, const Schema& schema
 ) {
     if (const Rules* rules = readable(newest_first, schema)) {
+        if (!rules->charges() && schema.has_charged && !rules->stops_charging) {
+            return fmt::format(
+                "this bar has charged its pours, but the rules {} have no section `charge`. Add "
+                "that section, or else the line `-- Stops Charging: WHY`",
+                rules->name
+            );
+        }
         const auto open = unfilled(*rules, schema);
         if (open.empty()) {
             return rules;

@@ -21,6 +21,8 @@ struct Schema {
     /// "SELECT pours.keg_id": column privileges that the session's role lacks.
     std::set<std::string, std::less<>> denied{};
     std::map<std::string, ColumnType, std::less<>> types{};
+    /// Some of the last pours cost money. It is read only for rules that don't charge.
+    bool has_charged = false;
 };
 
 /// The newest rules whose needs are met, or a sentence that names what is in the way: columns that

@@ -128,6 +128,7 @@ Right read_right(std::string_view text) {
 Rules read_header(std::string_view head, std::string_view file, const std::vector<Rules>& known) {
     Rules rules;
     std::string title;
+    bool stops_charging = false;
     std::vector<std::string> obsolete, added_lines;
     for (const std::string& untrimmed : split_at(head, '\n')) {
         const auto line = trimmed(untrimmed);
@@ -154,11 +155,14 @@ Rules read_header(std::string_view head, std::string_view file, const std::vecto
             obsolete.insert(obsolete.end(), names.begin(), names.end());
         } else if (line.starts_with("-- Added Column:")) {
             added_lines.emplace_back(value_of(line, "-- Added Column:"));
+        } else if (line.starts_with("-- Stops Charging:")) {
+            stops_charging = true;
         } else if (title.empty()) {
             title = value_of(line, "--");
         }
     }
     rules.title = title;
+    rules.stops_charging = stops_charging || (rules.stops_charging && !rules.charges());
     for (const std::string& column : obsolete) {
         std::erase(rules.needs, column);
         rules.no_longer_needs.push_back(column);
@@ -260,11 +264,7 @@ Rules read_one(const RulesFile& file, const std::vector<Rules>& known) {
         own.push_back(read_section(rules, rest.substr(0, mark), file.name));
     }
     drop_outdated_sections(rules, own);
-    for (const auto& [name, text] :
-         {std::pair{"facts", &rules.facts},
-          {"book", &rules.book},
-          {"charge", &rules.charge},
-          {"draw", &rules.draw}}) {
+    for (const auto& [name, text] : {std::pair{"facts", &rules.facts}, {"book", &rules.book}}) {
         if (text->empty()) {
             throw_invalid_rules(file.name, fmt::format("the section `{}` is missing", name));
         }

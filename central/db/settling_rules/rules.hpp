@@ -54,6 +54,7 @@ struct Rules {
     SqlStatement fits;  ///< a question whose answer is true where these rules fit; beside `needs`
     SqlStatement mark;  ///< another text after each ALTER of the tables; `facts` ends with it
     bool facts_has_mark = false;
+    bool stops_charging = false;  ///< the line `Stops Charging`: leaving out `charge` is intended
 
     SqlStatement facts;        ///< of a pour: its card, payer, tap, keg, price and visit
     SqlStatement spellings;    ///< cards that are written otherwise than the tap reads them
@@ -128,6 +129,9 @@ struct Rules {
     bool has_rollout_tables = false;     ///< see has_rollout_tables() in choose.hpp
     bool has_value_problems = false;     ///< this role may write to tapline.value_problem
     bool has_stored_lapses = false;      ///< see history_triggers.hpp
+
+    /// Without the section `charge`, pours are only recorded, and cost nothing.
+    [[nodiscard]] bool charges() const noexcept { return !charge.empty(); }
 };
 
 /// The privilege and columns of "SELECT (a, b)". A whole table has one empty column name.

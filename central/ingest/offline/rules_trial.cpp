@@ -166,6 +166,8 @@ void report_facts(const TrialPour& pour, const Facts& facts, Trial& trial) {
         trial.faults.push_back(
             fmt::format("`facts` finds no paying account for card {}", pour.card_uid)
         );
+    } else if (facts.is_free) {
+        trial.seen.emplace_back("these rules have no section `charge`, so they only record pours");
     } else {
         trial.seen.push_back(fmt::format(
             "card {}: account {} pays, and its balance is {}",
@@ -182,7 +184,7 @@ void report_facts(const TrialPour& pour, const Facts& facts, Trial& trial) {
             facts.keg_has_no_price ? "price for the keg" : "keg",
             pour.tap_id
         ));
-    } else {
+    } else if (!facts.is_free) {
         trial.seen.push_back(fmt::format(
             "tap {}: keg {} with {} ml, at {} a litre",
             pour.tap_id,
@@ -195,6 +197,7 @@ void report_facts(const TrialPour& pour, const Facts& facts, Trial& trial) {
 
 /// What the tables must say after two pours, by the same question that settling asks.
 void compare(
+    const bar::Rules& rules,
     const std::vector<SettleRow>& rows,
     const Facts& before,
     const std::vector<Facts>& after,
@@ -238,7 +241,7 @@ void compare(
             money_text(before.holder->balance_cents - cents)
         ));
     }
-    if (now.keg && now.keg->keg_id == before.keg->keg_id &&
+    if (!rules.draw.empty() && now.keg && now.keg->keg_id == before.keg->keg_id &&
         now.keg->volume_ml != before.keg->volume_ml - volume_ml) {
         trial.faults.push_back(fmt::format(
             "two pours were {} ml, and `draw` changed the keg from {} ml to {} ml, which should be "
@@ -249,16 +252,17 @@ void compare(
             before.keg->volume_ml - volume_ml
         ));
     }
-    if (trial.faults.empty()) {
+    if (trial.faults.empty() && rules.charges()) {
         trial.seen.push_back(fmt::format(
-            "two pours of {} ml cost {}. Their keys are {} and {}. The balance is now {}, and the "
-            "keg has {} ml left",
+            "two pours of {} ml cost {}. Their keys are {} and {}. The balance is now {}{}",
             volume_ml / 2,
             money_text(cents),
             rows[0].pour_id,
             rows[1].pour_id,
             money_text(now.holder->balance_cents),
-            before.keg->volume_ml - volume_ml
+            rules.draw.empty()
+                ? ""
+                : fmt::format(", and the keg has {} ml left", before.keg->volume_ml - volume_ml)
         ));
     }
 }
@@ -501,7 +505,7 @@ void settle_twice(
             bar::pour_insert(rules_used).table.text()
         ));
     }
-    compare(rows, before, settle::find_facts(session, all).facts, trial);
+    compare(rules_used, rows, before, settle::find_facts(session, all).facts, trial);
     const bool reads = reads_whole_rows(session, rules_used);
     if (trial.faults.empty() && reads) {
         check_pours_section(session, rules_used, rows, trial);
@@ -510,7 +514,7 @@ void settle_twice(
         show_row(session, rules_used, std::get<CleanPour>(*rows[0].pour), trial);
         check_voiding(session, rules_used, rows[0], all.back(), trial);
     }
-    if (trial.faults.empty()) {
+    if (trial.faults.empty() && !rules_used.draw.empty()) {
         check_empty_keg(session, rules_used, *before.keg, trial);
     }
 }

@@ -53,14 +53,18 @@ void write_embedded(
 
 }  // namespace
 
-std::vector<std::string> init_directory(const std::string& directory) {
+std::vector<std::string> init_directory(const std::string& directory, bool only_records) {
     const fs::path app = fs::path(directory) / "app";
     require_empty_directory(app);
     std::vector<std::string> written;
+    if (!only_records) {
+        write_embedded(
+            app / "snapshots", catalog::embedded_snapshots(revision::LineageName::app), written
+        );
+    }
     write_embedded(
-        app / "snapshots", catalog::embedded_snapshots(revision::LineageName::app), written
+        app, only_records ? revision::embedded_recording() : revision::embedded_app(), written
     );
-    write_embedded(app, revision::embedded_app(), written);
     init_journal_directory(directory);
     return written;
 }

@@ -10,5 +10,7 @@ tapline_embed_sql(tapline_central_revision tapline::revision::embedded_app
     ${CMAKE_SOURCE_DIR}/migrations/postgres/app)
 tapline_embed_sql(tapline_central_revision tapline::revision::embedded_tapline
     ${CMAKE_SOURCE_DIR}/migrations/postgres/tapline)
+tapline_embed_sql(tapline_central_revision tapline::revision::embedded_recording
+    ${CMAKE_SOURCE_DIR}/migrations/postgres/recording)
 tapline_embed_sql(tapline_central_revision tapline::revision::embedded_start
     ${CMAKE_SOURCE_DIR}/migrations/postgres/start)

@@ -34,6 +34,9 @@ constexpr std::string_view has_bar_tables_sql =
     " AND attname = 'client_tx_id' AND NOT attisdropped) AND to_regclass('public.beverages') IS "
     "NOT NULL";
 
+constexpr std::string_view has_recording_sql = R"sql(
+SELECT EXISTS (SELECT FROM tapline.revision_log WHERE lineage = 'app' AND revision_id = '0001_pour_log' AND outcome = 'done')
+)sql";
 constexpr std::string_view has_app_version_sql = R"sql(
 SELECT to_regclass('public.alembic_version') IS NOT NULL
 )sql";
@@ -101,6 +104,10 @@ bool is_being_connected(pg::Session& session) {
     const auto holds = [&session](std::string_view sql) { return session.run(sql)[0].boolean(0); };
     return has_own_tables(session) && !holds(has_settled_sql) &&
            !(level::has(session, level::Feature::periods) && holds(has_archived_sql));
+}
+
+bool has_recording_table(pg::Session& session) {
+    return has_own_tables(session) && session.run(has_recording_sql)[0].boolean(0);
 }
 
 bool has_standard_tables(pg::Session& session) {

@@ -19,6 +19,9 @@ namespace tapline::revision {
 /// where it counts as production.
 [[nodiscard]] bool is_being_connected(pg::Session& session);
 
+/// Whether the lineage app of this database begins with embedded_recording().
+[[nodiscard]] bool has_recording_table(pg::Session& session);
+
 /// Whether the database has the bar's standard tables, at any revision.
 [[nodiscard]] bool has_standard_tables(pg::Session& session);
 

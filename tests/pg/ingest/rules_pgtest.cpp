@@ -12,6 +12,7 @@
 #include "central/ingest/offline/replay.hpp"
 #include "central/ingest/reconcile/read_accounts.hpp"
 #include "central/ingest/settle/release.hpp"
+#include "central/schema/revision/lineages/embedded_files.hpp"
 #include "tests/pg/ingest/later_bar.hpp"
 #include "tests/support/pg_cluster.hpp"
 
@@ -613,6 +614,25 @@ TEST_CASE("rules that can't be read stop settling and blame no pour") {
     f.session.run("DELETE FROM tapline.settling_rules");
     CHECK(f.settle_all().quarantined.empty());
     CHECK(f.bar.quarantined_code().empty());
+}
+
+TEST_CASE("A bar that has charged stops charging only with rules that say so", "[rules]") {
+    RulesFixture f("0001");
+    f.add(1, "pour-1");
+    REQUIRE(f.settle_all().quarantined.empty());
+    const std::string file(revision::embedded_recording().front().body);
+    f.session.run(file.substr(0, file.find("-- tapline: downgrade")));
+    f.add(2, "pour-2");
+    settle::Settler restarted(options_for(f.database.url()));
+    const auto send_both = [&] { return send(restarted, f.journal.controller(), f.journal.all()); };
+    CHECK(problem(send_both()).code == "unknown_schema");
+    f.session.run(
+        "UPDATE tapline.settling_rules SET body = replace(body, '-- Needs:', E'-- Stops Charging: "
+        "a club now\\n-- Needs:')"
+    );
+    CHECK(ack(send_both()).quarantined.empty());
+    CHECK(f.bar.text("SELECT client_tx_id FROM pour_log") == "pour-2");
+    CHECK(f.bar.balance_cents(1) == 10'000 - 450);
 }
 
 TEST_CASE("pours wait while no rules fit the schema, and are settled when some do") {

@@ -57,12 +57,8 @@ TEST_CASE("a pour that can't be settled waits in quarantine under its own code")
         {"tap_out_of_range", "tap_id", std::int64_t{1} << 40},
         {"volume_missing", "volume_ml", {}},
         {"volume_not_integer", "volume_ml", Text{"300"}},
-        {"volume_not_integer", "volume_ml", 300.5},
         {"volume_negative", "volume_ml", std::int64_t{-1'000}},
         {"volume_too_large", "volume_ml", std::int64_t{10'001}},
-        {"price_too_large", "price_cents", std::int64_t{1} << 60},
-        {"price_negative", "price_cents", std::int64_t{-1}},
-        {"price_not_integer", "price_cents", 1.5},
         {"id_missing", "client_tx_id", {}},
         {"id_empty", "client_tx_id", Text{""}},
         {"id_too_long", "client_tx_id", Text{std::string(101, 'x')}},
@@ -70,11 +66,6 @@ TEST_CASE("a pour that can't be settled waits in quarantine under its own code")
         {"invalid_utf8", "client_tx_id", latin1},
         {"invalid_utf8", "card_uid", latin1},
         {"nul_byte", "client_tx_id", with_nul},
-        {"nul_byte", "short_id", with_nul},
-        {"timestamp_invalid", "start_ts", Text{"yesterday"}},
-        {"timestamp_invalid", "recorded_at", Text{"2026-13-40T00:00:00Z"}},
-        {"duration_invalid", "duration_ms", std::int64_t{-5}},
-        {"tail_out_of_range", "tail_volume_ml", std::int64_t{5'000}},
         {"data_invalid", "data", Text{"{'not': json}"}},
         {"legacy_confirmed_missing", "legacy_status", Text{"confirmed"}},
         {"legacy_unpaid", "legacy_status", Text{"rejected"}},
@@ -165,6 +156,19 @@ TEST_CASE("two cards that read alike are no answer") {
     auto row = pour(1, "a", 300);
     set(row, "card_uid", Text{"8C 5E FC 0C"});
     CHECK(room.settle(row).quarantined.at(0).code == "unknown_card");
+}
+
+TEST_CASE("a fractional volume is rounded once, and unreadable options don't hold a pour back") {
+    CodesRoom room;
+    auto row = pour(1, "a", 0);
+    set(row, "volume_ml", 332.5);
+    set(row, "price_cents", Text{"free"});
+    set(row, "short_id", with_nul);
+    set(row, "start_ts", Text{"2026-11-20 21:00:00"});
+    CHECK(room.settle(row).quarantined.empty());
+    CHECK(room.bar.balance_cents(1) == 9'850);
+    CHECK(room.bar.keg_volume_ml(1) == 49'667);
+    CHECK(room.bar.text("SELECT poured_at FROM pours") == "2026-11-20 18:00:00+00");
 }
 
 TEST_CASE("a pour of no volume is settled") {
@@ -310,6 +314,12 @@ TEST_CASE("settle.price = journal charges the journal's price_cents") {
     CHECK(bar.balance_cents(1) == 10'000 - 777);
     CHECK(bar.text("SELECT amount_charged FROM pours") == "7.77");
     CHECK(bar.number("SELECT flags FROM tapline.receipt") == settle::flag_price_from_journal);
+
+    auto in_euros = pour(2, "b", 1'000);
+    set(in_euros, "price_cents", 7.77);
+    journal.add(in_euros);
+    const auto answer = ack(send(settler, "tap-1", journal.all()));
+    CHECK(answer.quarantined.at(0).code == "price_not_integer");
 }
 
 }  // namespace tapline::test

@@ -74,10 +74,10 @@ pg::Pending write_pours(
         const auto& charge = charge_of(*row);
         pour_ids.text(row->pour_id);
         ids.text(pour.client_tx_id);
-        guests.text(charge.guest_id);
+        charge.guest_id.empty() ? guests.null() : guests.text(charge.guest_id);
         cards.text(charge.card_uid);
         taps.integer(pour.tap_id);
-        kegs.text(charge.keg_id);
+        charge.keg_id.empty() ? kegs.null() : kegs.text(charge.keg_id);
         volumes.integer(charge.volume_ml);
         amounts.text(money_text(charge.amount_cents));
         prices.text(price_per_ml_text(charge.price_cents_per_liter));
@@ -394,7 +394,7 @@ std::map<std::string, std::int64_t> sums_cents(const Charged& charged) {
 void queue_draws(
     pg::Session& session, const bar::Rules& rules, const std::map<std::string, Draw>& draws
 ) {
-    if (draws.empty()) {
+    if (draws.empty() || rules.draw.empty()) {
         return;
     }
     pg::ArrayBuilder kegs, volumes, times;
@@ -424,6 +424,14 @@ void queue_charges(
 ) {
     if (cents.empty()) {
         return;
+    }
+    if (!rules.charges()) {
+        throw Error(
+            ErrorKind::refused,
+            "not_charging",
+            "this bar only records pours, so nobody can be charged or refunded",
+            "change only the volume, or void the pour"
+        );
     }
     pg::ArrayBuilder guests, amounts;
     for (const auto& [guest_id, sum] : cents) {

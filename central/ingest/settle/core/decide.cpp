@@ -56,7 +56,7 @@ Flags flags_of(
     set(when_us && *when_us < summed_since_us, flag_volume_unreliable);
     // No time at all but a duration: gen7 or later, so the authorised price was known.
     const bool priced = when_us ? *when_us >= priced_since_us : pour.duration_ms.has_value();
-    set(priced && price_differs(pour, facts, charge), flag_price_differs);
+    set(priced && !facts.is_free && price_differs(pour, facts, charge), flag_price_differs);
     return flags;
 }
 
@@ -68,6 +68,9 @@ bool tail_explains_debt(const CleanPour& pour, const Charge& charge, std::int64_
 }
 
 std::optional<Rejection> missing_part(const CleanPour& pour, const Facts& facts) {
+    if (!facts.card_uid && pour.card_uid.empty()) {
+        return Rejection{"card_missing", "the pour has no card, and the settling rules need one"};
+    }
     if (!facts.card_uid) {
         return Rejection{"unknown_card", fmt::format("no card {} is known", pour.card_uid)};
     }
@@ -231,6 +234,12 @@ Decision decide(
     if (facts.obstacle) {
         return *facts.obstacle;
     }
+    if (options.price_from_journal && pour.has_unreadable_price && !facts.is_free &&
+        !options.operator_decided) {
+        return Rejection{
+            "price_not_integer",
+            "the tap's price is to be charged, but price_cents is no plausible number of cents"};
+    }
     Charge charge;
     charge.basis = facts.basis;
     charge.guest_id = facts.holder->guest_id;
@@ -240,11 +249,14 @@ Decision decide(
     charge.volume_ml = pour.volume_ml;
     charge.price_cents_per_liter = facts.keg->price_cents_per_liter;
     const bool by_journal =
-        options.price_from_journal && pour.price_cents &&
+        options.price_from_journal && pour.price_cents && !facts.is_free &&
         facts.given_amount_cents.value_or(*pour.price_cents) == pour.price_cents;
     charge.amount_cents = facts.given_amount_cents.value_or(
         by_journal ? *pour.price_cents : amount_cents(pour.volume_ml, charge.price_cents_per_liter)
     );
+    if (facts.is_free) {
+        charge.amount_cents = charge.price_cents_per_liter = 0;
+    }
     auto& charged_cents = running.charged_cents[charge.guest_id];
     auto& drawn_ml = running.drawn_ml[charge.keg_id];
     if (auto beyond = out_of_bounds(charge, facts, charged_cents, drawn_ml)) {

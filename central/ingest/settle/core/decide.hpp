@@ -54,6 +54,7 @@ struct Facts {
     bool foreign_tap = false;  ///< the controller has a list of taps, and this one isn't on it
     std::optional<Keg> unpriced_keg;  ///< the keg without a price, in case somebody names a price
     std::optional<std::int64_t> unrounded_price;  ///< cents per litre, if the keg's was rounded
+    bool is_free = false;                         ///< the rules only record pours
 
     // Set by assign_rows.
     Basis basis = Basis::unchanged;

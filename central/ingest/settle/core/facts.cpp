@@ -113,7 +113,35 @@ std::optional<ExistingPour> to_existing_pour(const FactsRow& row) {
         row.booked_volume_ml.integer()};
 }
 
-Facts to_facts(const FactsRow& row) {
+/// Without the section `draw`, the rules needn't know what is left, so the keg never runs dry.
+Keg untracked_keg(const KegRow& row) {
+    const LazyColumn& price = row.price_cents_per_liter;
+    return {
+        std::string(row.id.value_or("")),
+        "in_use",
+        INT32_MAX,
+        price.is_null() ? 0 : price.integer()};
+}
+
+/// Rules that only record need no payer, no price and, without `draw`, no keg.
+void complete_free_facts(const bar::Rules& rules, const FactsRow& row, Facts& facts) {
+    const LazyColumn& price = row.keg.price_cents_per_liter;
+    if (!price.is_null() && price.integer() != 0 && !rules.stops_charging) {
+        bar::refuse_text(
+            rules.facts,
+            "it returns a price, but the section `charge` is missing. To only record pours, "
+            "return NULL instead"
+        );
+    }
+    facts.is_free = true;
+    facts.holder = Holder{std::string(row.payer_id.value_or("")), true, 0};
+    facts.keg = rules.draw.empty() ? untracked_keg(row.keg)
+                : facts.keg        ? facts.keg
+                                   : facts.unpriced_keg;
+    facts.keg_has_no_price = false;
+}
+
+Facts to_facts(const bar::Rules& rules, const FactsRow& row) {
     Facts facts;
     facts.existing = to_existing_pour(row);
     // A pour that is booked already needs neither a balance nor a keg.
@@ -122,7 +150,8 @@ Facts to_facts(const FactsRow& row) {
     };
     facts.card_uid = row.card_uid;
     facts.card_status = row.card_status;
-    if (row.payer_id && wanted(row.payer_is_active) && wanted(row.balance_cents)) {
+    if (rules.charges() && row.payer_id && wanted(row.payer_is_active) &&
+        wanted(row.balance_cents)) {
         require_value(row.payer_is_active, "state of the payer", *row.payer_id);
         require_value(row.balance_cents, "balance of the payer", *row.payer_id);
         facts.holder = Holder{
@@ -131,19 +160,23 @@ Facts to_facts(const FactsRow& row) {
     facts.tap_status = row.tap_status;
     facts.keg_has_no_price = row.keg.id && row.keg.price_cents_per_liter.is_null();
     if (row.keg.id && !facts.keg_has_no_price && wanted(row.keg.volume_ml)) {
-        facts.keg = to_keg(row.keg);
+        facts.keg = rules.draw.empty() ? untracked_keg(row.keg) : to_keg(row.keg);
     }
     if (facts.keg_has_no_price && !row.keg.volume_ml.is_null()) {
         facts.unpriced_keg = Keg{
             std::string(*row.keg.id), std::string(row.keg.status), row.keg.volume_ml.integer(), 0};
     }
     facts.visit_id = row.visit_id;
+    if (!rules.charges()) {
+        complete_free_facts(rules, row, facts);
+    }
     return facts;
 }
 
 std::vector<Facts> decode_facts(
-    const bar::SqlStatement& text, const pg::Result& found, std::size_t count
+    const bar::Rules& rules, const pg::Result& found, std::size_t count
 ) {
+    const bar::SqlStatement& text = rules.facts;
     std::vector<Facts> facts(count);
     std::vector<bool> told(count);
     try {
@@ -161,7 +194,7 @@ std::vector<Facts> decode_facts(
                 );
             }
             told[place] = true;
-            facts[place] = to_facts(columns);
+            facts[place] = to_facts(rules, columns);
         }
     } catch (const Error& error) {
         if (error.code() == "result_type") {
@@ -202,7 +235,7 @@ bool look_up(
     }
     const bar::SqlStatement& text = chosen.rules->facts;
     const auto found = bar::ask(session, text, facts_columns, ids, cards, taps, times);
-    auto decoded = decode_facts(text, found, wanted.size());
+    auto decoded = decode_facts(*chosen.rules, found, wanted.size());
     for (std::size_t i = 0; i < wanted.size(); ++i) {
         facts[wanted[i].row] = std::move(decoded[i]);
     }
@@ -255,8 +288,8 @@ void look_up_respelled(
 std::optional<CleanPour> readable_part(const RawPour& raw) {
     const auto* card_text = std::get_if<Text>(raw.find("card_uid"));
     const auto* tap_id = std::get_if<std::int64_t>(raw.find("tap_id"));
-    const auto* volume_ml = std::get_if<std::int64_t>(raw.find("volume_ml"));
-    if (card_text == nullptr || tap_id == nullptr || volume_ml == nullptr) {
+    const auto volume_ml = whole_number(raw.find("volume_ml"));
+    if (card_text == nullptr || tap_id == nullptr || !volume_ml) {
         return std::nullopt;
     }
     CleanPour part;
@@ -349,7 +382,7 @@ std::vector<Facts> probe_facts(
         times.timestamp_us(probe.at_us);
     }
     const auto found = bar::ask(session, rules.facts, facts_columns, ids, cards, taps, times);
-    return decode_facts(rules.facts, found, probes.size());
+    return decode_facts(rules, found, probes.size());
 }
 
 std::optional<Keg> find_keg(

@@ -7,6 +7,8 @@ namespace tapline::revision {
 
 [[nodiscard]] std::span<const EmbeddedFile> embedded_app();
 [[nodiscard]] std::span<const EmbeddedFile> embedded_tapline();
+/// Stands in for embedded_app() in a bar that only records its pours.
+[[nodiscard]] std::span<const EmbeddedFile> embedded_recording();
 /// What makes the schema tapline for a database with its own tables.
 [[nodiscard]] std::span<const EmbeddedFile> embedded_start();
 

@@ -94,7 +94,7 @@ TEST_CASE("a file of rules that can't be meant is refused by what is wrong with 
     );
     CHECK(trouble_with(good + "-- tapline: facst\nSELECT 1").find("`facst`") != std::string::npos);
     CHECK(
-        trouble_with(good.substr(0, good.find("-- tapline: draw"))).find("`draw` is missing") !=
+        trouble_with(good.substr(0, good.find("-- tapline: book"))).find("`book` is missing") !=
         std::string::npos
     );
     CHECK(trouble_with("-- Based On: nobody\n" + good).find("nobody") != std::string::npos);
