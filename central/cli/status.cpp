@@ -62,6 +62,7 @@ void keep_only_bar(page::DashboardData& data, const std::string& name) {
     data.empty_kegs = data.low_kegs = 0;
     std::erase_if(data.devices, [&](const auto& device) { return device.bar != name; });
     std::erase_if(data.kegs, [&](const auto& keg) { return keg.bar != name && !keg.bar.empty(); });
+    std::erase_if(data.tap_volumes, [&](const auto& row) { return row.bar != name; });
     std::erase_if(data.today, [&](const auto& day) { return day.first != name; });
     std::erase_if(data.takings, [&](const auto& day) { return day.first != name; });
 }
@@ -171,6 +172,27 @@ std::string status_problems_text(const StatusReport& report, std::size_t most) {
     return problems_text(shown, report.data.now) + (hidden > 0 ? more : "");
 }
 
+std::string litres_text(std::int64_t ml) {
+    return fmt::format("{}.{}", ml / 1'000, ml % 1'000 / 100);
+}
+
+std::string tap_volumes_text(const page::DashboardData& data) {
+    constexpr std::size_t max_named_taps = 8;
+    std::vector<std::string> parts;
+    for (const page::TapVolume& row : data.tap_volumes) {
+        if (row.is_today) {
+            parts.push_back(fmt::format(
+                "{}{}tap {}: {} l",
+                row.bar,
+                row.bar.empty() ? "" : " ",
+                row.tap_id,
+                litres_text(row.volume_ml)
+            ));
+        }
+    }
+    return parts.empty() ? "nothing yet" : first_few(parts, max_named_taps);
+}
+
 std::string status_text(const StatusReport& report, const StatusOptions& options) {
     const page::DashboardData& data = report.data;
     std::string text = verdict_line(
@@ -198,15 +220,14 @@ std::string status_text(const StatusReport& report, const StatusOptions& options
         "quarantine",
         counted(report.quarantined, "pour waits", "pours wait") + " for a decision" +
             (options.bar ? " (all bars)" : ""));
-    const std::int64_t ml = report.today.volume_ml;
+    const std::string litres = litres_text(report.today.volume_ml) + " litres";
     add("Today",
         "yesterday",
-        fmt::format(
-            "{} for {}.{} litres",
-            settle::money_text(report.today.cents),
-            ml / 1'000,
-            ml % 1'000 / 100
-        ));
+        data.charges ? settle::money_text(report.today.cents) + " for " + litres
+                     : litres + ", recorded without charging");
+    if (!data.charges) {
+        add("By tap", "kegs", tap_volumes_text(data));
+    }
     add("Schema", "schema", report.revisions);
     add("Rollout",
         "rollout",
@@ -236,6 +257,16 @@ nlohmann::ordered_json status_json(const StatusReport& report, int exit_code) {
         return data.unread.contains(part) ? ordered_json() : value;
     };
     const page::BarState& fleet = report.fleet;
+    auto taps = ordered_json::array();
+    for (const page::TapVolume& row : data.tap_volumes) {
+        taps.push_back(
+            {{"day", row.day},
+             {"bar", row.bar},
+             {"tap", row.tap_id},
+             {"pours", row.pours},
+             {"volume_ml", row.volume_ml}}
+        );
+    }
     return {
         {"critical", report.count(ProblemSeverity::critical)},
         {"warnings", report.count(ProblemSeverity::warning)},
@@ -250,6 +281,8 @@ nlohmann::ordered_json status_json(const StatusReport& report, int exit_code) {
              "yesterday",
              {{"charged_cents", report.today.cents}, {"charged_ml", report.today.volume_ml}}
          )},
+        {"charges", if_read("kegs", data.charges)},
+        {"taps", data.charges ? ordered_json() : if_read("kegs", taps)},
         {"schema", report.revisions},
         {"rollout",
          data.rollout ? ordered_json(to_string(data.rollout->overview.progress)) : ordered_json()},

@@ -14,6 +14,7 @@
 #include "central/web/forms/read_labels.hpp"
 #include "central/web/views/device_forms.hpp"
 #include "central/web/views/view_lost.hpp"
+#include "central/web/views/view_taps.hpp"
 #include "central/web/views/views.hpp"
 #include "common/revision/embedded.hpp"
 #include "common/strings.hpp"
@@ -199,6 +200,9 @@ Page Pages::overview(View& view, pg::Session& session) {
     if (view.path == "/kegs") {
         return kegs_page(view, dashboard);
     }
+    if (view.path == "/taps") {
+        return dashboard.charges ? kegs_page(view, dashboard) : taps_page(view, dashboard);
+    }
     if (view.path == "/devices") {
         const auto devices = selected_devices(view, dashboard);
         const Slice slice = slice_of(view, devices.size());
@@ -216,7 +220,7 @@ Page Pages::page_for(View& view, pg::Session& session) {
     const std::string& path = view.path;
     const Fields& query = view.query;
     if (path == "/" || path == "/bars" || path == "/kegs" || path == "/devices" ||
-        path == "/rollout") {
+        path == "/rollout" || path == "/taps") {
         return overview(view, session);
     }
     if (path == "/password") {

@@ -13,6 +13,7 @@
 #include "central/ops/plan/record_sync.hpp"
 #include "central/web/data/changes.hpp"
 #include "central/web/data/exports.hpp"
+#include "central/web/data/read.hpp"
 #include "central/web/forms/actions.hpp"
 #include "central/web/pages.hpp"
 #include "central/web/takings_page.hpp"
@@ -353,6 +354,7 @@ class Service::Impl {
         if (!context.view.admitted) {
             return answer_with(context, login_page(context.view, context.request.target, {}), 403);
         }
+        context.view.charges = shows_money(session);
         if (&worker == &reporter_) {
             return answer_takings(context, session);
         }

@@ -151,7 +151,19 @@ struct ChangeDetails {
     std::string rejection;                         ///< the reviewer's comment
 };
 
+/// What one tap has poured on one day of its bar.
+struct TapVolume {
+    std::string day;
+    std::string bar;
+    std::int64_t tap_id = 0;
+    std::int64_t pours = 0;
+    std::int64_t volume_ml = 0;
+    bool is_today = false;
+};
+
 struct DashboardData : health::State {
+    bool charges = true;                 ///< false: the rules only record pours
+    std::vector<TapVolume> tap_volumes;  ///< read only then; the newest day first
     When yesterday;                      ///< its midnight in the page's zone
     std::map<std::string, Today> today;  ///< of every bar
     // These two are read only for the devices that a page lists.

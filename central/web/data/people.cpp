@@ -186,6 +186,17 @@ std::string account_name(std::string_view typed) {
     return fits ? name : "";
 }
 
+void check_account_name(const std::string& name) {
+    if (account_name(name).empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "bad_account_name",
+            fmt::format("'{}' can't be the name of an account", printable(name)),
+            fmt::format("use 1 to {} of a-z 0-9 . _ - + @", max_name_bytes)
+        );
+    }
+}
+
 void add_account(pg::Session& session, const Account& account, const std::string& who) {
     const std::string& name = account.name;
     const std::string& user = account.server_user;
@@ -197,14 +208,7 @@ void add_account(pg::Session& session, const Account& account, const std::string
             "give the name that `id -un` prints for this person"
         );
     }
-    if (account_name(name).empty()) {
-        throw Error(
-            ErrorKind::usage,
-            "bad_account_name",
-            fmt::format("'{}' can't be the name of an account", printable(name)),
-            fmt::format("use 1 to {} of a-z 0-9 . _ - + @", max_name_bytes)
-        );
-    }
+    check_account_name(name);
     const AuditEntry entry{
         who,
         "",

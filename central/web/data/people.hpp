@@ -40,6 +40,9 @@ void require_page_tables(pg::Session& session);
 /// Names are compared in lower case. Empty if this can't be a name.
 [[nodiscard]] std::string account_name(std::string_view typed);
 
+/// Throws Error{usage, "bad_account_name"}.
+void check_account_name(const std::string& name);
+
 // Each of these is one transaction with its line in the record.
 // Error{usage, "bad_account_name" | "unknown_account"}; Error{refused, "account_exists"}.
 void add_account(pg::Session& session, const Account& account, const std::string& who);

@@ -13,6 +13,7 @@ using health::in_zone;
 using health::read_now;
 
 inline constexpr std::int64_t max_kegs = 200;
+inline constexpr std::int64_t max_tap_volumes = 2'000;
 inline constexpr std::int64_t max_quarantined_a_day = 20'000;
 
 /// Returns a subquery like tapline.receipt, with each pour's last correction applied. It adds the
@@ -37,6 +38,9 @@ struct Source {
 /// Fills the kegs and their counts, if the rules have the section `on tap`.
 void read_kegs(const Source& source, DashboardData& dashboard);
 
+/// Fills `tap_volumes` with the last seven days, up to max_tap_volumes rows.
+void read_tap_volumes(const Source& source, DashboardData& dashboard);
+
 /// Fills `today` and yesterday's `takings`, by each bar's own day.
 void read_two_days(const Source& source, DashboardData& dashboard);
 
@@ -53,6 +57,9 @@ void read_devices_behind(pg::Session& session, DashboardData& dashboard);
     const std::string& changes_directory,
     health::IdleTapFinder& idle_taps
 );
+
+/// False where the rules only record pours. Only a lost connection throws.
+[[nodiscard]] bool shows_money(pg::Session& session);
 
 /// As `hold status` has them. It reads 500 receipts of each, so ask only for what is shown.
 [[nodiscard]] KeepTimes read_keep_times(

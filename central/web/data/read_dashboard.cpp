@@ -59,7 +59,13 @@ class DashboardReader {
         constexpr std::size_t recent_changes = 10;
         static_cast<health::State&>(dashboard_) = health::read_state(session_, idle_taps);
         part("safety", [&] { read_window(); });
-        part("kegs", [&] { read_kegs(source(), dashboard_); });
+        part("kegs", [&] {
+            read_kegs(source(), dashboard_);
+            dashboard_.charges = source().rules == nullptr || source().rules->charges();
+            if (!dashboard_.charges) {
+                read_tap_volumes(source(), dashboard_);
+            }
+        });
         part("changes", [&] {
             dashboard_.changes = read_changes(session_, changes_directory, recent_changes);
         });
@@ -139,6 +145,17 @@ std::string corrected_receipts_sql(bool has_charge_records, std::string_view key
         pours::join_accepted_edit,
         pours::sold_columns_sql
     );
+}
+
+bool shows_money(pg::Session& session) {
+    try {
+        return !bar::only_records(session);
+    } catch (const Error&) {
+        if (!session.is_open()) {
+            throw;
+        }
+        return true;  // The start page reports what is wrong with the rules.
+    }
 }
 
 DashboardData read_dashboard(

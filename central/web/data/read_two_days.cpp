@@ -193,8 +193,8 @@ class TwoDaysReader {
         constexpr std::int64_t believable_ml = 1'000'000;  // as `reconcile --day` has it
         for (const pg::Row row : rows) {
             const RawPour pour = wire::decode_row(row.bytes(1));
-            const auto* ml = std::get_if<std::int64_t>(pour.find("volume_ml"));
-            if (ml != nullptr && *ml > 0 && *ml <= believable_ml) {
+            const auto ml = whole_number(pour.find("volume_ml"));
+            if (ml && *ml > 0 && *ml <= believable_ml) {
                 takings_[std::string(row.text(0))].quarantined_ml += *ml;
             }
         }

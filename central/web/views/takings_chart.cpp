@@ -19,11 +19,18 @@ constexpr std::int64_t grid_steps = 4;
 
 using ColumnCents = std::array<std::int64_t, chart_series>;
 
+/// Where pours are only recorded, hundredths of a litre stand in for cents.
+std::int64_t plotted_cents(const View& view, const pours::TakingsRow& row) {
+    return view.charges ? row.sum.charged_cents : row.sum.charged_ml / 10;
+}
+
 /// Keeps the order of the names where it can, so that a bar has one colour in every period.
-std::vector<std::string> bars_with_own_colour(std::vector<pours::TakingsRow> totals) {
+std::vector<std::string> bars_with_own_colour(
+    const View& view, std::vector<pours::TakingsRow> totals
+) {
     if (totals.size() > chart_series) {
-        std::ranges::stable_sort(totals, std::greater(), [](const pours::TakingsRow& row) {
-            return row.sum.charged_cents;
+        std::ranges::stable_sort(totals, std::greater(), [&view](const pours::TakingsRow& row) {
+            return plotted_cents(view, row);
         });
         totals.resize(chart_series - 1);
     }
@@ -109,11 +116,11 @@ Html takings_bar_label(const View& view, const std::string& name) {
 }
 
 Html takings_chart(const View& view, const pours::TakingsReport& report) {
-    const std::vector<std::string> named = bars_with_own_colour(report.bar_totals);
+    const std::vector<std::string> named = bars_with_own_colour(view, report.bar_totals);
     std::map<std::string, ColumnCents> columns;
     for (const pours::TakingsRow& row : report.rows) {
         const auto series = std::ranges::find(named, row.bar) - named.begin();
-        columns[row.day].at(static_cast<std::size_t>(series)) += row.sum.charged_cents;
+        columns[row.day].at(static_cast<std::size_t>(series)) += plotted_cents(view, row);
     }
     std::int64_t highest_cents = 0;
     for (const auto& [day, column] : columns) {
@@ -124,11 +131,10 @@ Html takings_chart(const View& view, const pours::TakingsReport& report) {
     std::int64_t x = 0;
     for (const std::string& day : report.periods) {
         const ColumnCents& column = columns[day];
+        const std::int64_t sum = std::reduce(column.begin(), column.end());
         shapes += html(
             "<g><title>{}: {}</title>{}</g>",
-            {day,
-             view.money(std::reduce(column.begin(), column.end())),
-             stacked_column(column, x, step_cents * grid_steps)}
+            {day, view.sales(sum, sum * 10), stacked_column(column, x, step_cents * grid_steps)}
         );
         x += column_units;
     }

@@ -14,7 +14,7 @@ Html navigation(const View& view) {
          {"morning",
           "takings",
           "search",
-          "kegs",
+          view.charges ? "kegs" : "taps",
           "devices",
           "quarantine",
           "rollout",
@@ -26,7 +26,7 @@ Html navigation(const View& view) {
         if (name != "record" || view.may(Role::approve)) {
             links += html(
                 "<a href='{}' aria-current='{}'>{}</a>",
-                {path, current ? "page" : "false", view.translate("part." + name)}
+                {path, current ? "page" : "false", view.wording("part." + name)}
             );
         }
     }
@@ -89,18 +89,23 @@ std::string document(const View& view, const Page& page) {
 }
 
 Table::Table(const View& view, std::initializer_list<std::string_view> headings) : view_(view) {
-    for (const std::string_view key : headings) {
-        const bool numbers = key.starts_with('#');
-        columns_.emplace_back(
-            view.translate(key.substr(numbers ? 1 : 0)), numbers ? html(" class='number'") : Html()
-        );
+    for (std::string_view key : headings) {
+        is_shown_.push_back(!take_prefix(key, "$") || view.charges);
+        const bool numbers = take_prefix(key, "#");
+        if (is_shown_.back()) {
+            columns_.emplace_back(view.wording(key), numbers ? html(" class='number'") : Html());
+        }
     }
 }
 
 void Table::add(std::initializer_list<Html> cells) {
     Html row;
     std::size_t column = 0;
+    std::size_t given = 0;
     for (const Html& cell : cells) {
+        if (!is_shown_.at(given++)) {
+            continue;
+        }
         const auto& [heading, kind] = columns_.at(column++);
         row += html("<td data-label='{}'{}><div>{}</div></td>", {heading, kind, cell});
     }
@@ -109,7 +114,7 @@ void Table::add(std::initializer_list<Html> cells) {
 
 Html Table::whole(std::string_view strip_error_detail) const {
     if (rows_.empty()) {
-        return paragraph(view_.translate(strip_error_detail));
+        return paragraph(view_.wording(strip_error_detail));
     }
     Html head;
     for (const auto& [heading, kind] : columns_) {
@@ -140,7 +145,7 @@ Html device_link(const std::string& name) {
 
 Html section(const View& view, const std::string& name, const Html& body) {
     return html(
-        "<section id='{}'><h2>{}</h2>{}</section>", {name, view.translate("part." + name), body}
+        "<section id='{}'><h2>{}</h2>{}</section>", {name, view.wording("part." + name), body}
     );
 }
 

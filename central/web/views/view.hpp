@@ -31,11 +31,23 @@ struct View {
     bool by_proxy = false;
     std::string form_token{};
     std::string currency{};
+    bool charges = true;  ///< false: the bar only records pours, so no money is shown
     /// form() takes it. If the page has no such form any more, the error stands above it.
     mutable std::optional<RefusedForm> refused{};
 
     [[nodiscard]] Html money(std::int64_t cents) const {
         return translate.number(cents, 2) + (currency.empty() ? "" : "\u00A0" + currency);
+    }
+
+    /// The takings, or the volume where pours are only recorded.
+    [[nodiscard]] Html sales(std::int64_t cents, std::int64_t ml) const {
+        return charges ? money(cents) : translate.litres(ml);
+    }
+
+    /// The text with this key, or else with "recorded." before it where pours are only recorded.
+    [[nodiscard]] Html wording(std::string_view key) const {
+        const std::string other = "recorded." + std::string(key);
+        return !charges && translate.has(other) ? translate(other) : translate(key);
     }
 
     [[nodiscard]] bool may(Role role) const { return account && account->role >= role; }
@@ -58,7 +70,8 @@ struct Page {
 /// On a phone each row becomes a card, so every cell carries its heading.
 class Table {
   public:
-    /// headings: keys of texts; '#' in front of one aligns its column as numbers.
+    /// headings: keys of texts; '#' in front of one aligns its column as numbers. A '$'
+    /// before all that leaves the column out where pours are only recorded.
     Table(const View& view, std::initializer_list<std::string_view> headings);
     void add(std::initializer_list<Html> cells);
     /// strip_error_detail: the key of the sentence that stands for an empty table.
@@ -67,6 +80,7 @@ class Table {
   private:
     const View& view_;
     std::vector<std::pair<Html, Html>> columns_;  ///< heading and class
+    std::vector<bool> is_shown_;
     Html rows_;
 };
 

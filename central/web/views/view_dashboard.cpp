@@ -3,6 +3,7 @@
 #include <set>
 
 #include "central/ops/health/disk_loss.hpp"
+#include "central/web/views/view_taps.hpp"
 #include "central/web/views/views.hpp"
 #include "common/strings.hpp"
 
@@ -71,7 +72,9 @@ Html bars_table(
         const Html troubled = view.translate.number(static_cast<std::int64_t>(state.troubles()));
         table.add(
             {bar_name(view, state.name),
-             today == dashboard.today.end() ? Html("?") : view.money(today->second.cents),
+             today == dashboard.today.end()
+                 ? Html("?")
+                 : view.sales(today->second.cents, today->second.volume_ml),
              view.translate.number(state.devices),
              state.troubles() == 0 ? troubled : warning(troubled),
              troubles_of(view, dashboard, state)}
@@ -151,10 +154,10 @@ Html takings_table(
         view,
         {"column.bar",
          "#column.poured",
-         "#column.charged",
-         "#column.money",
-         "#column.drawn",
-         "#column.difference",
+         "$#column.charged",
+         "$#column.money",
+         "$#column.drawn",
+         "$#column.difference",
          "column.remark"}
     );
     TakingsLine all;
@@ -295,7 +298,8 @@ Page dashboard_page(const View& view, const DashboardData& dashboard, const Find
         {headline_figures(view, dashboard, findings),
          section(view, "needs", problem_summary(view, findings)),
          part_of(view, dashboard, "bars", bar_figures(view, dashboard, findings)),
-         part_of(view, dashboard, "kegs", keg_summary(view, dashboard)),
+         dashboard.charges ? part_of(view, dashboard, "kegs", keg_summary(view, dashboard))
+                           : tap_summary(view, dashboard),
          folded}
     );
     return {view.translate("part.morning"), body, true};

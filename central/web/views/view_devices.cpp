@@ -125,7 +125,7 @@ Html identity(const View& view, const DeviceDetails& details) {
 
 Html last_pours(const View& view, const DeviceDetails& details) {
     Table pours(
-        view, {"column.poured_at", "column.arrived", "#column.ml", "#column.money", "#column.seq"}
+        view, {"column.poured_at", "column.arrived", "#column.ml", "$#column.money", "#column.seq"}
     );
     for (const PourLine& pour : details.pours) {
         pours.add(

@@ -22,7 +22,7 @@ Html headline_tile(const View& view, const Headline& headline, bool unread) {
         {headline.is_bad || unread ? " bad" : "",
          headline.name,
          headline.address,
-         view.translate("headline." + headline.name),
+         view.wording("headline." + headline.name),
          unread ? Html("?") : headline.value,
          unread ? view.translate("frame.unread") : headline.remark}
     );
@@ -86,7 +86,8 @@ Html today_tiles(const View& view, const DashboardData& dashboard) {
         view.money(today.cents),
         translate("headline.yesterday", {view.money(yesterday.charged_cents)})};
     const bool unread = dashboard.unread.contains("yesterday");
-    return headline_tile(view, volume, unread) + headline_tile(view, money, unread);
+    return headline_tile(view, volume, unread) +
+           (view.charges ? headline_tile(view, money, unread) : Html());
 }
 
 }  // namespace
@@ -99,8 +100,8 @@ Html headline_figures(const View& view, const DashboardData& dashboard, const Fi
 }
 
 Html bar_figures(const View& view, const DashboardData& dashboard, const Findings& findings) {
-    const auto money = [&](std::int64_t cents) {
-        return dashboard.unread.contains("yesterday") ? Html("?") : view.money(cents);
+    const auto sales = [&](std::int64_t cents, std::int64_t ml) {
+        return dashboard.unread.contains("yesterday") ? Html("?") : view.sales(cents, ml);
     };
     Table table(view, {"column.bar", "#column.online", "#column.today", "#part.yesterday"});
     for (const BarState& state :
@@ -111,8 +112,11 @@ Html bar_figures(const View& view, const DashboardData& dashboard, const Finding
         table.add(
             {bar_name(view, state.name),
              state.offline > state.off_until_opening ? warning(online) : online,
-             money(today == dashboard.today.end() ? 0 : today->second.cents),
-             money(yesterday == dashboard.takings.end() ? 0 : yesterday->second.charged_cents)}
+             today == dashboard.today.end() ? sales(0, 0)
+                                            : sales(today->second.cents, today->second.volume_ml),
+             yesterday == dashboard.takings.end()
+                 ? sales(0, 0)
+                 : sales(yesterday->second.charged_cents, yesterday->second.charged_ml)}
         );
     }
     return html(

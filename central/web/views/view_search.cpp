@@ -98,10 +98,10 @@ Html found_pours_table(const View& view, const SearchResult& result) {
         view,
         {"column.poured_at",
          "column.card",
-         "column.guest",
+         "$column.guest",
          "column.tap",
          "#column.ml",
-         "#preview.amount",
+         "$#preview.amount",
          "column.bar",
          "column.remark"}
     );

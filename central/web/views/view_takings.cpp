@@ -119,7 +119,7 @@ Html takings_warnings(const View& view, const pours::TakingsReport& report) {
 }
 
 Table sums_table(const View& view, std::string_view first_heading) {
-    return {view, {first_heading, "#column.pours", "#takings.volume", "#part.takings"}};
+    return {view, {first_heading, "#column.pours", "#takings.volume", "$#part.takings"}};
 }
 
 void add_sum_row(const View& view, Table& table, const Html& label, const pours::TakingsSum& sum) {
@@ -198,10 +198,11 @@ Page takings_page(const View& view, const pours::TakingsReport& report) {
     body += html(
         "<section id='total'><h2>{}</h2><p class='total'>{}</p>{}{}{}</section>",
         {translate("takings.period", {report.from, report.until}),
-         view.money(report.total.charged_cents),
+         view.sales(report.total.charged_cents, report.total.charged_ml),
          takings_warnings(view, report),
-         report.rows.empty() ? paragraph(translate("takings.none")) : takings_chart(view, report),
-         note(translate("takings.about") + " " + download)}
+         report.rows.empty() ? paragraph(view.wording("takings.none"))
+                             : takings_chart(view, report),
+         note(view.wording("takings.about") + " " + download)}
     );
     if (!report.rows.empty()) {
         body += html(
@@ -209,7 +210,7 @@ Page takings_page(const View& view, const pours::TakingsReport& report) {
             {sums_by_bar(view, report, shown), sums_by_period(view, report, shown.by)}
         );
     }
-    Html title = translate("part.takings");
+    Html title = view.wording("part.takings");
     if (const auto only = selected_bar(view.query)) {
         title += ": " + takings_bar_label(view, *only);
     }
@@ -222,7 +223,7 @@ Page takings_error_page(
     const Fields& query = view.query;
     const TakingsPeriod typed{query.text("from"), query.text("until"), selected_interval(query)};
     return {
-        view.translate("part.takings"),
+        view.wording("part.takings"),
         html("<section>{}</section>", {problem}) + period_form(view, typed, bars)};
 }
 
