@@ -136,10 +136,10 @@ void add_trial_options(Command* verb, Context& context, bool store) {
     )
                        ->type_name("UID")
                        ->required(store);
-    const Option* tap = verb->add_option("--tap", options->pour.tap_id, "a tap with a keg")
+    const Option* tap = verb->add_option("--tap", options->tap_id, "a tap with a keg")
                             ->required(store)
                             ->needs(card)
-                            ->in_range(1, 2147483647)
+                            ->in_range(0, 2147483647)
                             ->type_name("N");
     card->needs(tap);
     verb->add_option(

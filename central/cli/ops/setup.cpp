@@ -10,7 +10,9 @@
 #include "central/cli/ops/backup_offsite.hpp"
 #include "central/cli/ops/backup_sources.hpp"
 #include "central/cli/ops/change_common.hpp"
+#include "central/cli/ops/setup_options.hpp"
 #include "central/cli/ops/setup_questions.hpp"
+#include "central/cli/support/password_input.hpp"
 #include "central/cli/support/project.hpp"
 #include "central/cli/support/typed_word.hpp"
 #include "central/db/settling_rules/fit.hpp"
@@ -20,9 +22,11 @@
 #include "central/ops/change/apply.hpp"
 #include "central/ops/health/read.hpp"
 #include "central/ops/setup/database.hpp"
+#include "central/ops/setup/new_database.hpp"
 #include "central/ops/setup/systemd.hpp"
 #include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/service/service.hpp"
+#include "central/web/data/people.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/revision/errors.hpp"
@@ -39,20 +43,6 @@ namespace fs = std::filesystem;
 
 constexpr const char* default_setup_listen = "0.0.0.0:8443";
 constexpr std::chrono::minutes first_token_lifetime{60};
-
-struct SetupOptions {
-    setup::Answers answers;
-    bool one_person = false;
-    bool team = false;
-    bool no_start = false;
-    std::string controller = "bar-1";
-    std::vector<std::int64_t> taps;
-    std::string bar;
-    std::vector<std::string> accept;
-    std::string recovery_key;
-    std::string root = "/";
-    ChangeOptions change;
-};
 
 void throw_unless_closed(const change::ApplyResult& result) {
     const std::string& id = result.change.id;
@@ -138,6 +128,9 @@ class SetupCommand {
         if (options.one_person || options.team) {
             answers_.one_person = options.one_person;
         }
+        if (options.charges || options.only_records) {
+            answers_.charges = options.charges;
+        }
     }
 
     void run() {
@@ -146,23 +139,18 @@ class SetupCommand {
             report_problems(context_, problems, "setup");
             return;
         }
-        std::cerr << fmt::format(
-            "{} is at {}; the settling rules {} fit its tables\n",
-            database_.name,
-            database_.revisions.empty() ? "no recorded revision"
-                                        : printable(joined(database_.revisions)),
-            database_.rules
-        );
-        if (!database_.unfilled_columns.empty()) {
-            std::cerr << "note: " << bar::partial_fit_text(database_.unfilled_columns) << '\n';
-        }
         setup::write_files(files_, answers_, url_.url);
         context_.kept_settings = read_settings(files_.config, true);
         context_.config_path = files_.config;  // backups look for the server's files beside it
         offer_recovery_key();
+        if (database_.lacks_tables) {
+            create_tables();
+        }
+        describe_database();
         json_ = {
             {"database", database_.name},
             {"rules", database_.rules},
+            {"charges", database_.charges.value_or(true)},
             {"change", nullptr},
             {"url", central_url()}};
         if (database_.change) {
@@ -170,7 +158,9 @@ class SetupCommand {
         }
         test_stop_at("setup.migrated");
         check_before_serving(url_.url);
+        add_first_account();
         start_central();
+        start_backups();
         test_stop_at("setup.started");
         text_ += key_advice_;
         describe_disk_loss();
@@ -234,27 +224,155 @@ class SetupCommand {
             );
         });
         setup::merge_stored_answers(files_, answers_, problems);
+        check_mode(problems);
         ask_open_questions(answers_, problems);
+        // Whoever gives --confirm wants no questions.
+        if (problems.empty() && !database_.has_devices && options_.change.confirm.empty()) {
+            offer_page_and_backups(answers_, has_service());
+        }
+        require_copy_or_consent(answers_, problems);
         if (answers_.listen.empty()) {
             answers_.listen = default_setup_listen;
         }
         setup::collect(problems, [&] { listen_ = parse_listen(answers_.listen, true); });
+        setup::collect(problems, [&] { prepare_account(); });
         setup::collect(problems, [&] {
             fleet::check_invitation({options_.controller, options_.taps, options_.bar});
         });
         setup::check_files(files_, answers_, url_.url, problems);
         setup::check_writable(settings.backup.directory, problems);
         setup::check_writable(settings.change.directory, problems);
-        if (const fs::path key = options_.recovery_key; !key.empty()) {
+        if (const fs::path key = recovery_key_file(); !key.empty()) {
             setup::collect(problems, [&] { check_recovery_key(key, problems); });
         }
         return problems;
     }
 
+    void check_mode(setup::Problems& problems) {
+        if (database_.charges && answers_.charges && answers_.charges != database_.charges) {
+            setup::add_problem(
+                problems,
+                "mode_differs",
+                *database_.charges ? "this database charges its guests"
+                                   : "this database only records pours",
+                "leave the option out; only new settling rules change that (docs/settling.md)"
+            );
+        }
+        answers_.charges = database_.charges ? database_.charges : answers_.charges;
+        if (database_.lacks_tables) {
+            ask_whether_to_charge(answers_, problems);
+        }
+    }
+
+    void prepare_account() {
+        if (answers_.account.empty()) {
+            return;
+        }
+        page::check_account_name(answers_.account);
+        password_hash_ = read_password_hash();
+        if (answers_.page_listen.empty()) {
+            const std::string host = answers_.listen.substr(0, answers_.listen.rfind(':'));
+            answers_.page_listen = fmt::format("{}:{}", host, listen_.port + 1);
+        }
+    }
+
+    /// Backups need a key to hold the server's secrets, and to be encrypted for a copy.
+    [[nodiscard]] std::string recovery_key_file() const {
+        const bool needs_key = options_.recovery_key.empty() && !database_.has_devices &&
+                               (answers_.backs_up_nightly || !answers_.copy_command.empty());
+        return needs_key ? fs::absolute("recovery.key").string() : options_.recovery_key;
+    }
+
+    [[nodiscard]] bool has_service() const {
+        return files_.is_packaged && setup::has_service(options_.root);
+    }
+
+    void create_tables() {
+        std::cerr << fmt::format("creating the tables in {}\n", database_.name);
+        is_new_ = true;
+        const bool charges = answers_.charges.value_or(true);
+        setup::create_tables(context_.connect_options(), charges);
+        setup::Problems problems;
+        database_ = setup::inspect_database(
+            context_.connect_options(), context_.settings().change.directory, "", problems
+        );
+        text_ += charges ? "Pours wait in quarantine until your own programs have entered guests, "
+                           "cards, kegs and taps.\n"
+                         : "Pours are recorded in the table pour_log, and nobody is charged.\n";
+    }
+
+    void describe_database() const {
+        std::cerr << fmt::format(
+            "{} is at {}; the settling rules {} fit its tables\n",
+            database_.name,
+            database_.revisions.empty() ? "no recorded revision"
+                                        : printable(joined(database_.revisions)),
+            database_.rules
+        );
+        if (!database_.unfilled_columns.empty()) {
+            std::cerr << "note: " << bar::partial_fit_text(database_.unfilled_columns) << '\n';
+        }
+    }
+
+    /// Before central starts, so that its page is never without a login.
+    void add_first_account() {
+        json_["page"] = nullptr;
+        if (answers_.account.empty()) {
+            return;
+        }
+        pg::Session session(context_.connect_options());
+        const std::string name = page::account_name(answers_.account);
+        const bool is_new =
+            std::ranges::count(page::list_accounts(session), name, &page::Account::name) == 0;
+        if (is_new) {
+            page::add_account(
+                session, {name, page::Role::approve, password_hash_, ""}, revision::who()
+            );
+        }
+        const page::Settings& page = context_.settings().page;
+        const std::string own_url =
+            page.key.empty()
+                ? "http://" + page.listen
+                : trust::https_url(answers_.names.front(), parse_listen(page.listen, true).port);
+        const std::string url = page.url.empty() ? own_url : page.url;
+        json_["page"] = url;
+        page_advice_ = fmt::format(
+            "The page is at {}. Log in as {}{}.\n",
+            url,
+            name,
+            is_new ? "" : ", with the earlier password"
+        );
+    }
+
+    void start_backups() {
+        json_["nightly_backup"] = false;
+        if (!answers_.backs_up_nightly) {
+            return;
+        }
+        if (!has_service() || options_.no_start) {
+            text_ += has_service()
+                         ? "Start the nightly backup with:\n  systemctl enable --now "
+                           "tapline-backup.timer\n"
+                         : "Have this machine run `tapline-central backup take` every night.\n";
+            return;
+        }
+        setup::enable_timers(options_.root);
+        json_["nightly_backup"] = true;
+        std::cerr << "taking the first backup\n";
+        if (setup::run_backup_service(options_.root)) {
+            text_ += "The first backup is verified, and another follows every night.\n";
+        } else {
+            text_ +=
+                "The first backup has failed, or is still running. See `journalctl -u "
+                "tapline-backup`.\n";
+            context_.exit_code = 1;
+        }
+    }
+
     /// Before the change, so that its backups hold the secrets already.
     void offer_recovery_key() {
         const fs::path installed = public_key_file(context_);
-        const std::string& file = options_.recovery_key;
+        const std::string file = recovery_key_file();
         // When setup is repeated, the owner may have taken the key away, as advised.
         if (!file.empty() && (read_file_if_exists(file) || !read_file_if_exists(installed))) {
             const auto key = backup::install_recovery_key(file, installed, false);
@@ -305,8 +423,7 @@ class SetupCommand {
     }
 
     void start_central() {
-        const bool has_service = files_.is_packaged && setup::has_service(options_.root);
-        const bool starts = has_service && !options_.no_start;
+        const bool starts = has_service() && !options_.no_start;
         json_["serving"] = starts;
         json_["serve_command"] = nullptr;
         if (starts) {
@@ -314,10 +431,11 @@ class SetupCommand {
             text_ += fmt::format("\nCentral is serving at {}.\n", central_url());
         } else {
             const std::string command =
-                has_service ? "systemctl enable --now tapline-central" : serve_command();
+                has_service() ? "systemctl enable --now tapline-central" : serve_command();
             json_["serve_command"] = command;
             text_ += fmt::format("\nThe database is ready. Start central with:\n  {}\n", command);
         }
+        text_ += page_advice_;
         if (is_loopback(listen_)) {
             text_ += fmt::format(
                 "Other machines can't reach {}; see `listen` in {}.\n",
@@ -382,11 +500,12 @@ class SetupCommand {
         json_["expires_at"] = invitation.expires_at;
         text_ += fmt::format(
             "\nOn the Pi ({}), run:\n  sudo {}\nand paste this token, which is valid for one use "
-            "until {}:\n  {}\n",
+            "until {}:\n  {}\n{}",
             name,
             command,
             invitation.expires_at,
-            token
+            token,
+            is_new_ ? "For a new tap program, add --user with the name of its user.\n" : ""
         );
     }
 
@@ -397,9 +516,12 @@ class SetupCommand {
     setup::DatabaseState database_;
     pg::DatabaseUrl url_;
     ListenAddress listen_;
+    bool is_new_ = false;  ///< this run has created the tables
     Json json_;
     std::string text_;
     std::string key_advice_;
+    std::string page_advice_;
+    std::string password_hash_;
 };
 
 }  // namespace
@@ -434,7 +556,7 @@ void add_setup_command(Command& app, Context& context) {
         app,
         context,
         "setup",
-        "add tapline to an existing database, start central and invite the first tap",
+        "prepare an empty or existing database, start central and invite the first tap",
         "At a terminal, setup asks for what is missing. Repeat it to continue after an "
         "interruption.\n"
         "Examples:\n"
@@ -443,41 +565,7 @@ void add_setup_command(Command& app, Context& context) {
         "--one-person "
         "--confirm bar-PROD-OK"
     );
-    setup::Answers& answers = options->answers;
-    command
-        ->add_option("--name", answers.names, "name or address that agents connect to; repeatable")
-        ->type_name("HOST");
-    command->add_option("--listen", answers.listen, "local address, default 0.0.0.0:8443")
-        ->type_name("HOST:PORT");
-    command->add_option(
-        "--contact", answers.contacts, "whom to call if a migration fails; repeatable"
-    );
-    command->add_flag(
-        "--one-person", options->one_person, "one person holds all roles of a change"
-    );
-    command->add_flag("--team", options->team, "stop after the rehearsal until others approve")
-        ->excludes("--one-person");
-    command
-        ->add_option("--device,--controller", options->controller, "the name of the Pi to invite")
-        ->type_name("NAME")
-        ->capture_default_str();
-    add_bar_option(*command, options->bar);
-    command->add_option("--tap", options->taps, "a tap that this Pi may report; default: any")
-        ->in_range(1, 2147483647)
-        ->type_name("N");
-    command
-        ->add_option("--accept", options->accept, "a schema difference to accept, with the reason")
-        ->type_name("OBJECT=REASON");
-    command
-        ->add_option(
-            "--recovery-key", options->recovery_key, "where to write the recovery key of backups"
-        )
-        ->type_name("FILE");
-    command->add_flag(
-        "--no-start", options->no_start, "only print the command that starts central"
-    );
-    command->add_option("--root", options->root, "where /etc and systemd are, for tests")->hidden();
-    add_confirm_option(*command, options->change.confirm);
+    add_setup_options(*command, *options);
     command->callback([&context, options] { SetupCommand(context, *options).run(); });
 }
 

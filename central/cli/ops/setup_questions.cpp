@@ -33,6 +33,21 @@ bool prompt_if_empty(std::vector<std::string>& list, const char* question) {
     return !list.empty();
 }
 
+/// Returns whether the answer is the first of the two words or its beginning, or nullopt for
+/// neither.
+std::optional<bool> prompt_either(
+    const char* question, std::string_view first, std::string_view second
+) {
+    constexpr int attempts = 3;
+    for (int attempt = 0; attempt < attempts && std::cin; ++attempt) {
+        const std::string answer = lower_case(prompt(question));
+        if (!answer.empty() && (first.starts_with(answer) || second.starts_with(answer))) {
+            return first.starts_with(answer);
+        }
+    }
+    return std::nullopt;
+}
+
 }  // namespace
 
 std::string ask_database_url() {
@@ -67,17 +82,72 @@ void ask_open_questions(setup::Answers& answers, setup::Problems& problems) {
     if (answers.one_person) {
         return;
     }
-    const std::string answer = lower_case(prompt(
-        "Does one person hold all roles (author, reviewer, operator, incident owner)? [yes/no]: "
-    ));
-    if (answer == "yes" || answer == "y" || answer == "no" || answer == "n") {
-        answers.one_person = answer.starts_with('y');
-    } else {
+    answers.one_person = prompt_either(
+        "Does one person hold all roles (author, reviewer, operator, incident owner)? [yes/no]: ",
+        "yes",
+        "no"
+    );
+    if (!answers.one_person) {
         setup::add_problem(
             problems,
             "no_roles",
             "it isn't known whether one person holds all roles of a change",
             "give --one-person, or --team if somebody else reviews"
+        );
+    }
+}
+
+void ask_whether_to_charge(setup::Answers& answers, setup::Problems& problems) {
+    if (!answers.charges) {
+        answers.charges = prompt_either(
+            "The database is empty. Charge guests by their cards, or only record pours? "
+            "[charge/record]: ",
+            "charge",
+            "record"
+        );
+    }
+    if (!answers.charges) {
+        setup::add_problem(
+            problems,
+            "no_mode",
+            "the database is empty, and it isn't known whether guests are to be charged",
+            "give --charge or --record-only"
+        );
+    }
+}
+
+void offer_page_and_backups(setup::Answers& answers, bool has_timer) {
+    if (!is_interactive()) {
+        return;
+    }
+    if (answers.account.empty()) {
+        answers.account = prompt("Your name for the web page's first account (empty for none): ");
+    }
+    if (has_timer && !answers.backs_up_nightly) {
+        answers.backs_up_nightly =
+            prompt_either("Take a backup every night? [yes/no]: ", "yes", "no").value_or(false);
+    }
+    if (!answers.backs_up_nightly || !answers.copy_command.empty() || answers.accepts_no_copy) {
+        return;
+    }
+    answers.copy_command =
+        prompt("Command that copies a backup, {file}, off this server (empty for none): ");
+    answers.accepts_no_copy =
+        answers.copy_command.empty() &&
+        prompt_either(
+            "Without a copy, a dead disk loses everything. Accept that? [yes/no]: ", "yes", "no"
+        )
+            .value_or(false);
+}
+
+void require_copy_or_consent(const setup::Answers& answers, setup::Problems& problems) {
+    if (answers.backs_up_nightly && answers.copy_command.empty() && !answers.accepts_no_copy) {
+        setup::add_problem(
+            problems,
+            "no_copy",
+            "the backups would stay on this server's disk",
+            "give --copy-command COMMAND (docs/guides/backups.md), or accept the risk with "
+            "--no-copy"
         );
     }
 }

@@ -1,13 +1,11 @@
 // people add, role, password, remove, list, log.
-#include <iostream>
 #include <memory>
-
-#include <unistd.h>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/support/confirm.hpp"
+#include "central/cli/support/password_input.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/web/data/people.hpp"
@@ -32,38 +30,8 @@ struct PeopleFlags : Confirmation {
     std::int64_t limit = 100;
 };
 
-std::string typed_password(const char* prompt) {
-    // NOLINTNEXTLINE(concurrency-mt-unsafe): the command has one thread
-    const char* typed = ::getpass(prompt);
-    return typed == nullptr ? "" : typed;
-}
-
-/// Never from an argument, which every user of the machine can read.
 std::string new_password_hash(const PeopleFlags& flags) {
-    if (flags.by_proxy) {
-        return {};
-    }
-    if (::isatty(STDIN_FILENO) != 0) {
-        const std::string password = typed_password("Password: ");
-        if (password != typed_password("Repeat the password: ")) {
-            throw Error(
-                ErrorKind::usage,
-                "bad_password",
-                "the two passwords differ",
-                "nothing was changed; run the command again"
-            );
-        }
-        return page::hash_password(password);
-    }
-    std::string line;
-    for (char c = 0;
-         line.size() < 2 * page::max_password_bytes && std::cin.get(c) && c != '\n' && c != '\r';) {
-        line += c;
-    }
-    constexpr std::string_view byte_order_mark = "\uFEFF";
-    return page::hash_password(
-        line.substr(line.starts_with(byte_order_mark) ? byte_order_mark.size() : 0)
-    );
+    return flags.by_proxy ? "" : read_password_hash();
 }
 
 void print_role(const Context& context, const PeopleFlags& flags) {

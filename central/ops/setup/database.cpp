@@ -8,6 +8,7 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ops/change/apply.hpp"
 #include "central/ops/change/restore_gate.hpp"
+#include "central/ops/setup/new_database.hpp"
 #include "central/schema/catalog/exclusion_checks.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/revision/digest.hpp"
@@ -78,12 +79,13 @@ void find_rules(pg::Session& session, DatabaseState& state) {
             ErrorKind::refused,
             "unknown_schema",
             "this database doesn't have the bar's standard tables",
-            "check its name in the URL. See docs/install.md for an empty database, and "
-            "docs/settling.md for other tables"
+            "check its name in the URL. Name an empty database, or see docs/settling.md for other "
+            "tables"
         );
     }
     const bar::Rules& rules = *bar::choose_rules(session).rules;
     state.rules = rules.name;
+    state.charges = rules.charges();
     state.unfilled_columns = rules.unfilled_columns;
     // The cached choice would outlive the installation of our schema.
     bar::forget_rules();
@@ -147,7 +149,13 @@ DatabaseState inspect_database(
     DatabaseState state;
     state.name = change::identify(session).name;
     const bool is_owner = check_ownership(session, problems);
-    if (is_owner) {
+    if (is_owner && lacks_tables(session)) {
+        state.lacks_tables = true;
+        // The standard tables can't follow the schema of `rules start`.
+        state.charges = revision::has_own_tables(session) ? std::optional(false) : std::nullopt;
+    } else if (is_owner) {
+        state.has_devices = level::has(session, level::Feature::settling) &&
+                            !session.run("SELECT FROM tapline.controller LIMIT 1").empty();
         state.revisions = revision::Ledger(session).heads(LineageName::app);
         collect(problems, [&] { find_rules(session, state); });
         if (!state.rules.empty() && !level::has(session, level::Feature::settling) &&
@@ -161,7 +169,7 @@ DatabaseState inspect_database(
         }
         collect(problems, [&] { state.change = needed_change(session, changes, project); });
     }
-    if (state.change || !is_owner) {
+    if (state.change || state.lacks_tables || !is_owner) {
         check_server(session, problems);
     }
     return state;

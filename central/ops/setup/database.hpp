@@ -15,6 +15,9 @@ struct DatabaseState {
     std::string rules;                          ///< the settling rules that fit the tables
     std::vector<std::string> unfilled_columns;  ///< as in bar::Rules
     std::optional<change::PlanRequest> change;  ///< nullopt: the database is ready
+    bool lacks_tables = false;                  ///< then only `name` and `charges` are set
+    std::optional<bool> charges;                ///< nullopt: that is still open
+    bool has_devices = false;                   ///< an earlier setup has come to its end
 };
 
 /// Adds to `problems` what the server, the role and the tables lack. `changes` is the directory of

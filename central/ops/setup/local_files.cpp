@@ -20,6 +20,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
+constexpr const char* no_copy_problem = "no_copy_command";
+
 bool needs_certificates(const LocalFiles& files) {
     return !files.tls_directory.empty() && !read_file_if_exists(files.tls.certificate);
 }
@@ -77,6 +79,22 @@ std::string config_text(const LocalFiles& files, const Answers& answers) {
     for (const std::string& contact : answers.contacts) {
         contacts.push_back(toml_string(contact));
     }
+    if (!answers.copy_command.empty()) {
+        text = with_setting(text, "backup.copy_command", toml_string(answers.copy_command));
+    }
+    if (answers.accepts_no_copy) {
+        text = with_setting(text, "alerts.ignore", "[" + toml_string(no_copy_problem) + "]");
+    }
+    if (!answers.page_listen.empty() &&
+        !ConfigFile::parse(text, "central.toml").has("page.listen")) {
+        // The packaged service finds the file among systemd's credentials.
+        const bool is_credential = files.is_packaged && !files.tls_directory.empty();
+        for (const auto& [key, file] :
+             {std::pair{"page.key", files.tls.key}, {"page.cert", files.tls.certificate}}) {
+            text = with_setting(text, key, toml_string(is_credential ? file.filename() : file));
+        }
+        text = with_setting(text, "page.listen", toml_string(answers.page_listen));
+    }
     text = with_setting(text, "change.contacts", "[" + joined(contacts) + "]");
     return with_setting(
         text, "change.one_person", answers.one_person.value_or(false) ? "true" : "false"
@@ -133,6 +151,15 @@ void merge_stored_answers(const LocalFiles& files, Answers& answers, Problems& p
     merge("listen", answers.listen, config.text("listen").value_or(""));
     merge("change.contacts", answers.contacts, config.texts("change.contacts"));
     merge("change.one_person", answers.one_person, config.boolean("change.one_person"));
+    merge(
+        "backup.copy_command", answers.copy_command, config.text("backup.copy_command").value_or("")
+    );
+    merge(
+        "alerts.ignore",
+        answers.accepts_no_copy,
+        has_item(config.texts("alerts.ignore"), no_copy_problem)
+    );
+    answers.page_listen = config.text("page.listen").value_or("");
     collect(problems, [&] { merge_certificate_names(files, answers, problems); });
 }
 

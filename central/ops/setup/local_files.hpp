@@ -18,6 +18,12 @@ struct Answers {
     std::string listen;
     std::vector<std::string> contacts;
     std::optional<bool> one_person;
+    std::optional<bool> charges;  ///< or only records
+    std::string account;          ///< the page's first
+    bool backs_up_nightly = false;
+    std::string copy_command;
+    bool accepts_no_copy = false;
+    std::string page_listen;  ///< isn't asked for; it follows from `listen` if there is an account
 };
 
 struct LocalFiles {

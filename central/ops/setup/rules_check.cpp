@@ -122,8 +122,9 @@ offline::Trial run_trial(
         session.query(store_rules_sql, fresh->name, fresh->body);
         session.run(bar::mark_new_rules_sql());
     }
-    if (options.pour.tap_id != 0) {
-        return offline::try_rules(session, options.pour);
+    const std::int64_t volume_ml = options.pour.volume_ml;
+    if (options.tap_id) {
+        return offline::try_rules(session, {options.pour.card_uid, *options.tap_id, volume_ml});
     }
     const bar::Situation situation = bar::inspect_schema(session);
     const auto fit = bar::usable(situation.rules, situation.schema);
@@ -135,8 +136,11 @@ offline::Trial run_trial(
         return {rules.name, {}, {bar::partial_fit_text(rules.unfilled_columns)}};
     }
     bar::apply_settings(session, rules);
-    offline::Trial trial =
-        offline::try_rules(session, insert_sample_rows(session, options.pour.volume_ml));
+    offline::Trial trial = offline::try_rules(
+        session,
+        rules.charges() ? insert_sample_rows(session, volume_ml)
+                        : offline::TrialPour{"", 1, volume_ml}
+    );
     if (const auto sections = disabled_sections(rules); !sections.empty()) {
         trial.seen.push_back(
             "note: these optional sections lack their columns or privileges and are off: " +

@@ -1,6 +1,7 @@
 // Tests settling rules on a database, and stores those that pass.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "central/ingest/offline/rules_trial.hpp"
@@ -8,8 +9,9 @@
 namespace tapline::setup {
 
 struct RulesCheck {
-    std::string file;         ///< empty: the rules that the database has
-    offline::TrialPour pour;  ///< without a tap, sample rows are used
+    std::string file;  ///< empty: the rules that the database has
+    offline::TrialPour pour;
+    std::optional<std::int64_t> tap_id;  ///< replaces the pour's; without it, sample rows are used
     bool store = false;
 };
 

@@ -64,4 +64,8 @@ void enable_timers(const std::filesystem::path& root) {
     enable_and_restart(root, "tapline-remind.timer");
 }
 
+bool run_backup_service(const std::filesystem::path& root) {
+    return systemctl(root, "start", "tapline-backup.service").exit_code == 0;
+}
+
 }  // namespace tapline::setup

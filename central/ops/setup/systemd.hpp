@@ -15,4 +15,7 @@ void start_service(const std::filesystem::path& root);
 /// Enables and starts the timers of backups and reminders. Throws as start_service().
 void enable_timers(const std::filesystem::path& root);
 
+/// Runs the nightly job now. Returns false if it has failed or is still running after 3 minutes.
+[[nodiscard]] bool run_backup_service(const std::filesystem::path& root);
+
 }  // namespace tapline::setup

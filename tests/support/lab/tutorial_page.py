@@ -1,4 +1,4 @@
-"""The commands, answers and output of docs/guides/tutorial.md, and a terminal to type them into."""
+"""The commands, answers and output of the guides that set up a bar, and a terminal to type them into."""
 
 import os
 import pathlib
@@ -13,10 +13,16 @@ from typing import Any
 from .programs import ROOT
 from .waiting import wait_until
 
-PAGE = pathlib.Path(ROOT, "docs/guides/tutorial.md").read_text(encoding="utf-8")
-COMMANDS = "".join(re.findall(r"^```sh\n(.*?)^```$", PAGE, re.S | re.M)).splitlines()
-OUTPUTS = re.findall(r"^```text\n(.*?)^```$", PAGE, re.S | re.M)
-ANSWERS = re.findall(r"^\| (.+) \| `(.+)` \|$", PAGE, re.M)
+
+def read_guide(name: str) -> tuple[list[str], list[str], list[tuple[str, str]]]:
+    """Returns its commands, its outputs, and its questions with their answers."""
+    page = pathlib.Path(ROOT, "docs/guides", name).read_text(encoding="utf-8")
+    return ("".join(re.findall(r"^```sh\n(.*?)^```$", page, re.S | re.M)).splitlines(),
+            re.findall(r"^```text\n(.*?)^```$", page, re.S | re.M),
+            re.findall(r"^\| (.+) \| (?:`(.+)`|nothing, .*) \|$", page, re.M))
+
+
+COMMANDS, OUTPUTS, ANSWERS = read_guide("tutorial.md")
 LIMIT_S = 120
 
 

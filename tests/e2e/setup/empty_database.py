@@ -1,0 +1,110 @@
+"""`setup` on an empty database, and a bar that only records. tests/packages/new_bar.py follows the guide."""
+
+import json
+import os
+import signal
+import subprocess
+import unittest
+import uuid
+
+from lab import must, run_command, sql, wait_until
+from lab.existing_bar import CONFIRM, ExistingBar
+from lab.page_case import PASSWORD, Visitor
+from lab.programs import Agent, Central, adopt, clean_environment, program
+from lab.waiting import free_port
+
+INSERT = "INSERT INTO pours (client_tx_id, card_uid, tap_id, volume_ml, duration_ms) VALUES (?, ?, ?, ?, 4000)"
+
+
+class EmptyDatabase(ExistingBar):
+    def command(self, *options):
+        return ("setup", "--name", "127.0.0.1", "--listen", f"127.0.0.1:{self.port}", "--contact", "on call", "--one-person",
+                *options)
+
+    def problems(self, *options):
+        return [problem["kind"] for problem in self.central(*self.command(*options), code=3)["error"]["problems"]]
+
+    def shell(self, script, stdin=""):
+        path = os.path.dirname(program("tapline-central")) + ":/usr/bin:/bin"
+        script = f'central() {{ tapline-central "$@" --config {self.config}; }}; {script}'
+        done = subprocess.run(["sh", "-ec", script], cwd=self.home, input=stdin, capture_output=True, text=True, timeout=300,
+                              env=clean_environment({"PATH": path, "DATABASE_URL": self.url}), check=False)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return done.stdout
+
+    def serve_with_a_tap(self, result):
+        central = Central(self.home, self.url, port=self.port, tls=str(self.config.parent / "tls"), config=str(self.config))
+        self.addCleanup(central.stop)
+        central.start().wait_ready()
+        state = f"{self.home}/state"
+        must("tapline-agent", ["enroll", result["url"], "--state-dir", state], stdin=result["token"] + "\n")
+        self.journal = self.home / "journal.db"
+        self.journal.touch()
+        adopt(str(self.journal))
+        agent = Agent(self.home, str(self.journal), result["url"], "bar-1", state_dir=state)
+        self.addCleanup(agent.stop)
+        agent.start()
+
+    def pour(self, card, tap, volume_ml):
+        sql(self.journal, INSERT, (str(uuid.uuid4()), card, tap, volume_ml))
+        wait_until(lambda: not sql(self.journal, "SELECT 1 FROM pours WHERE status IN ('new', 'held')"), 60, "it is sent")
+
+    def test_it_needs_the_mode_and_a_word_on_the_copy_and_never_changes_the_mode(self):
+        self.assertEqual(self.problems("--nightly-backup"), ["no_mode", "no_copy"])
+        result = self.central(*self.command("--charge"))
+        self.assertEqual((result["charges"], self.central("environment")["environment"]), (True, "production"))
+        self.assertEqual(self.problems("--record-only"), ["mode_differs"])
+        self.serve_with_a_tap(result)
+        self.pour(None, 1, 300)
+        self.assertEqual(self.cluster.rows("SELECT code FROM tapline.quarantine"), [("card_missing",)])
+
+    def test_it_continues_after_a_kill_while_it_creates_the_tables(self):
+        for mode, phase in (("--record-only", "setup.own_schema"), ("--record-only", "revision.statement"),
+                            ("--charge", "revision.statement")):
+            with self.subTest(mode=mode, phase=phase):
+                self.setUp()
+                self.central(*self.command(mode), code=-signal.SIGKILL, TAPLINE_TEST_STOP_AT=phase)
+                self.assertEqual(self.central(*self.command(mode, *CONFIRM))["charges"], mode == "--charge")
+                self.assertEqual(self.central("environment")["environment"], "production")
+                self.central("check")
+
+    def test_a_bar_that_only_records_has_status_page_corrections_backups_and_deployments(self):
+        page_port = free_port()
+        self.config.write_text(self.config.read_text() + f'[page]\nlisten = "127.0.0.1:{page_port}"\ncache_s = 0\n')
+        options = ("--record-only", "--account", "anna", "--nightly-backup", "--no-copy", "--config", str(self.config),
+                   "--recovery-key", f"{self.home}/recovery.key", "--json")
+        result = json.loads(must("tapline-central", self.command(*options), env={"DATABASE_URL": self.url},
+                                 stdin=PASSWORD + "\n", timeout_s=120).stdout)
+        self.assertEqual((result["charges"], result["page"]), (False, f"http://127.0.0.1:{page_port}"))
+        self.serve_with_a_tap(result)
+        for card, tap, volume_ml in ((None, 0, 499.5), ("8c5efc0c", 0, 500), (None, 2, 250), (None, 2, 900), (None, 2, -1)):
+            self.pour(card, tap, volume_ml)
+        spilled = self.cluster.one("SELECT client_tx_id FROM pour_log WHERE volume_ml = 900")
+        self.central("pours", "void", spilled, "--reason", "line cleaning", "--yes")
+        self.central("quarantine", "resolve", "1", "--volume", "250", "--reason", "by the jug")
+
+        self.central("backup", "take")
+        status = self.central("status")
+        self.assertEqual((status["problems"], status["charges"]), ([], False))
+        self.assertEqual([(row["tap"], row["pours"], row["volume_ml"]) for row in status["taps"]], [(0, 2, 1000), (2, 2, 500)])
+        self.assertNotIn("0.00", self.shell("central status; central takings; central reconcile --journal all"))
+        self.assertIn("1500", self.shell("central takings --csv").replace(".", ""))
+        visitor = Visitor(page_port)
+        visitor.log_in("anna")
+        self.assertEqual(len(visitor.get("/taps").rows()), 2)
+        for target in ("/", "/takings", "/pours", "/bars", "/devices", "/quarantine", "/changes"):
+            page = visitor.get(target)
+            self.assertEqual(page.status, 200, target)
+            self.assertNotRegex(page.text("found") if target == "/pours" else page.text(),
+                                r"(?i)\bkegs?\b|\b0\.00\b(?! L)|\btakings\b", target)
+
+        self.shell("""git init -q .; central init migrations; central revision --add-column glass:text; git add migrations
+            git -c user.name=owner -c user.email=owner@example.org commit -qm glass; central deploy --confirm bar-PROD-OK""")
+        sql(self.journal, "INSERT INTO pours (client_tx_id, tap_id, volume_ml, glass) VALUES ('a', 0, 568, 'pint')")
+        wait_until(lambda: self.cluster.rows("SELECT 1 FROM pour_log WHERE glass = 'pint'"), 60, "the value arrives")
+        self.assertEqual(run_command("tapline-agent", ["journal", "check", str(self.journal)]).returncode, 0)
+        self.central("reconcile", "--journal", "all")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
