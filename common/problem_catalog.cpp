@@ -205,6 +205,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      critical,
      "Take PRAGMA journal_mode out of the tap's program and restart it. Ignore this if the journal "
      "was just restored from a backup. The tap's next pour clears the message."},
+    {"source_table", critical},
     {"pour_trigger",
      critical,
      "Drop that trigger; the agent prunes old pours by itself (docs/room.md)."},

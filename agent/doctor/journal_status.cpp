@@ -263,6 +263,9 @@ void check_journal_file(const Look& look, JournalStatus& status) {
     status.room = sync::room_of(status.facts->free_bytes, days, sync::Room::ample);
     check_pending_request(status);
     check_blocked_tap(status);
+    if (const auto& problem = status.facts->source_problem) {
+        add_failure(status, "source_table", problem->what, problem->advice);
+    }
     add_check(status, check_journal_mode(look, status));
     check_agent_progress(status);
     check_failed_probation(status);

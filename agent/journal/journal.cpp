@@ -40,6 +40,7 @@
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/repair/altered_table.hpp"
 #include "agent/journal/schema/repair/own_objects.hpp"
+#include "agent/journal/schema/source/source_table.hpp"
 #include "agent/journal/schema/sql/extras.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "agent/journal/schema_guard.hpp"
@@ -268,7 +269,7 @@ class SqliteJournal final : public Journal {
         }
     }
 
-    /// A tap that rebuilds its table drops our triggers with it.
+    /// A tap that rebuilds `pours` or its own table drops our triggers with it.
     void keep_guards() {
         const auto schema = schema_cookie(database_);
         if (schema == guarded_schema_) {
@@ -276,6 +277,7 @@ class SqliteJournal final : public Journal {
         }
         if (lock_ && witness_.is_ours() && read_revision_starts(database_) == revisions_) {
             guard_pours(database_, revisions_.back().second);
+            copied_rows_ += restore_source(database_);
             read_drift();
         }
         guarded_schema_ = schema;
@@ -314,6 +316,7 @@ class SqliteJournal final : public Journal {
     bool left_out_told_ = false;
     std::int64_t schema_ = -1;  ///< for which rows_ knows the added columns
     std::int64_t guarded_schema_ = -1;
+    std::int64_t copied_rows_ = 0;  ///< from the program's own table, through this connection
     ReplacementMonitor replacement_;
 };
 
@@ -339,7 +342,7 @@ Counts SqliteJournal::counts() {
 }
 
 std::int64_t SqliteJournal::data_version() {
-    return first_integer(data_version_);
+    return first_integer(data_version_) + copied_rows_;
 }
 
 std::optional<wire::Batch> SqliteJournal::next_batch(

@@ -69,7 +69,8 @@ class Journal : public JournalReader {
     /// (docs/salvage.md).
     [[nodiscard]] virtual bool needs_check() { return false; }
 
-    /// Changes whenever another connection has committed (PRAGMA data_version); no disk write.
+    /// Changes whenever another connection has committed (PRAGMA data_version), or this one has
+    /// copied pours from the program's own table; no disk write.
     [[nodiscard]] virtual std::int64_t data_version() = 0;
 
     /// The process that has a write transaction open now (lock_holder.hpp); no disk write.

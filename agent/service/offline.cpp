@@ -75,6 +75,7 @@ JournalFacts read_facts(const std::filesystem::path& file) {
     if (const auto drift = journal::recent_drift(database)) {
         facts.drift = drift->describe();
     }
+    facts.source_problem = journal::source_problem(database);
     facts.attempt = sync::read_attempt(database.file());
     facts.oversized = journal::find_oversized_rows(database.file());
     facts.left_wal_at = sync::read_wal_marker(database.file().string());

@@ -1,6 +1,7 @@
 #include "agent/cli/journal/journal_verbs.hpp"
 
 #include "agent/cli/journal/journal_adopt.hpp"
+#include "agent/cli/journal/journal_connect.hpp"
 #include "agent/cli/journal/journal_diff.hpp"
 #include "agent/cli/journal/journal_export.hpp"
 #include "agent/cli/journal/journal_handover.hpp"
@@ -21,6 +22,7 @@ void add_journal_verbs(Command& app, int& exit_code) {
     );
     verbs->require_subcommand();
     add_journal_adopt(*verbs, exit_code);
+    add_journal_connect(*verbs, exit_code);
     add_journal_migrate(*verbs, exit_code);
     add_journal_verify(*verbs, exit_code);
     add_journal_look(*verbs, exit_code);

@@ -2,8 +2,6 @@
 
 import contextlib
 import json
-import pathlib
-import re
 import sqlite3
 import unittest
 import uuid
@@ -14,7 +12,6 @@ from alembic.operations import Operations
 
 from lab import Stage, must, run_command, sql
 from lab.long_run import LONG
-from lab.programs import ROOT
 from lab.waiting import wait_until
 
 COLUMNS = "client_tx_id, card_uid, tap_id, duration_ms, volume_ml"
@@ -132,25 +129,6 @@ class TapMigrations(unittest.TestCase):
         self.script(RENAME)
         agent.start()
         self.expect(2)
-
-    def test_the_recipe_for_pours_in_another_table(self):
-        page = pathlib.Path(ROOT, "docs/reference/tap-migrations.md").read_text()
-        table, recipe = re.findall(r"```sql\n(.*?)```", page, re.S)
-        self.journal = self.stage.path("other.db")
-        self.script(table)
-        insert = "INSERT INTO dispenses (uuid, card, faucet, ml, sent) VALUES (hex(randomblob(16)), ?, 1, 300, ?)"
-        for sent in (1, 0):
-            sql(self.journal, insert, (self.card, sent))
-        refused = run_command("tapline-agent", ["journal", "adopt", self.journal, "--json"])
-        self.assertEqual(refused.returncode, 5)
-        self.assertIn("pours_elsewhere", refused.stdout + refused.stderr)
-        must("tapline-agent", ["journal", "adopt", "--new", self.journal])
-        self.script(recipe)
-        self.stage.journals.append(self.journal)
-        self.stage.add_agent(self.journal).start()
-        sql(self.journal, insert, (self.card, 0))
-        self.expect(2)
-        must("tapline-agent", ["journal", "check", self.journal])
 
 
 if __name__ == "__main__":

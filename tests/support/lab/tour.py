@@ -96,12 +96,14 @@ class Tour(PageCase):
         TapSim(self.home, self.stage.path("old.db"), "old", release="gen5", create=True, count=2,
                cards=self.cards[:1]).run()
         pathlib.Path("letter.db").write_text("no database " * 100)
+        sql("own.db", "CREATE TABLE dispenses (id INTEGER PRIMARY KEY, ml)")
         self.run_agent(*(f"journal {line}" for line in (
             "adopt old.db", "adopt letter.db", "adopt nowhere.db", "adopt --new empty.db", "verify --dir journal_files",
             "upgrade old.db glass --dir journal_files", "diff empty.db old.db", "current old.db", "history old.db",
             "stamp old.db glass --dir journal_files", "downgrade old.db j0001 --dir journal_files", "check old.db",
             "tail old.db", "show old.db 1", "stats old.db", "schema old.db", "export old.db -o old.jsonl",
-            "salvage old.db --dry-run", "handover old.db --check")))
+            "salvage old.db --dry-run", "handover old.db --check",
+            "connect own.db --table dispenses --value tap_id=1 --value volume_ml=ml")))
         self.stage.enroll("by-file")
         self.run_central("import old.jsonl --controller by-file")
 

@@ -247,8 +247,8 @@ void refuse_other_tables(Database& database, const std::vector<Extra>& extras) {
                 first_few(names, 5)
             ),
             "Nothing was changed. The agent sends only the table pours. `tapline-agent journal "
-            "adopt --new` adds that table, and docs/tap-migrations.md shows how to fill it from "
-            "another one.",
+            "connect` adds that table, and fills it from the program's own "
+            "(docs/reference/own-table.md).",
             std::move(differences)
         );
     }
@@ -256,6 +256,7 @@ void refuse_other_tables(Database& database, const std::vector<Extra>& extras) {
 
 Inspection look(const fs::path& file, Database& database, const Rehearse& wanted) {
     Inspection result;
+    refuse_foreign_pours(database);
     result.shape = recognise(database);
     if (result.shape.kind == Recognised::Kind::unknown) {
         throw FileError(
@@ -307,6 +308,25 @@ Inspection look(const fs::path& file, Database& database, const Rehearse& wanted
 }
 
 }  // namespace
+
+void refuse_foreign_pours(Database& database) {
+    const auto pours = read_table(database, "pours");
+    if (!pours || pours->columns.contains("client_tx_id") || has_ledger(database) ||
+        recognise(database).kind != Recognised::Kind::unknown) {
+        return;
+    }
+    throw FileError(
+        "unknown_shape",
+        fmt::format(
+            "{}: the table pours is the program's own, and tapline needs that name",
+            database.file().string()
+        ),
+        "Nothing was changed. Rename that table, in the file and in the program, and then connect "
+        "it with `tapline-agent journal connect`. Or have the program also insert each pour into a "
+        "journal of its own (docs/reference/own-table.md).",
+        recognise(database).differences
+    );
+}
 
 Inspection inspect(const fs::path& file, const Rehearse& wanted) {
     if (!fs::exists(file)) {

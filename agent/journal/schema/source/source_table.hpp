@@ -1,0 +1,61 @@
+// Keeps a program's own table connected to `pours` (docs/reference/own-table.md). A journal has one
+// source at most, whose definition is in _tapline_source.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "agent/journal/file/database.hpp"
+#include "agent/journal/schema/source/source_sql.hpp"
+
+namespace tapline::journal {
+
+/// A catch-up reads the whole table while the program's writes wait, as in a migration.
+inline constexpr std::chrono::milliseconds max_catch_up_time{2'000};
+
+struct ConnectRequest {
+    Source source;
+    /// An SQL condition that says which of the earlier or doubtful rows are to be copied.
+    std::optional<std::string> unpaid{};
+    std::optional<std::chrono::milliseconds> time_limit = max_catch_up_time;
+};
+
+struct ConnectReport {
+    std::int64_t copied = 0;
+    std::vector<std::string> replaced_triggers{};  ///< those that were written by hand
+};
+
+/// Throws Error{refused, "newer_source"}.
+[[nodiscard]] std::optional<Source> read_source(Database& database);
+
+/// Finds what connect_source() would refuse at first, also before adoption. Throws as it does.
+void check_request(Database& database, const ConnectRequest& request);
+
+/// Does all of it in one transaction. Throws Error{usage, "unpaid_unknown"}, Error{storage_busy,
+/// "table_too_large"}, and as check_source().
+ConnectReport connect_source(Database& database, ConnectRequest request);
+
+/// The pours that were copied stay.
+void disconnect_source(Database& database);
+
+/// Call it after each change of the schema. It restores lost triggers and copies the rows that they
+/// have missed. Returns how many. If it can't, source_problem() says why.
+std::int64_t restore_source(
+    Database& database, std::chrono::milliseconds time_limit = max_catch_up_time
+);
+
+/// For a salvage that has lost a part of the list of copied rows. Call it in a transaction.
+void doubt_unlisted_rows(Database& database);
+
+struct SourceProblem {
+    std::string what;
+    std::string advice;
+};
+
+/// Only reads.
+[[nodiscard]] std::optional<SourceProblem> source_problem(Database& database);
+
+}  // namespace tapline::journal

@@ -1,0 +1,126 @@
+"""Programs that keep their pours in a table of their own (docs/reference/own-table.md)."""
+
+import json
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import time
+import unittest
+
+import sqlalchemy
+from alembic.migration import MigrationContext
+from alembic.operations import Operations
+
+from lab import Stage, must, run_command, sql
+from lab.programs import ROOT, clean_environment, program
+from lab.waiting import wait_until
+
+# Retyped from the facts of two public projects: one keeps litres and naive UTC, the other pulses and Unix time.
+POUR_EVENTS = "CREATE TABLE pour_events (id INTEGER PRIMARY KEY, keg_id INTEGER, volume_dispensed FLOAT, timestamp DATETIME)"
+FLOWMETER = "CREATE TABLE flowmeter (tap_id INTEGER, flow_time INTEGER, num_pulses INTEGER)"
+
+
+class OwnTable(unittest.TestCase):
+    def setUp(self):
+        self.stage = self.enterContext(Stage(central_url=Stage.as_gateway_role))
+        self.card = f"card_uid='{next(iter(self.stage.bar.cards))}'"
+        self.file = self.stage.path("tap.db")
+        self.volumes = []
+
+    def connect(self, table, values, *options, code=0, **env):
+        values = [word for value in values for word in ("--value", value)]
+        done = run_command("tapline-agent", ["journal", "connect", self.file, "--table", table, *values, *options, "--json"],
+                           env=env)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def rebuild(self, table, column):
+        engine = sqlalchemy.create_engine(f"sqlite:///{self.file}")
+        with engine.begin() as connection:
+            operations = Operations(MigrationContext.configure(connection))
+            with operations.batch_alter_table(table, recreate="always") as batch:
+                batch.add_column(column)
+        engine.dispose()
+
+    def expect_each_pour_once(self):
+        def settled():
+            return [ml for ml, in self.stage.cluster.rows("SELECT volume_ml FROM pours ORDER BY 1")]
+
+        wait_until(lambda: len(settled()) >= len(self.volumes) and self.stage.unmarked() == 0, 30, "the pours settle")
+        self.assertEqual(settled(), sorted(self.volumes))
+        self.assertEqual(self.stage.cluster.rows("SELECT code FROM tapline.quarantine"), [])
+
+    def problem_codes(self, agent):
+        done = run_command("tapline-agent", ["status", "--journal", self.file, "--status-file", agent.status_file, "--json"])
+        return [problem["code"] for problem in json.loads(done.stdout)["problems"]]
+
+    def pour_through_rebuilds(self, table, pour):
+        self.stage.journals.append(self.file)
+        agent = self.stage.add_agent(self.file).start()
+        pour()
+        self.expect_each_pour_once()
+        agent.stop()
+        self.rebuild(table, sqlalchemy.Column("note", sqlalchemy.Text))
+        pour()
+        self.assertIn("source_table", self.problem_codes(agent))
+        agent.start()
+        self.expect_each_pour_once()
+        for number in range(3):
+            self.rebuild(table, sqlalchemy.Column(f"note_{number}", sqlalchemy.Text))
+            pour()
+            pour()
+            self.expect_each_pour_once()
+        self.assertNotIn("source_table", self.problem_codes(agent))
+        must("tapline-agent", ["journal", "check", self.file])
+
+    def test_litres_and_naive_times_arrive_once_through_rebuilds_and_a_kill(self):
+        def pour(age="0 days"):
+            self.volumes.append(300 + len(self.volumes))
+            sql(self.file, "INSERT INTO pour_events (keg_id, volume_dispensed, timestamp) VALUES (1, ?, datetime('now', ?))",
+                (self.volumes[-1] / 1000 + 0.0002, age))
+
+        sql(self.file, POUR_EVENTS)
+        pour("-3 days")
+        values = [self.card, "tap_id=keg_id", "volume_ml=volume_dispensed * 1000", "end_ts=timestamp"]
+        self.assertIn("unpaid_unknown", self.connect("pour_events", values, code=2))
+        self.connect("pour_events", values, "--unpaid", "all", code=-signal.SIGKILL, TAPLINE_TEST_STOP_AT="source.caught_up")
+        self.assertEqual(json.loads(self.connect("pour_events", values, "--unpaid", "all"))["copied"], 1)
+        self.pour_through_rebuilds("pour_events", pour)
+        self.assertEqual(self.stage.cluster.rows("SELECT volume_ml FROM pours WHERE poured_at < now() - interval '71 hours'"),
+                         [(300,)])
+
+    def test_pulses_and_unix_times_arrive_once_when_the_table_has_got_a_key(self):
+        def pour():
+            self.volumes.append(200 + len(self.volumes))
+            sql(self.file, "INSERT INTO flowmeter (tap_id, flow_time, num_pulses) VALUES (0, ?, ?)",
+                (int(time.time()), round(self.volumes[-1] * 5.6)))
+
+        sql(self.file, FLOWMETER)
+        pour()
+        values = [self.card, "tap_id=tap_id + 1", "volume_ml=num_pulses / 5.6", "end_ts=flow_time"]
+        self.assertIn("unstable_key", self.connect("flowmeter", values, code=2))
+        self.rebuild("flowmeter", sqlalchemy.Column("id", sqlalchemy.Integer, primary_key=True))
+        self.connect("flowmeter", values, "--unpaid", "none")
+        self.volumes.clear()
+        self.pour_through_rebuilds("flowmeter", pour)
+
+    def test_the_manuals_example_and_a_foreign_table_named_pours(self):
+        page = pathlib.Path(ROOT, "docs/reference/own-table.md").read_text()
+        table, command = re.findall(r"```(?:sql|sh)\n(?:sudo )?(.*?)```", page, re.S)
+        sql(self.file, table.replace("dispenses", "pours"))
+        sql(self.file, "INSERT INTO pours VALUES (1, 1, 0.1, '2026-01-01', 1), (2, 1, 0.2, '2026-01-01', 0), (3, 1, 0, NULL, 0)")
+        self.assertIn("Rename that table", self.connect("pours", ["tap_id=faucet", "volume_ml=litres"], code=5))
+        sql(self.file, "ALTER TABLE pours RENAME TO dispenses")
+        self.assertIn("journal connect", run_command("tapline-agent", ["journal", "adopt", self.file]).stderr)
+        subprocess.run(["sh", "-c", command], check=True, cwd=self.stage.directory,
+                       env=clean_environment({"PATH": os.path.dirname(program("tapline-agent")) + ":/bin"}))
+        sql(self.file, "UPDATE dispenses SET litres = 0.3, finished = '2026-01-02' WHERE id = 3")
+        must("tapline-agent", ["journal", "connect", self.file, "--undo"])
+        sql(self.file, "INSERT INTO dispenses VALUES (4, 1, 0.4, '2026-01-03', 0)")
+        self.assertEqual(sql(self.file, "SELECT volume_ml FROM pours ORDER BY seq"), [(200,), (300,)])
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

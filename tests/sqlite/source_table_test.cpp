@@ -1,0 +1,254 @@
+// A program's own table, connected to `pours`.
+#include "agent/journal/schema/source/source_table.hpp"
+
+#include <catch2/catch.hpp>
+
+#include "agent/journal/schema/source/source_check.hpp"
+#include "tests/sqlite/user_journal.hpp"
+
+namespace tapline::test {
+
+namespace {
+
+constexpr const char* dispenses_columns = "(id INTEGER PRIMARY KEY, faucet, ml, done DEFAULT 1)";
+
+struct OwnTable : UserJournal {
+    journal::ConnectRequest request{
+        {"dispenses", "id", {{"tap_id", "faucet"}, {"volume_ml", "ml"}}, "done"}};
+
+    OwnTable() : UserJournal(0) {
+        exec(fmt::format("CREATE TABLE dispenses {}", dispenses_columns));
+    }
+
+    std::string connect(std::optional<std::string> unpaid = std::nullopt) {
+        request.unpaid = std::move(unpaid);
+        return outcome_of([&] {
+            journal::Database database(file);
+            journal::connect_source(database, request);
+        });
+    }
+
+    void dispense(int volume_ml) const {
+        exec(fmt::format("INSERT INTO dispenses (faucet, ml) VALUES (1, {})", volume_ml));
+    }
+
+    void rebuild(std::string_view select = "*") const {
+        exec(fmt::format(
+            "CREATE TABLE next {}; INSERT INTO next SELECT {} FROM dispenses; DROP TABLE "
+            "dispenses; ALTER TABLE next RENAME TO dispenses",
+            dispenses_columns,
+            select
+        ));
+    }
+
+    [[nodiscard]] std::int64_t restore(std::chrono::milliseconds limit = std::chrono::minutes(1))
+        const {
+        journal::Database database(file);
+        return journal::restore_source(database, limit);
+    }
+
+    [[nodiscard]] std::string problem() const {
+        journal::Database database(file);
+        return journal::source_problem(database).value_or(journal::SourceProblem()).what;
+    }
+
+    [[nodiscard]] std::string volumes() const {
+        return one("SELECT group_concat(volume_ml) FROM (SELECT * FROM pours ORDER BY seq)");
+    }
+};
+
+}  // namespace
+
+TEST_CASE("The user states which earlier rows are unpaid, and connecting again copies nothing") {
+    OwnTable own;
+    own.dispense(100);
+    own.dispense(200);
+    CHECK(own.connect() == "unpaid_unknown");
+    CHECK(own.connect("id > 1") == "ok");
+    CHECK(own.connect("1") == "ok");
+    own.exec("UPDATE dispenses SET faucet = 2");
+    own.dispense(300);
+    CHECK(own.volumes() == "200,300");
+    CHECK(own.problem().empty());
+}
+
+TEST_CASE("A row is copied when its condition first holds, however often it is updated") {
+    OwnTable own;
+    REQUIRE(own.connect() == "ok");
+    own.exec("INSERT INTO dispenses VALUES (1, 1, 0, 0); UPDATE dispenses SET ml = 150");
+    CHECK(own.one("SELECT count(*) FROM pours") == "0");
+    own.exec(
+        "UPDATE dispenses SET ml = 300, done = 1; UPDATE dispenses SET done = 0;"
+        "UPDATE dispenses SET done = 1, ml = 310; UPDATE dispenses SET id = 7;"
+        "INSERT OR REPLACE INTO dispenses VALUES (7, 1, 310, 1)"
+    );
+    CHECK(own.volumes() == "300");
+}
+
+TEST_CASE("Pruning on either side copies nothing again, and a reused key is a new pour") {
+    OwnTable own;
+    REQUIRE(own.connect() == "ok");
+    own.dispense(100);
+    own.dispense(200);
+    own.exec(
+        "UPDATE tapline_journal SET acked_through = 2, prunable_through = 2;"
+        "DELETE FROM pours WHERE seq = 1; UPDATE dispenses SET done = 2"
+    );
+    own.rebuild();
+    CHECK(own.restore() == 0);
+    own.exec("DELETE FROM dispenses");
+    CHECK(own.one("SELECT count(*) FROM _tapline_source_row") == "0");
+    own.dispense(100);
+    own.dispense(200);
+    CHECK(own.volumes() == "200,100,200");
+}
+
+TEST_CASE("After a rebuild the triggers return, and the missed rows are copied once") {
+    OwnTable own;
+    REQUIRE(own.connect() == "ok");
+    own.dispense(100);
+    own.rebuild();
+    own.dispense(200);
+    CHECK_THAT(own.problem(), Catch::Contains("has lost its triggers"));
+    CHECK(own.restore() == 1);
+    CHECK(own.restore() == 0);
+    own.dispense(300);
+    CHECK(own.volumes() == "100,200,300");
+    CHECK(own.problem().empty());
+}
+
+TEST_CASE("A migration that refills the table after the triggers have returned copies nothing") {
+    OwnTable own;
+    REQUIRE(own.connect() == "ok");
+    own.dispense(100);
+    own.exec(fmt::format(
+        "CREATE TABLE kept AS SELECT * FROM dispenses; DROP TABLE dispenses; CREATE TABLE "
+        "dispenses {}",
+        dispenses_columns
+    ));
+    CHECK(own.restore() == 0);
+    own.exec("INSERT INTO dispenses SELECT * FROM kept");
+    own.dispense(200);
+    CHECK(own.volumes() == "100,200");
+}
+
+TEST_CASE("Keys that a migration has renumbered are left to a person") {
+    OwnTable own;
+    REQUIRE(own.connect() == "ok");
+    own.dispense(100);
+    own.dispense(200);
+    own.rebuild("id + 1, faucet, ml, done");
+    own.dispense(300);
+    CHECK(own.restore() == 0);
+    CHECK_THAT(own.problem(), Catch::Contains("3 rows") && Catch::Contains("id 2, 3"));
+    CHECK(own.connect("id > 3") == "ok");
+    CHECK(own.volumes() == "100,200,300");
+    CHECK(own.problem().empty());
+}
+
+TEST_CASE("A renamed column is reported, and its new expression copies the missed rows") {
+    OwnTable own;
+    REQUIRE(own.connect() == "ok");
+    own.dispense(100);
+    own.rebuild();
+    own.dispense(200);
+    own.exec("ALTER TABLE dispenses RENAME ml TO volume");
+    CHECK(own.restore() == 0);
+    CHECK_THAT(own.problem(), Catch::Contains("no such column: ml"));
+    own.request.source.values["volume_ml"] = "volume";
+    CHECK(own.connect() == "ok");
+    CHECK(own.volumes() == "100,200");
+}
+
+TEST_CASE("A catch-up that takes too long changes nothing, and is reported") {
+    OwnTable own;
+    REQUIRE(own.connect() == "ok");
+    own.rebuild();
+    own.exec(
+        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000) "
+        "INSERT INTO dispenses SELECT i, 1, 100, 1 FROM n"
+    );
+    CHECK(own.restore({}) == 0);
+    CHECK_THAT(own.problem(), Catch::Contains("has lost its triggers"));
+    own.request.time_limit = std::chrono::milliseconds(0);
+    CHECK(own.connect() == "table_too_large");
+    own.request.time_limit.reset();
+    CHECK(own.connect() == "ok");
+    CHECK(own.one("SELECT count(*) FROM pours") == "5000");
+}
+
+TEST_CASE("No expression and no value fails the program's write") {
+    OwnTable own;
+    for (const std::string& unsafe : std::vector<std::string>{
+             "abs(ml)",
+             "json_extract(ml, '$.ml')",
+             "(SELECT 1)",
+             "sum(ml)",
+             "ml); DROP TABLE pours; SELECT (1",
+             "ml --",
+             "\"litres\"",
+             "raise(ABORT, 'no')",
+             "ml" + std::string(journal::max_expression_bytes, ' ')}) {
+        own.request.source.values["volume_ml"] = unsafe;
+        CHECK(own.connect() == "bad_expression");
+    }
+    own.request.source.values["volume_ml"] = "round(1000 / ml) * ml";
+    REQUIRE(own.connect() == "ok");
+    own.exec(
+        "INSERT INTO dispenses (faucet, ml) VALUES (1, 0), (NULL, NULL), ('a', x'00'), (1, 1e999),"
+        "(1, -9223372036854775808)"
+    );
+    CHECK(own.one("SELECT count(*) FROM pours") == "5");
+}
+
+TEST_CASE("A pour that a revision's CHECK refuses is reported, and the program writes on") {
+    OwnTable own;
+    own.exec("ALTER TABLE pours ADD COLUMN faucet CHECK (faucet < 5)");
+    own.request.source.values["faucet"] = "faucet";
+    REQUIRE(own.connect() == "ok");
+    own.exec("INSERT INTO dispenses (faucet, ml) VALUES (1, 100), (9, 200)");
+    CHECK(own.volumes() == "100");
+    CHECK_THAT(own.problem(), Catch::Contains("1 row") && Catch::Contains("id 2"));
+}
+
+TEST_CASE("A key must be unique") {
+    OwnTable own;
+    for (const auto* key : {"", "faucet", "rowid"}) {
+        own.request.source.key = key;
+        CHECK(own.connect() == "unstable_key");
+    }
+}
+
+TEST_CASE("Journal revisions and their rollback keep the table connected") {
+    OwnTable own;
+    REQUIRE(own.connect() == "ok");
+    own.dispense(100);
+    REQUIRE(own.attempt(add_and_fill_glass, drop_glass) == "ok");
+    own.dispense(200);
+    CHECK(own.problem().empty());
+    own.acknowledge();
+    own.exec("UPDATE pours SET status = 'confirmed'");
+    CHECK(own.downgrade() == "ok");
+    own.dispense(300);
+    CHECK(own.volumes() == "100,200,300");
+}
+
+TEST_CASE("A lost trigger of the user's own is reported, and never refilled") {
+    OwnTable own;
+    own.exec(
+        "CREATE TRIGGER copy_to_pours AFTER INSERT ON dispenses BEGIN INSERT INTO pours "
+        "(client_tx_id, tap_id, volume_ml) VALUES (hex(randomblob(16)), NEW.faucet, NEW.ml); END"
+    );
+    own.dispense(100);
+    CHECK(own.restore() == 0);
+    CHECK(own.problem().empty());
+    own.rebuild();
+    own.dispense(200);
+    CHECK(own.restore() == 0);
+    CHECK_THAT(own.problem(), Catch::Contains("has lost its trigger copy_to_pours"));
+    CHECK(own.connect("id > 1") == "ok");
+    CHECK(own.volumes() == "100,200");
+    CHECK(own.problem().empty());
+}
+
+}  // namespace tapline::test
