@@ -7,8 +7,11 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/database.hpp"
+#include "agent/journal/file/first_column.hpp"
 #include "agent/journal/pours/evidence_tables.hpp"
+#include "agent/journal/schema/source/source_table.hpp"
 #include "agent/journal/schema/sql/extras.hpp"
+#include "agent/salvage/table_keys.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 
@@ -19,6 +22,10 @@ namespace {
 /// A statement that fails must be undone, which journal_mode=OFF doesn't do.
 constexpr std::string_view sql_undoable = "PRAGMA journal_mode=MEMORY; PRAGMA synchronous=OFF";
 constexpr std::string_view sql_added_columns = "SELECT name FROM pragma_table_info(?1)";
+constexpr std::string_view sql_key_without_rowid = R"sql(
+SELECT c.name FROM pragma_table_list(?1) AS t, pragma_table_info(?1) AS c WHERE t.wr AND c.pk ORDER BY c.pk)sql";
+constexpr std::string_view sql_root_page =
+    "SELECT rootpage FROM sqlite_schema WHERE type = 'table' AND name = ?1";
 /// A virtual table has made and filled its own.
 constexpr std::string_view sql_is_shadow =
     "SELECT 1 FROM pragma_table_list WHERE name = ?1 AND type = 'shadow'";
@@ -45,25 +52,84 @@ bool succeeds(const std::function<void()>& work) {
     }
 }
 
-void copy_table_rows(journal::Database& into, journal::Database& from, const std::string& table) {
-    std::vector<std::string> names;
-    auto column = into.prepare(sql_added_columns);
-    column.bind(1, std::string_view(table));
-    while (column.step()) {
-        // SQLite takes an unknown name in double quotes for a text, unless it is qualified.
-        names.push_back("t." + journal::quote_name(column.text(0)));
-    }
-    const auto places = joined(std::vector<std::string>(names.size(), "?"));
-    const auto name = journal::quote_name(table);
-    auto read =
-        from.prepare(fmt::format("SELECT {} FROM {} AS t NOT INDEXED", joined(names), name));
-    auto write = into.prepare(fmt::format("INSERT OR ABORT INTO {} VALUES ({})", name, places));
-    while (read.step()) {
-        for (int i = 0; i < static_cast<int>(names.size()); ++i) {
-            write.bind(i + 1, read.value(i));
+class RowCopier {
+  public:
+    RowCopier(journal::Database& into, journal::Database& from, const std::string& table)
+        : into_(into), from_(from), table_(table), name_(journal::quote_name(table)) {
+        for (const auto& name : all_texts(into.prepare(sql_added_columns).bind(1, table))) {
+            // SQLite takes an unknown name in double quotes for a text, unless it is qualified.
+            columns_.push_back("t." + journal::quote_name(name));
         }
-        write.run();
     }
+
+    /// Ends with an error at the first damaged page.
+    void copy_in_order() {
+        auto read = select("");
+        auto write = insert();
+        copy(read, write);
+    }
+
+    /// Starts again and fetches each row by its key, which passes no other row's page.
+    void copy_by_key(Pages& pages) {
+        auto key = all_texts(from_.prepare(sql_key_without_rowid).bind(1, table_));
+        for (std::string& column : key) {
+            column = "t." + journal::quote_name(column) + " = ?";
+        }
+        auto read = select("WHERE " + (key.empty() ? "t._rowid_ = ?" : joined(key, " AND ")));
+        auto write = insert();
+        const auto root = first_integer(from_.prepare(sql_root_page).bind(1, table_));
+        into_.exec("DELETE FROM " + name_);
+        for_each_key(pages, static_cast<PageNumber>(root), [&](const std::vector<Value>& values) {
+            succeeds([&] {
+                const journal::ResetAtExit reset_read(read);
+                const journal::ResetAtExit reset_write(write);
+                for (int i = 0; i < read.parameter_count(); ++i) {
+                    const auto place = static_cast<std::size_t>(i);
+                    read.bind(i + 1, place < values.size() ? values[place] : Value());
+                }
+                copy(read, write);
+            });
+        });
+    }
+
+  private:
+    journal::Statement select(const std::string& condition) {
+        return from_.prepare(
+            fmt::format("SELECT {} FROM {} AS t NOT INDEXED {}", joined(columns_), name_, condition)
+        );
+    }
+
+    journal::Statement insert() {
+        const auto places = joined(std::vector<std::string>(columns_.size(), "?"));
+        return into_.prepare(fmt::format("INSERT OR ABORT INTO {} VALUES ({})", name_, places));
+    }
+
+    void copy(journal::Statement& read, journal::Statement& write) const {
+        while (read.step()) {
+            for (int i = 0; i < static_cast<int>(columns_.size()); ++i) {
+                write.bind(i + 1, read.value(i));
+            }
+            write.run();
+        }
+    }
+
+    journal::Database& into_;
+    journal::Database& from_;
+    std::string table_;
+    std::string name_;
+    std::vector<std::string> columns_;
+};
+
+/// Returns false if rows may be missing.
+bool copy_table_rows(
+    journal::Database& into, journal::Database& from, Pages& pages, const std::string& table
+) {
+    RowCopier copier(into, from, table);
+    if (succeeds([&] { copier.copy_in_order(); })) {
+        return true;
+    }
+    succeeds([&] { copier.copy_by_key(pages); });
+    return false;
 }
 
 /// AUTOINCREMENT never gives a key twice, and a tap may build its pours' ids from those keys.
@@ -96,14 +162,14 @@ bool create_added(journal::Database& into, const AddedObject& object) {
     return true;
 }
 
-/// Copies each table up to its first damaged page. A journal works without the rest.
-void copy_evidence(journal::Database& into, journal::Database& from) {
+/// A journal works without the rows that are lost.
+void copy_evidence(journal::Database& into, journal::Database& from, Pages& pages) {
     if (!journal::has_evidence_tables(from)) {
         return;
     }
     journal::create_evidence_tables(into);
     for (const auto table : {journal::boot_evidence_table, journal::pour_evidence_table}) {
-        succeeds([&] { copy_table_rows(into, from, std::string(table)); });
+        copy_table_rows(into, from, pages, std::string(table));
     }
     // From the report's row on, the numbers belong to other pours than in the damaged file.
     into.exec(R"sql(
@@ -117,6 +183,7 @@ SET seen_through = min(seen_through, (SELECT max(seq) - 1 FROM tapline_salvage))
 std::vector<std::string> copy_added(
     const std::filesystem::path& into,
     const std::filesystem::path& damaged,
+    Pages& pages,
     const std::vector<AddedObject>& objects
 ) {
     journal::Database target(into);
@@ -131,7 +198,7 @@ std::vector<std::string> copy_added(
     std::vector<std::string> left;
     journal::Transaction transaction(target);
     if (source) {
-        succeeds([&] { copy_evidence(target, *source); });
+        succeeds([&] { copy_evidence(target, *source, pages); });
     }
     // Triggers come last, so that the copied rows don't fire them.
     for (const std::string_view type : {"table", "index", "view", "trigger"}) {
@@ -139,17 +206,19 @@ std::vector<std::string> copy_added(
             if (object.type != type || (type == "table" && is_shadow(target, object.name))) {
                 continue;
             }
-            const auto copy_rows = [&] { copy_table_rows(target, *source, object.name); };
             const auto copy_key = [&] { copy_counter(target, *source, object.name); };
             bool whole = create_added(target, object);
             if (whole && type == "table") {
-                const bool rows = source && succeeds(copy_rows);
+                const bool rows = source && copy_table_rows(target, *source, pages, object.name);
                 whole = source && succeeds(copy_key) && rows;
             }
             if (!whole) {
                 left.push_back(object.title());
             }
         }
+    }
+    if (has_item(left, fmt::format("table {}", journal::source_rows_table))) {
+        succeeds([&] { journal::doubt_unlisted_rows(target); });
     }
     transaction.commit();
     return left;

@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "agent/salvage/pages.hpp"
+
 namespace tapline::salvage {
 
 /// A row of the damaged file's sqlite_schema.
@@ -20,11 +22,12 @@ struct AddedObject {
 
 /// The tap's program may write to its own tables with each pour, and can't pour without them.
 /// Creates each object in the scratch file `into`, and copies user_version, application_id and each
-/// table's rows as far as SQLite can read them in `damaged`. Returns the titles of the objects that
-/// are missing or incomplete. Throws storage_full and io_error.
+/// table's rows from `damaged`, whose `pages` they are. Returns the titles of the objects that are
+/// missing or incomplete. Throws storage_full and io_error.
 [[nodiscard]] std::vector<std::string> copy_added(
     const std::filesystem::path& into,
     const std::filesystem::path& damaged,
+    Pages& pages,
     const std::vector<AddedObject>& objects
 );
 

@@ -422,7 +422,7 @@ Made Salvage::make(std::string_view name) {
     if (made.torn) {
         report.to_send += add_seen(into, copy.main());
     }
-    report.left_behind = copy_added(into, copy.main(), examined.found.added);
+    report.left_behind = copy_added(into, copy.main(), pages, examined.found.added);
     fs::remove(copy.main().string() + "-shm");
     test_stop_at("salvage.made");
     if (made.torn) {

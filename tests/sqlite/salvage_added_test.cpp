@@ -81,6 +81,30 @@ TEST_CASE("A tap that writes to its own tables with each pour still pours after 
     CHECK(tap.one("PRAGMA integrity_check") == "ok");
 }
 
+TEST_CASE("A program's own table loses only the rows of its damaged page") {
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    make_known_journal(file, {20, 10, 10});
+    const std::string kind = GENERATE("", "WITHOUT ROWID");
+    Plain(file).exec(
+        "CREATE TABLE dispenses (id INTEGER PRIMARY KEY, note TEXT) " + kind +
+        "; WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000) "
+        "INSERT INTO dispenses SELECT i, 'glass ' || i FROM n; PRAGMA wal_checkpoint(TRUNCATE)"
+    );
+    const std::string third_leaf =
+        " FROM dbstat WHERE name = 'dispenses' AND pagetype = 'leaf' ORDER BY path LIMIT 1 OFFSET "
+        "2";
+    // Without a rowid, SQLite passes that page on its way to the next row too.
+    const auto lost_rows =
+        std::stoll(Plain(file).one("SELECT ncell" + third_leaf)) + (kind.empty() ? 0 : 1);
+    zero_page(file, map_pages(file), std::stoll(Plain(file).one("SELECT pageno" + third_leaf)));
+    CHECK(salvage::salvage(file).left_behind == std::vector<std::string>{"table dispenses"});
+    CHECK(
+        Plain(file).one("SELECT count(*) FROM dispenses WHERE note = 'glass ' || id") ==
+        std::to_string(5000 - lost_rows)
+    );
+}
+
 TEST_CASE("A tap that keeps its connection through two salvages finds its own index again") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";
