@@ -12,8 +12,10 @@
 #include "agent/cli/journal/journal_adopt.hpp"
 #include "agent/cli/journal/journal_handover.hpp"
 #include "agent/cli/support/journal_output.hpp"
+#include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/doctor/tap_program.hpp"
+#include "agent/journal/file/new_file.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
 #include "common/strings.hpp"
@@ -23,14 +25,22 @@ namespace tapline::cli {
 
 namespace {
 
+constexpr const char* default_new_journal = "/var/lib/tap/local_journal.db";
+constexpr const char* insert_statement =
+    "INSERT INTO pours (client_tx_id, card_uid, tap_id, volume_ml, duration_ms) VALUES (?, ?, ?, "
+    "?, ?)";
+
 struct SetupArguments {
     EnrollArguments enroll;
     AdoptArguments adopt;
     HandoverArguments handover;
+    std::string user;  ///< for whom the journal is created; empty if the program has one
     bool json = false;
 };
 
-std::string choose_journal(const HandoverArguments& arguments, const service::Settings& settings) {
+std::string choose_journal(
+    const HandoverArguments& arguments, const service::Settings& settings, bool creates
+) {
     if (!arguments.order.journal.empty()) {
         return arguments.order.journal;
     }
@@ -41,10 +51,18 @@ std::string choose_journal(const HandoverArguments& arguments, const service::Se
     if (journals.size() == 1) {
         return journals.front();
     }
-    const auto* hint = "Name the journal: tapline-agent setup URL /path/to/local_journal.db";
+    if (journals.empty() && creates) {
+        return doctor::Look(arguments.root).at(default_new_journal);
+    }
+    const std::string hint = "Name the journal: tapline-agent setup URL /path/to/local_journal.db";
     if (journals.empty()) {
         throw Error(
-            ErrorKind::usage, "no_journal", "no running tap program with a journal was found", hint
+            ErrorKind::usage,
+            "no_journal",
+            "no running tap program with a journal was found",
+            "For a new program, add --user with the name of its user, and a journal is created. "
+            "Otherwise start the program. " +
+                hint
         );
     }
     throw Error(
@@ -70,7 +88,7 @@ void require_same_central(const std::string& url, const service::Settings& setti
 }
 
 int run_setup(const SetupArguments& given) {
-    auto [enrolment, adoption, switchover, as_json] = given;
+    auto [enrolment, adoption, switchover, user, as_json] = given;
     enrolment.json = adoption.json = switchover.json = as_json;
     enrolment.flags = switchover.order.flags;
     adoption.writer_sql.config = enrolment.flags.config.value_or("");
@@ -79,18 +97,24 @@ int run_setup(const SetupArguments& given) {
     handover::require_root(doctor::Look(switchover.root));
     const auto settings = service::load_settings(enrolment.flags, process_environment(), false);
     require_same_central(enrolment.url, settings);
-    adoption.file = switchover.order.journal = choose_journal(switchover, settings);
-    if (std::error_code missing; !std::filesystem::is_regular_file(adoption.file, missing)) {
+    adoption.file = switchover.order.journal = choose_journal(switchover, settings, !user.empty());
+    if (!user.empty()) {
+        journal::check_new_file(adoption.file, user);
+    } else if (std::error_code missing; !std::filesystem::is_regular_file(adoption.file, missing)) {
         throw Error(
             ErrorKind::usage,
             "no_such_file",
             fmt::format("{}: there is no such file", adoption.file),
-            "Check the path: the tap's program creates its journal when it first starts."
+            "Check the path: the tap's program creates its journal when it first starts. For "
+            "a new program, add --user with the name of its user."
         );
     }
 
     nlohmann::json result{{"enroll", run_enroll(enrolment)}, {"adopt", nullptr}};
     test_stop_at("setup.enrolled");
+    if (!user.empty()) {
+        journal::create_new_file(adoption.file, user);
+    }
     const auto agents = service::living_agents(settings.status_file, process_environment());
     const auto served = service::served_by(agents, adoption.file);
     if (!served || served->journal.state == sync::SyncState::not_adopted) {
@@ -98,8 +122,19 @@ int run_setup(const SetupArguments& given) {
     }
     test_stop_at("setup.adopted");
     result.update(run_handover(switchover));
+    if (!user.empty()) {
+        result["insert"] = insert_statement;
+    }
     if (as_json) {
         print_json(result);
+    } else if (!user.empty()) {
+        print_safely(
+            "\nAs {}, your program opens {} and commits this after each pour:\n  {}\n"
+            "The id is a new UUID. Card and duration may be NULL.\n",
+            user,
+            adoption.file,
+            insert_statement
+        );
     }
     return result.at("exit_code").get<int>();
 }
@@ -118,6 +153,9 @@ void add_setup_command(Command& app, int& exit_code) {
         "The tap's journal (default: that of the running tap program)"
     )
         ->required(false);
+    command
+        ->add_option("--user", arguments->user, "Create a journal for a new program of this user")
+        ->type_name("NAME");
     add_handover_options(*command, arguments->handover);
     add_pace_flags(*command, arguments->adopt.writer_stopped, arguments->adopt.in_steps);
     command
@@ -134,6 +172,7 @@ void add_setup_command(Command& app, int& exit_code) {
         "(docs/handover.md). If it fails or is interrupted, run it again.\n"
         "Examples:\n"
         "  sudo tapline-agent setup https://central.example:8443\n"
+        "  sudo tapline-agent setup https://central.example:8443 --user pi\n"
         "  sudo tapline-agent setup https://central.example:8443 --json <token.txt\n"
         "Exit codes: 0 set up, 1 a person has to act, 2 usage, 3 refused, 4 central can't be\n"
         "reached, 5 the journal or the disk needs attention."

@@ -4,6 +4,7 @@
 
 #include "agent/doctor/local_endpoint.hpp"
 #include "agent/doctor/looks.hpp"
+#include "agent/doctor/no_backend.hpp"
 #include "agent/doctor/tap_program.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
@@ -55,6 +56,10 @@ void look_at_loop(
     std::erase_if(programs, [](const TapProgram& program) { return program.shell; });
     if (programs.empty()) {
         tell({"old_loop_settings", Verdict::skip, "no tap program was found", "", ""});
+        return;
+    }
+    if (has_no_backend(look, journal)) {
+        tell({"old_loop_settings", Verdict::skip, "the tap has no backend", "", ""});
         return;
     }
     const auto agents = service::living_agents(settings.status_file, process_environment());

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "agent/doctor/looks.hpp"
+#include "agent/doctor/no_backend.hpp"
 #include "agent/handover/bait.hpp"
 #include "agent/handover/redirect.hpp"
 #include "agent/handover/switch_on.hpp"
@@ -72,6 +73,7 @@ class Handover {
 
     [[nodiscard]] Outcome run() {
         read_settings();
+        no_backend_ = !order_.backend && doctor::has_no_backend(order_.look, order_.journal);
         look();
         const auto served = service::served_by(
             service::living_agents(settings_.status_file, environment_), order_.journal
@@ -79,6 +81,9 @@ class Handover {
         if (served) {
             const auto holder = fmt::format("process {} already serves the journal", served->pid);
             add({"lock", Verdict::ok, holder, "", order_.journal});
+        }
+        if (no_backend_) {
+            return run_without_backend(served.has_value());
         }
         inspect_sender();
         if (is("journal_adopted", Verdict::ok)) {
@@ -107,6 +112,16 @@ class Handover {
     }
 
   private:
+    Outcome run_without_backend(bool served) {
+        if (!served) {
+            take(lock_group(order_.journal), looks_limit);
+        }
+        if (blocked(served)) {
+            return std::move(outcome_);
+        }
+        return order_.check_only ? end("checked", 0) : switch_over();
+    }
+
     Outcome run_with_endpoint(bool served) {
         if (!served) {
             take(lock_group(order_.journal), looks_limit);
@@ -230,7 +245,10 @@ class Handover {
     void take(const doctor::Group& group, std::chrono::seconds limit) {
         const auto until = std::chrono::steady_clock::now() + limit;
         for (auto& check : doctor::look_at(group, all_, until)) {
-            if (has_item(shown, check.id)) {
+            // A new program can't run before its journal exists.
+            const bool is_moot =
+                no_backend_ && (check.id == "old_loop_settings" || check.id == "tap_program");
+            if (has_item(shown, check.id) && !is_moot) {
                 add(std::move(check));
             } else {
                 all_.push_back(std::move(check));
@@ -308,8 +326,9 @@ class Handover {
     [[nodiscard]] bool blocked(bool served) {
         const auto bad = [this](std::string_view id) { return !is(id, Verdict::ok); };
         const auto failed = [this](std::string_view id) { return is(id, Verdict::fail); };
-        const bool marked = !uses_endpoint() && served && is("foreign_status", Verdict::warn);
-        const bool unknown = !uses_endpoint() && !served && bad("old_loop") && !order_.unproven;
+        const bool may_have_loop = !uses_endpoint() && !no_backend_;
+        const bool marked = may_have_loop && served && is("foreign_status", Verdict::warn);
+        const bool unknown = may_have_loop && !served && bad("old_loop") && !order_.unproven;
         if (failed("journal_integrity")) {
             end_as("damaged", 5);
         } else if (failed("lock")) {
@@ -365,6 +384,7 @@ class Handover {
     service::Settings settings_;
     std::string config_;
     Report all_;  ///< also what isn't shown
+    bool no_backend_ = false;
     std::optional<RedirectPlan> plan_;
     Check endpoint_;
     Check second_sender_;

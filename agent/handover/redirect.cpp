@@ -79,7 +79,10 @@ std::string start_endpoint(const RedirectPlan& plan) {
     const auto& look = plan.tap.look;
     const auto owner = journal::owner_names(plan.tap.journal);
     const auto drop_in = drop_in_text(
-        {owner.user, owner.group, plan.tap.journal.parent_path().string()},
+        {owner.user,
+         owner.group,
+         plan.tap.journal.parent_path().string(),
+         journal::has_same_owner(plan.tap.journal, plan.config.journals)},
         read_file_if_exists(look.at(endpoint_service_drop_in))
     );
     if (!drop_in.refusal.empty()) {

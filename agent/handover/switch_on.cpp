@@ -42,7 +42,13 @@ bool same_file(const std::string& one, const std::string& other) {
 
 NewText drop_in_of(const SwitchOn& order) {
     const auto owner = journal::owner_names(order.journal);
-    const DropIn wanted{owner.user, owner.group, order.journal.parent_path().string()};
+    const DropIn wanted{
+        owner.user,
+        owner.group,
+        order.journal.parent_path().string(),
+        journal::has_same_owner(
+            order.journal, ConfigFile::read(order.config, false).texts("journal")
+        )};
     return drop_in_text(wanted, read_file_if_exists(order.look.at(drop_in_file)));
 }
 

@@ -113,6 +113,16 @@ NewText drop_in_text(const DropIn& wanted, const std::optional<std::string>& old
         return {fmt::format("{}\n{}", marker, body), true, "", "", ""};
     }
     auto lines = lines_of(*old);
+    if (wanted.owns_all && is_generated_drop_in(*old)) {
+        for (std::string& line : lines) {
+            line = line.starts_with("User=") ? user : line.starts_with("Group=") ? group : line;
+        }
+        if (lines != lines_of(*old)) {
+            NewText renamed = drop_in_text(wanted, joined(lines, "\n") + "\n");
+            renamed.changed = renamed.refusal.empty();
+            return renamed;
+        }
+    }
     for (const auto& line : lines) {
         if (line.starts_with("User=") && line != user) {
             return refuse_other_user(line, wanted.user);

@@ -23,6 +23,7 @@ struct DropIn {
     std::string user;
     std::string group;
     std::string directory;  ///< of the journal
+    bool owns_all = false;  ///< the user has become the owner of every journal of the service
 };
 
 /// old: the drop-in as it is. One of ours for the same owner gets the directory besides its own;

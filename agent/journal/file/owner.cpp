@@ -104,7 +104,12 @@ void turn_into(const Owner& owner) {
             ? "The tap's program can't open it either. Give the file back to its directory's "
               "owner: " +
                   give_back_to_directory(file)
-            : fmt::format("Run it as the owner: sudo -u '{}' tapline-agent …", user_name(owner))
+            : fmt::format(
+                  "Run it as the owner: sudo -u '{}' tapline-agent …. If the journal has a new "
+                  "owner, give it the service too: sudo tapline-agent journal handover {}",
+                  user_name(owner),
+                  in_shell_quotes(file.string())
+              )
     );
 }
 
@@ -118,6 +123,16 @@ void check_companions(const std::filesystem::path& file, uid_t owner) {
             user = strange.empty() ? user_name(found->user) : user;
             strange.push_back(companion);
         }
+    }
+    // A former owner's lock is in the way only if the new one can't open it.
+    const auto lock = file.string() + ".tapline.lock";
+    std::error_code missing;
+    const auto mode = std::filesystem::status(lock, missing).permissions();
+    if (const auto found = owner_of(lock);
+        found && found->user != owner && owner != 0 &&
+        (mode & std::filesystem::perms::group_write) == std::filesystem::perms::none) {
+        user = strange.empty() ? user_name(found->user) : user;
+        strange.push_back(lock);
     }
     if (strange.empty()) {
         return;
@@ -236,6 +251,14 @@ AsOwner::~AsOwner() {
                   ::setgroups(groups_.size(), groups_.data()) != 0)) {
         std::abort();
     }
+}
+
+bool has_same_owner(const std::filesystem::path& file, const std::vector<std::string>& others) {
+    const auto owner = owner_of(file);
+    return owner && !others.empty() && std::ranges::all_of(others, [&](const std::string& other) {
+               const auto found = owner_of(other);
+               return found && found->user == owner->user;
+           });
 }
 
 OwnerNames owner_names(const std::filesystem::path& file) {

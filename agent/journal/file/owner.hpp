@@ -52,4 +52,9 @@ struct OwnerNames {
 /// Throws usage/"no_such_directory" when there is no such file.
 [[nodiscard]] OwnerNames owner_names(const std::filesystem::path& file);
 
+/// Whether there are `others`, and all of them belong to the file's owner.
+[[nodiscard]] bool has_same_owner(
+    const std::filesystem::path& file, const std::vector<std::string>& others
+);
+
 }  // namespace tapline::journal
