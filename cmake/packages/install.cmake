@@ -78,6 +78,8 @@ tapline_install_units(agent tapline-report.service tapline-report.timer tapline-
     tapline-enroll.service)
 # Whoever reads them beside a tap has no network.
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs DESTINATION share/doc/tapline-agent COMPONENT agent)
+install(FILES ${CMAKE_SOURCE_DIR}/examples/tap/tap.py ${CMAKE_SOURCE_DIR}/examples/tap/example-tap.service
+    DESTINATION share/tapline/examples/tap COMPONENT agent)
 if(TAPLINE_STATIC)
     install(FILES ${CMAKE_SOURCE_DIR}/cmake/packages/agent/lintian-overrides
         DESTINATION share/lintian/overrides RENAME tapline-agent COMPONENT agent)
@@ -92,7 +94,7 @@ if(TAPLINE_CENTRAL)
     install(DIRECTORY ${CMAKE_SOURCE_DIR}/monitoring DESTINATION share/tapline COMPONENT central)
     # The compose example builds its image from a clone.
     install(DIRECTORY ${CMAKE_SOURCE_DIR}/examples DESTINATION share/tapline COMPONENT central
-        PATTERN configure EXCLUDE PATTERN compose EXCLUDE)
+        PATTERN configure EXCLUDE PATTERN compose EXCLUDE PATTERN tap EXCLUDE)
     install(PROGRAMS ${CMAKE_SOURCE_DIR}/examples/cluster/configure
         DESTINATION share/tapline/examples/cluster COMPONENT central)
     foreach(task IN ITEMS backup remind)

@@ -2,7 +2,7 @@
 if(TAPLINE_LONG)
     set(environment "PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/support;PYTHONUNBUFFERED=1")
     foreach(release IN ITEMS bookworm trixie)
-        set(scripts container tutorial lost_server dead_disk compose)
+        set(scripts container tutorial new_bar lost_server dead_disk compose)
         if(release STREQUAL bookworm)
             # The old programs need this release's libraries.
             list(APPEND scripts old_upgrade.067108c3 old_upgrade.fd73ca45 old_upgrade.ec4d1831)

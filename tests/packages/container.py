@@ -29,7 +29,7 @@ TREES = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.
 PATIENCE_S = 60
 RELEASE = os.environ.get("TAPLINE_DEBIAN", "bookworm")
 BASE = ["systemd", "systemd-sysv", "dbus", "adduser", "sqlite3", "postgresql", "python3", "python3-psycopg2",
-        "sudo", "rclone", "openssh-server"]
+        "sudo", "rclone", "openssh-server", "git", "python3-gpiozero"]
 NAMES = ("tapline-agent", "tapline-central", "tapline-tools")
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LANG": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive"}
 PASSWORD = "Kanarienvogel7"

@@ -17,7 +17,7 @@ from lab.shown_output import assert_shows
 from lab.terminal import confirm_at_terminal
 
 GUIDES = Path(ROOT, "docs/guides")
-TESTED_ELSEWHERE = {"continuous-copy", "demo", "tutorial", "images", "first-pi", "staff"}
+TESTED_ELSEWHERE = {"continuous-copy", "demo", "tutorial", "new-bar", "images", "first-pi", "staff"}
 STEP = re.compile(r"^```sh\n(.*?)^```\n(?:```text\n(.*?)^```$)?", re.S | re.M)
 GUEST = re.compile(rf"\b({'|'.join(LAST_NAMES)}) ({'|'.join(FIRST_NAMES)})\b")
 SHELL = """. ./env
