@@ -217,9 +217,8 @@ std::vector<std::string> copy_added(
             }
         }
     }
-    if (has_item(left, fmt::format("table {}", journal::source_rows_table))) {
-        succeeds([&] { journal::doubt_unlisted_rows(target); });
-    }
+    const bool lost_keys = has_item(left, fmt::format("table {}", journal::source_rows_table));
+    succeeds([&] { journal::repair_source_list(target, lost_keys); });
     transaction.commit();
     return left;
 }

@@ -3,6 +3,7 @@
 
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/journal.hpp"
+#include "agent/journal/schema/source/source_table.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/sqlite/salvage_checks.hpp"
 
@@ -103,6 +104,28 @@ TEST_CASE("A program's own table loses only the rows of its damaged page") {
         Plain(file).one("SELECT count(*) FROM dispenses WHERE note = 'glass ' || id") ==
         std::to_string(5000 - lost_rows)
     );
+}
+
+TEST_CASE("A connected table's lost keys are free for new pours after a salvage") {
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    make_known_journal(file, {20, 10, 10});
+    Plain(file).exec(
+        "CREATE TABLE dispenses (id INTEGER PRIMARY KEY, ml); INSERT INTO dispenses VALUES (1, 100)"
+    );
+    {
+        journal::Database database(file);
+        journal::connect_source(
+            database, {{"dispenses", "id", {{"tap_id", "1"}, {"volume_ml", "ml"}}}, "0"}
+        );
+    }
+    Plain(file).exec("PRAGMA wal_checkpoint(TRUNCATE)");
+    const auto root =
+        Plain(file).one("SELECT rootpage FROM sqlite_schema WHERE name = 'dispenses'");
+    zero_page(file, map_pages(file), std::stoll(root));
+    REQUIRE(salvage::salvage(file).changed);
+    Plain(file).exec("INSERT INTO dispenses (ml) VALUES (777)");
+    CHECK(Plain(file).one("SELECT count(*) FROM pours WHERE volume_ml = 777") == "1");
 }
 
 TEST_CASE("A tap that keeps its connection through two salvages finds its own index again") {

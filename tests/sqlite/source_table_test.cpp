@@ -1,6 +1,8 @@
 // A program's own table, connected to `pours`.
 #include "agent/journal/schema/source/source_table.hpp"
 
+#include <set>
+
 #include <catch2/catch.hpp>
 
 #include "agent/journal/schema/source/source_check.hpp"
@@ -119,6 +121,9 @@ TEST_CASE("After a rebuild the triggers return, and the missed rows are copied o
 
 TEST_CASE("A migration that refills the table after the triggers have returned copies nothing") {
     OwnTable own;
+    const bool has_time = GENERATE(true, false);
+    const std::string volume = GENERATE("ml", "ml + 1");
+    own.request.source.values[has_time ? "end_ts" : "duration_ms"] = "id";
     REQUIRE(own.connect() == "ok");
     own.dispense(100);
     own.exec(fmt::format(
@@ -127,9 +132,61 @@ TEST_CASE("A migration that refills the table after the triggers have returned c
         dispenses_columns
     ));
     CHECK(own.restore() == 0);
-    own.exec("INSERT INTO dispenses SELECT * FROM kept");
+    own.exec("INSERT INTO dispenses SELECT id, faucet, " + volume + ", done FROM kept");
     own.dispense(200);
     CHECK(own.volumes() == "100,200");
+    // Otherwise it may as well be a new pour in an emptied table.
+    CHECK(own.problem().empty() == (has_time && volume == "ml"));
+}
+
+TEST_CASE(
+    "After a stop or with another condition, only the rows that were never copied are asked for"
+) {
+    OwnTable own;
+    REQUIRE(own.connect() == "ok");
+    own.dispense(100);
+    journal::Database database(own.file);
+    journal::disconnect_source(database, "another");
+    own.dispense(200);
+    journal::disconnect_source(database, "");
+    own.exec("INSERT INTO dispenses VALUES (3, 1, 300, 1), (4, 1, 400, 0)");
+    CHECK(own.restore() == 0);
+    CHECK(own.problem().empty());
+    CHECK(own.connect() == "unpaid_unknown");
+    CHECK(own.connect("1") == "ok");
+    own.request.source.condition = "1";
+    CHECK(own.connect() == "unpaid_unknown");
+    CHECK(own.volumes() == "100,200,300");
+}
+
+TEST_CASE("A program that drops the connection's tables writes on, and that is reported") {
+    OwnTable own;
+    REQUIRE(own.connect() == "ok");
+    own.exec("DROP TABLE _tapline_source; DROP TABLE _tapline_source_row");
+    CHECK_FALSE(own.problem().empty());
+    CHECK(own.restore() == 0);
+    own.dispense(100);
+    CHECK_FALSE(own.problem().empty());
+    CHECK(own.connect("1") == "ok");
+    CHECK(own.volumes() == "100");
+    CHECK(own.problem().empty());
+}
+
+TEST_CASE("On an older card, a key that is copied late for another pour gets another id") {
+    std::set<std::string> ids;
+    OwnTable own;
+    own.request.source.values["end_ts"] = "done";
+    REQUIRE(own.connect() == "ok");
+    own.rebuild();
+    for (const int time : {1, 1, 2}) {
+        const auto copy = own.dir / fmt::format("copy{}.db", ++own.poured);
+        own.exec("VACUUM INTO '" + copy.string() + "'");
+        Plain(copy).exec(fmt::format("INSERT INTO dispenses VALUES (1, 1, 500, {})", time));
+        journal::Database database(copy);
+        REQUIRE(journal::restore_source(database, std::chrono::minutes(1)) == 1);
+        ids.insert(Plain(copy).one("SELECT client_tx_id FROM pours"));
+    }
+    CHECK(ids.size() == 2);
 }
 
 TEST_CASE("Keys that a migration has renumbered are left to a person") {

@@ -109,9 +109,13 @@ int connect_table(const ConnectArguments& arguments) {
     journal::become_owner(file);
     if (arguments.undo) {
         journal::Database database(file);
-        journal::disconnect_source(database);
+        const std::string table = arguments.table.value_or("");
+        journal::disconnect_source(database, table);
         arguments.json ? print_json({{"table", nullptr}})
-                       : print_safely("No table is connected any more. Copied pours stay.\n");
+                       : print_safely(
+                             "The table {}isn't copied any more. Copied pours stay.\n",
+                             table.empty() ? "" : table + " "
+                         );
         return 0;
     }
     const journal::ConnectRequest request = check_and_adopt(arguments);
@@ -161,7 +165,7 @@ void add_journal_connect(Command& journal_verbs, int& exit_code) {
         "--writer-stopped", arguments->writer_stopped, "The tap's program is stopped: take any time"
     );
     auto* undo = verb->add_flag("--undo", arguments->undo, "Stop copying");
-    for (const auto* other : {"--table", "--key", "--value", "--when", "--unpaid"}) {
+    for (const auto* other : {"--key", "--value", "--when", "--unpaid"}) {
         undo->excludes(other);
     }
     verb->add_flag("--json", arguments->json, "Print one JSON object");

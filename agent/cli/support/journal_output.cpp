@@ -54,9 +54,11 @@ void print_differences(const std::vector<journal::Difference>& differences) {
 void print_extras(const std::vector<journal::Extra>& extras) {
     for (const auto& extra : extras) {
         print_safely(
-            "  kept: {} {} (added by hand or by your revision){}\n",
+            "  kept: {} {} ({}){}\n",
             extra.type,
             extra.name,
+            extra.name.starts_with("_tapline_") ? "tapline's own"
+                                                : "added by hand or by your revision",
             extra.works ? "" : ", already broken before this migration"
         );
     }

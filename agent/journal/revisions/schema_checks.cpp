@@ -9,6 +9,7 @@
 #include "agent/journal/revisions/sandbox.hpp"
 #include "agent/journal/revisions/silent_drops.hpp"
 #include "agent/journal/schema/sql/shape.hpp"
+#include "agent/journal/schema/step_tables.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 #include "common/wire/wire.hpp"
@@ -148,7 +149,11 @@ void check_schema_facts(Database& database, const SchemaFacts& before) {
                 ErrorKind::refused,
                 "part_broken",
                 fmt::format("{} wouldn't work: {}", printable(object), printable(reason)),
-                "Correct it, or drop it in the same revision."
+                has_table(database, "_tapline_source")
+                    ? "Correct it, or drop it in the same revision. If a connected table fills "
+                      "that column, first run on the Pi: sudo tapline-agent journal connect FILE "
+                      "--value COLUMN="
+                    : "Correct it, or drop it in the same revision."
             );
         }
     }

@@ -81,7 +81,11 @@ ManualTriggers lost_manual_triggers(Database& database) {
 
 void forget_manual_triggers(Database& database, const std::string& table) {
     if (has_table(database, manual_triggers_table)) {
-        database.prepare("DELETE FROM _tapline_manual_trigger WHERE ?1 IN ('', on_table)")
+        database
+            .prepare(
+                "DELETE FROM _tapline_manual_trigger WHERE ?1 IN ('', on_table) OR on_table NOT IN "
+                "(SELECT lower(name) FROM sqlite_schema)"
+            )
             .bind(1, lower_case(table))
             .run();
     }

@@ -20,7 +20,7 @@ void remember_manual_triggers(Database& database, const ManualTriggers& found);
 /// The remembered ones that are gone without a successor.
 [[nodiscard]] ManualTriggers lost_manual_triggers(Database& database);
 
-/// With an empty name, it forgets those of all tables.
+/// With an empty name, it forgets those of all tables. It always forgets those of dropped tables.
 void forget_manual_triggers(Database& database, const std::string& table);
 
 }  // namespace tapline::journal

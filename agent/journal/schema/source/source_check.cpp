@@ -152,7 +152,8 @@ void check_expression(Database& database, const std::string& table, const std::s
             "bad_expression",
             fmt::format("`{}` can't be used: {}", printable(expression, 100), printable(fault)),
             fmt::format(
-                "Use the columns of {}, operators, CASE, CAST, and these functions: {}.",
+                "Use the columns of {}, operators except LIKE and ->, CASE, CAST, and these "
+                "functions: {}.",
                 table,
                 joined(safe_functions)
             )

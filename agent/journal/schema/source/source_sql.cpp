@@ -24,6 +24,16 @@ std::string comparable_values(const Source& source) {
     return "(" + joined(parts, " || '|' || ") + ")";
 }
 
+/// Returns "" if the source has no time.
+std::string time_expression(const Source& source) {
+    for (const char* column : {"end_ts", "start_ts"}) {
+        if (source.values.contains(column)) {
+            return source.values.at(column);
+        }
+    }
+    return {};
+}
+
 }  // namespace
 
 SourceSql::SourceSql(const Source& source)
@@ -32,6 +42,7 @@ SourceSql::SourceSql(const Source& source)
       key_column_(table_ + "." + quote_name(source.key)),
       key_(key_of(table_)),
       values_(comparable_values(source)),
+      has_time_(!time_expression(source).empty()),
       unlisted_rows_(fmt::format(
           "FROM {} WHERE {} IS NOT NULL AND ({})\n"
           "        AND NOT EXISTS (SELECT 1 FROM _tapline_source_row WHERE _tapline_key = {})",
@@ -59,7 +70,7 @@ std::string SourceSql::pour_columns() const {
 
 std::string SourceSql::select_pours(const std::string& id_suffix) const {
     std::string select = fmt::format(
-        "SELECT {} || substr({}, -64) || '-' || {}", quote_text(source_.id + "-"), key_, id_suffix
+        "SELECT {} || substr({}, -40) || '-' || {}", quote_text(source_.id + "-"), key_, id_suffix
     );
     for (const auto& [column, expression] : source_.values) {
         select += fmt::format(", ({})", expression);
@@ -68,12 +79,14 @@ std::string SourceSql::select_pours(const std::string& id_suffix) const {
 }
 
 // The id has a random end, because a power cut or a restored card makes SQLite give a key again
-// whose pour central has already. A pour that a CHECK refuses is left to a person.
+// whose pour central has already. A pour that a CHECK refuses is left to a person, and so is
+// an absent key that returns, unless it is certain to be the same row.
 std::string SourceSql::copy_new_row() const {
     return fmt::format(
         R"sql(
-    DELETE FROM _tapline_source_row WHERE _tapline_key = {new_key} AND _tapline_is_absent
-        AND _tapline_values IS NOT (SELECT {values} FROM {table} WHERE {is_new});
+    UPDATE _tapline_source_row SET _tapline_values = NULL, _tapline_is_absent = 0
+    WHERE _tapline_key = {new_key} AND _tapline_is_absent
+        AND NOT ({has_time:d} AND _tapline_values IS (SELECT {values} FROM {table} WHERE {is_new}));
     INSERT OR IGNORE INTO pours ({columns})
     {pours}
     {unlisted} AND {is_new};
@@ -86,6 +99,7 @@ std::string SourceSql::copy_new_row() const {
         fmt::arg("table", table_),
         fmt::arg("key", key_),
         fmt::arg("values", values_),
+        fmt::arg("has_time", has_time_),
         fmt::arg("new_key", key_of("NEW")),
         fmt::arg("is_new", key_column_ + " = NEW." + quote_name(source_.key)),
         fmt::arg("columns", pour_columns()),
@@ -121,13 +135,25 @@ std::map<std::string, std::string> SourceSql::triggers() const {
 std::string SourceSql::compare_rows() const {
     return fmt::format(
         R"sql(
-UPDATE _tapline_source_row SET _tapline_is_absent = NOT _tapline_is_absent
+UPDATE _tapline_source_row SET _tapline_is_absent = NOT _tapline_is_absent,
+    _tapline_values = CASE WHEN {4:d} OR NOT _tapline_is_absent THEN _tapline_values END
 WHERE _tapline_is_absent = (_tapline_key IN (SELECT {1} FROM {0} WHERE {3} IS NOT NULL));
 UPDATE _tapline_source_row SET _tapline_values = NULL WHERE _tapline_key IN (
     SELECT {1} FROM {0} WHERE {2} <> (SELECT _tapline_values FROM _tapline_source_row WHERE _tapline_key = {1})))sql",
         table_,
         key_,
         values_,
+        key_column_,
+        has_time_
+    );
+}
+
+std::string SourceSql::forget_missing_rows() const {
+    return fmt::format(
+        "DELETE FROM _tapline_source_row WHERE _tapline_key NOT IN (SELECT {} FROM {} WHERE {} IS "
+        "NOT NULL)",
+        key_,
+        table_,
         key_column_
     );
 }
@@ -164,12 +190,18 @@ WHERE {2} <> (SELECT _tapline_values FROM _tapline_source_row WHERE _tapline_key
 }
 
 // These pours count like those of an adoption: only their own times date them. If a power cut
-// undoes the copy, its repetition gives the same ids.
+// undoes the copy, its repetition gives the same ids. After a restored card, only the time tells
+// that a key belongs to another pour.
 std::string SourceSql::copy_unlisted_rows() const {
+    const std::string suffix = fmt::format(
+        "{} || coalesce('-' || replace(substr({}, 1, 32), ' ', 'T'), '')",
+        source_.catch_ups,
+        has_time_ ? time_expression(source_) : "NULL"
+    );
     return fmt::format(
         "INSERT INTO pours ({}, recorded_at, legacy_status) {}, NULL, 'new' {} ORDER BY {}",
         pour_columns(),
-        select_pours(std::to_string(source_.catch_ups)),
+        select_pours(suffix),
         unlisted_rows_,
         key_column_
     );

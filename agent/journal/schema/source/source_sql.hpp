@@ -22,6 +22,7 @@ struct Source {
     std::string condition = "1";  ///< holds once a row is complete
     std::string id{};             ///< random; each pour's id begins with it
     std::int64_t catch_ups = 0;
+    bool is_stopped = false;  ///< its list of rows is kept, in case it is connected again
 };
 
 class SourceSql {
@@ -34,6 +35,7 @@ class SourceSql {
 
     /// Marks the listed rows that have left the table, and doubts those whose values have changed.
     [[nodiscard]] std::string compare_rows() const;
+    [[nodiscard]] std::string forget_missing_rows() const;
     [[nodiscard]] std::string doubt_unlisted_rows() const;
     /// The doubtful rows for which `unpaid` holds become unlisted, and the others count as copied.
     [[nodiscard]] std::string decide(const std::string& unpaid) const;
@@ -55,6 +57,7 @@ class SourceSql {
     std::string key_column_;
     std::string key_;
     std::string values_;
+    bool has_time_;              ///< without one, two pours may have the same values
     std::string unlisted_rows_;  ///< FROM and WHERE
 };
 

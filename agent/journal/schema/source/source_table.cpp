@@ -35,7 +35,7 @@ CREATE TABLE IF NOT EXISTS _tapline_source_row (
     _tapline_key TEXT PRIMARY KEY, _tapline_values TEXT, _tapline_is_absent INTEGER NOT NULL
 ) WITHOUT ROWID)sql";
 constexpr std::string_view sql_source_triggers =
-    "SELECT name, sql FROM sqlite_schema WHERE type = 'trigger' AND instr(name, ?1) = 1";
+    "SELECT name, sql, tbl_name FROM sqlite_schema WHERE type = 'trigger' AND instr(name, ?1) = 1";
 constexpr std::string_view sql_doubtful_keys = R"sql(
 SELECT _tapline_key FROM _tapline_source_row WHERE _tapline_values IS NULL AND NOT _tapline_is_absent
 ORDER BY length(_tapline_key), _tapline_key)sql";
@@ -111,6 +111,7 @@ void store_source(Database& database, const Source& source) {
         {"key", source.key},
         {"condition", source.condition},
         {"id", source.id},
+        {"stopped", source.is_stopped ? "1" : "0"},
         {"catch_ups", std::to_string(source.catch_ups)}};
     for (const auto& [column, expression] : source.values) {
         entries[std::string(value_prefix) + column] = expression;
@@ -141,6 +142,7 @@ ConnectReport catch_up(
     std::erase(random, '-');
     source.id = before ? before->id : random.substr(random.size() - id_digits);
     source.catch_ups = before ? before->catch_ups + 1 : 0;
+    source.is_stopped = false;
     database.exec(sql_create_source);
     store_source(database, source);
 
@@ -148,11 +150,13 @@ ConnectReport catch_up(
     ConnectReport report{0, manual_triggers_on(database, source.table)};
     database.exec(has_seen_all ? sql.refresh_values() : sql.compare_rows());
     // If known rows have changed, the keys may have too. A manual trigger may have copied any row.
-    if (!is_same_table || !report.replaced_triggers.empty() || !doubtful_keys(database).empty()) {
+    if (!is_same_table || before->is_stopped || before->condition != source.condition ||
+        !report.replaced_triggers.empty() || !doubtful_keys(database).empty()) {
         database.exec(sql.doubt_unlisted_rows());
     }
     if (request.unpaid) {
         database.exec(sql.decide(*request.unpaid));
+        database.exec(sql.forget_missing_rows());
     }
     report.copied = database.prepare(sql.copy_unlisted_rows()).run();
     database.exec(sql.list_unlisted_rows());
@@ -178,6 +182,21 @@ ConnectReport catch_up(
         ),
         fmt::format("Nothing was changed. Say which are to be sent. {}", unpaid_advice)
     );
+}
+
+std::optional<Source> active_source(Database& database) {
+    auto source = read_source(database);
+    return source && !source->is_stopped ? source : std::nullopt;
+}
+
+/// If the program has dropped our tables, its writes fail until these are gone too.
+ManualTriggers orphaned_triggers(Database& database) {
+    ManualTriggers orphans;
+    auto row = database.prepare(sql_source_triggers);
+    for (row.bind(1, source_trigger_prefix); !has_table(database, source_table) && row.step();) {
+        orphans.emplace(row.text(0), lower_case(row.text(2)));
+    }
+    return orphans;
 }
 
 /// Triggers that no longer compile would fail every write of the program.
@@ -261,6 +280,7 @@ std::optional<Source> read_source(Database& database) {
     source.key = entries["key"];
     source.condition = entries["condition"];
     source.id = entries["id"];
+    source.is_stopped = entries["stopped"] == "1";
     source.catch_ups = parse_integer(entries["catch_ups"]).value_or(0);
     return source;
 }
@@ -303,11 +323,15 @@ ConnectReport connect_source(Database& database, ConnectRequest request) {
     }
 }
 
-void disconnect_source(Database& database) {
+void disconnect_source(Database& database, const std::string& table) {
     Transaction transaction(database);
-    drop_source_triggers(database);
-    database.exec("DROP TABLE IF EXISTS _tapline_source; DROP TABLE IF EXISTS _tapline_source_row");
-    forget_manual_triggers(database, "");
+    auto source = read_source(database);
+    if (source && (table.empty() || lower_case(table) == lower_case(source->table))) {
+        drop_source_triggers(database);
+        source->is_stopped = true;
+        store_source(database, *source);
+    }
+    forget_manual_triggers(database, table);
     transaction.commit();
 }
 
@@ -315,7 +339,11 @@ std::int64_t restore_source(Database& database, std::chrono::milliseconds time_l
     const std::string file = database.file().string();
     try {
         remember_manual_triggers(database, find_manual_triggers(database));
-        const auto source = read_source(database);
+        if (const auto orphans = orphaned_triggers(database); !orphans.empty()) {
+            remember_manual_triggers(database, orphans);
+            drop_source_triggers(database);
+        }
+        const auto source = active_source(database);
         if (source && !misfit_of(database, *source).empty()) {
             drop_broken_triggers(database, *source);
             return 0;
@@ -326,7 +354,7 @@ std::int64_t restore_source(Database& database, std::chrono::milliseconds time_l
         Transaction transaction(database, Manners::readers_first);
         const Deadline deadline(database, time_limit);
         // The program or a person may have changed either of them since the look above.
-        const auto current = read_source(database);
+        const auto current = active_source(database);
         if (!current || !misfit_of(database, *current).empty()) {
             return 0;
         }
@@ -349,17 +377,23 @@ std::int64_t restore_source(Database& database, std::chrono::milliseconds time_l
     }
 }
 
-void doubt_unlisted_rows(Database& database) {
+void repair_source_list(Database& database, bool is_list_incomplete) {
     if (const auto source = read_source(database)) {
         check_source(database, *source);
-        database.exec(SourceSql(*source).doubt_unlisted_rows());
+        const SourceSql sql(*source);
+        database.exec(sql.forget_missing_rows());
+        if (is_list_incomplete) {
+            database.exec(sql.doubt_unlisted_rows());
+        }
     }
 }
 
 std::optional<SourceProblem> source_problem(Database& database) {
     const std::string command =
         "sudo tapline-agent journal connect " + in_shell_quotes(database.file().string());
-    if (const auto lost = lost_manual_triggers(database); !lost.empty()) {
+    ManualTriggers lost = lost_manual_triggers(database);
+    lost.merge(orphaned_triggers(database));
+    if (!lost.empty()) {
         const auto& [name, table] = *lost.begin();
         return SourceProblem{
             fmt::format(
@@ -368,16 +402,16 @@ std::optional<SourceProblem> source_problem(Database& database) {
                 printable(name)
             ),
             fmt::format(
-                "If that was intended, add only --undo. Otherwise let the agent copy its rows "
-                "(docs/reference/own-table.md), and name those since the last sent one as unpaid: "
-                "{} --table {} --value tap_id=EXPRESSION --value volume_ml=EXPRESSION --unpaid "
-                "CONDITION",
+                "If that was intended, run `{0} --table {1} --undo`. Otherwise let the agent copy "
+                "its rows (docs/reference/own-table.md), and name those since the last sent one as "
+                "unpaid: {0} --table {1} --value tap_id=EXPRESSION --value volume_ml=EXPRESSION "
+                "--unpaid CONDITION",
                 command,
                 in_shell_quotes(table)
             )};
     }
     try {
-        const auto source = read_source(database);
+        const auto source = active_source(database);
         return source ? problem_of(database, *source, command) : std::nullopt;
     } catch (const Error& error) {
         if (error.code() != "newer_source") {

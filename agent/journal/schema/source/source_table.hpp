@@ -38,8 +38,8 @@ void check_request(Database& database, const ConnectRequest& request);
 /// "table_too_large"}, and as check_source().
 ConnectReport connect_source(Database& database, ConnectRequest request);
 
-/// The pours that were copied stay.
-void disconnect_source(Database& database);
+/// Stops copying this table, or any if it is empty, and no longer reports its lost triggers.
+void disconnect_source(Database& database, const std::string& table);
 
 /// Call it after each change of the schema. It restores lost triggers and copies the rows that they
 /// have missed. Returns how many. If it can't, source_problem() says why.
@@ -47,8 +47,9 @@ std::int64_t restore_source(
     Database& database, std::chrono::milliseconds time_limit = max_catch_up_time
 );
 
-/// For a salvage that has lost a part of the list of copied rows. Call it in a transaction.
-void doubt_unlisted_rows(Database& database);
+/// For a salvage, after which the program uses the keys of lost rows again. Call it in a
+/// transaction.
+void repair_source_list(Database& database, bool is_list_incomplete);
 
 struct SourceProblem {
     std::string what;
