@@ -59,6 +59,9 @@ std::string headline(pg::Session& session, const pours::SettledPour& pour) {
 }
 
 std::string charge_text(const pours::ChargeValues& charge, const Explanation& explanation) {
+    if (charge.guest_id.empty()) {
+        return fmt::format("nothing for {} ml", charge.volume_ml);
+    }
     return fmt::format(
         "{} to guest {} for {} ml from keg {}",
         money_text(charge.amount_cents),
@@ -283,12 +286,13 @@ std::string explanation_text(pg::Session& session, const Explanation& explanatio
         text +=
             fmt::format("Added column {}: {}\n", printable(value.column), printable(value.json));
     }
-    text += fmt::format(
-        "\n{}\n{}\n", first_charge_sentence(session, explanation), basis_sentence(explanation)
-    );
-    text += tenure_sentence(session, "The guest had the card", explanation.card_tenure);
-    text += tenure_sentence(session, "The keg was on the tap", explanation.keg_tenure);
-    text += price_sentence(explanation);
+    text += fmt::format("\n{}\n", first_charge_sentence(session, explanation));
+    if (!explanation.first_charge.guest_id.empty()) {
+        text += fmt::format("{}\n", basis_sentence(explanation));
+        text += tenure_sentence(session, "The guest had the card", explanation.card_tenure);
+        text += tenure_sentence(session, "The keg was on the tap", explanation.keg_tenure);
+        text += price_sentence(explanation);
+    }
     const std::string rest =
         flag_sentences(session, explanation) + history_sentences(session, explanation);
     return rest.empty() ? text : text + '\n' + rest;
@@ -317,6 +321,9 @@ std::string effect_text(pg::Session& session, const pours::Effect& effect) {
         );
     }
     for (const pours::KegEffect& keg : effect.kegs) {
+        if (keg.keg_id.empty()) {
+            continue;
+        }
         text += fmt::format(
             "  Keg {} {} {} ml{}.{}\n",
             label(keg.keg_id, keg.name),

@@ -448,6 +448,10 @@ void write_correction(const Store& store, const CorrectionRequest& request, Effe
 Effect run_correction(const Store& store, const CorrectionRequest& request) {
     pg::Session& session = store.session();
     validate(request);
+    if (request.amount_cents > 0 || request.price_cents_per_liter > 0 || !request.guest.empty() ||
+        !request.card.empty()) {
+        settle::require_charging(store.rules());
+    }
     require_correcting_rights(store);
     settle::begin_writing(session);
     bar::apply_settings(session, store.rules());

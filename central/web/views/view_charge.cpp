@@ -91,6 +91,9 @@ Html explanation_section(const View& view, const pours::Explanation& story, cons
             translate("explain.decided", {decision->who, decided, decision->reason})
         );
     }
+    if (first.guest_id.empty()) {
+        return section(view, "explanation", text);
+    }
     // A person may have named another card or tap, which the receipt's basis doesn't show.
     const bool by_hand = story.resolution && story.resolution->action == "resolve";
     const std::string basis = by_hand ? "basis.by_operator" : "basis." + story.basis;
@@ -253,7 +256,7 @@ Page effect_page(
         text += balance_sentences(view, balance);
     }
     for (const pours::KegEffect& keg : effect.kegs) {
-        text += keg_sentences(view, keg);
+        text += keg.keg_id.empty() ? Html() : keg_sentences(view, keg);
     }
     if (effect.earlier_refund_cents != 0) {
         text += note(translate("effect.earlier", {view.money(effect.earlier_refund_cents)}));

@@ -20,7 +20,7 @@ CREATE INDEX pour_log_created_at_idx ON pour_log (created_at);
 INSERT INTO tapline.settling_rules (name, body) VALUES ('recording', $rules$-- pours are only recorded
 -- Rules: recording
 -- Needs: pour_log.client_tx_id, pour_log.tap_id, pour_log.card_uid, pour_log.volume_ml, pour_log.poured_at
--- Right: pour_log SELECT (pour_id, client_tx_id, card_uid, tap_id, volume_ml)
+-- Right: pour_log SELECT (pour_id, client_tx_id, card_uid, tap_id, volume_ml, poured_at, created_at)
 -- Right: pour_log INSERT (pour_id, client_tx_id, tap_id, card_uid, volume_ml, poured_at)
 
 -- tapline: facts

@@ -81,6 +81,8 @@ class EmptyDatabase(ExistingBar):
             self.pour(card, tap, volume_ml)
         spilled = self.cluster.one("SELECT client_tx_id FROM pour_log WHERE volume_ml = 900")
         self.central("pours", "void", spilled, "--reason", "line cleaning", "--yes")
+        self.assertEqual(self.refusal("pours", "amend", spilled, "--amount", "1", "--reason", "a tip"), "not_charging")
+        self.assertNotRegex(self.shell(f"central pours show {spilled}"), "guest|keg")
         self.central("quarantine", "resolve", "1", "--volume", "250", "--reason", "by the jug")
 
         self.central("backup", "take")

@@ -425,14 +425,7 @@ void queue_charges(
     if (cents.empty()) {
         return;
     }
-    if (!rules.charges()) {
-        throw Error(
-            ErrorKind::refused,
-            "not_charging",
-            "this bar only records pours, so nobody can be charged or refunded",
-            "change only the volume, or void the pour"
-        );
-    }
+    require_charging(rules);
     pg::ArrayBuilder guests, amounts;
     for (const auto& [guest_id, sum] : cents) {
         guests.text(guest_id);
@@ -532,6 +525,17 @@ void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<Sett
         tell_bar(session, rules.tell, charged);
     }
     stop_after_queue(session, "settle.charged");
+}
+
+void require_charging(const bar::Rules& rules) {
+    if (!rules.charges()) {
+        throw Error(
+            ErrorKind::refused,
+            "not_charging",
+            "this bar only records pours, so nobody can be charged or refunded",
+            "change only the volume, or void the pour"
+        );
+    }
 }
 
 }  // namespace tapline::settle

@@ -54,4 +54,7 @@ void charge_guests(
     pg::Session& session, const bar::Rules& rules, const std::map<std::string, std::int64_t>& cents
 );
 
+/// Throws Error{refused, "not_charging"} if the rules only record pours.
+void require_charging(const bar::Rules& rules);
+
 }  // namespace tapline::settle
