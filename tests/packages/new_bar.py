@@ -55,7 +55,7 @@ class NewBar(container.Case):
             shutil.copy(container.PACKAGES[name], machine.path("/root"))
 
     def at_terminal(self, command, *answers):
-        command = re.sub("^sudo (?!-)", "", command)
+        command = re.sub("^sudo (?!-)", "", command).replace("apt install", "apt install -y")
         return run_at_terminal(self.machine.command(["sh", "-ec", "cd; " + command]), answers)
 
     def query(self, statement):
