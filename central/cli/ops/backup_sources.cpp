@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/cli/support/credentials.hpp"
 #include "central/ops/plan/change.hpp"
 #include "central/ops/plan/record.hpp"
 #include "central/ops/plan/record_sync.hpp"
@@ -74,13 +75,14 @@ void add_tls_sources(const Context& context, const std::string& flag, backup::So
 
 void add_page_sources(const Context& context, backup::Sources& sources) {
     const page::Settings& page = context.settings().page;
-    const fs::path base = context.environment("CREDENTIALS_DIRECTORY").value_or("");
     for (const auto& [key, name] :
          {std::pair{"page.cert", page.certificate},
           {"page.key", page.key},
           {"page.proxy_ca", page.proxy_ca}}) {
         if (!name.empty()) {
-            sources.files.push_back({FileKind::named, key, base / name, name == page.key, true});
+            sources.files.push_back(
+                {FileKind::named, key, page_file(context, name), name == page.key, true}
+            );
         }
     }
 }

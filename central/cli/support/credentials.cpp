@@ -40,4 +40,16 @@ std::optional<trust::Paths> credential_tls(const Environment& environment) {
     return paths;
 }
 
+std::filesystem::path page_file(const Context& context, const std::string& name) {
+    if (const auto credentials = context.environment("CREDENTIALS_DIRECTORY")) {
+        return std::filesystem::path(*credentials) / name;
+    }
+    // A command sees no credentials, but it may read the file that the service gets as one.
+    const std::filesystem::path original = context.beside_config("tls") / name;
+    std::error_code missing;
+    const bool is_credential = !std::filesystem::exists(name, missing) &&
+                               std::filesystem::is_regular_file(original, missing);
+    return is_credential ? original : std::filesystem::path(name);
+}
+
 }  // namespace tapline::cli

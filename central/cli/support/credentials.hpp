@@ -2,8 +2,10 @@
 // this process can read. One that is blank counts as not given, so that a unit may name them all.
 #pragma once
 
+#include <filesystem>
 #include <optional>
 
+#include "central/cli/support/context.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/ingest/trust/files.hpp"
 #include "common/config.hpp"
@@ -17,5 +19,8 @@ namespace tapline::cli {
 
 /// server.pem, ca.pem and ca.key as `tls init` makes them; the last may be missing.
 [[nodiscard]] std::optional<trust::Paths> credential_tls(const Environment& environment);
+
+/// Where a file of [page] is. A relative name is one of systemd's credentials, if there are any.
+[[nodiscard]] std::filesystem::path page_file(const Context& context, const std::string& name);
 
 }  // namespace tapline::cli

@@ -107,10 +107,6 @@ std::optional<ListenAddress> page_address(const Settings& all, const std::string
 
 }  // namespace
 
-std::filesystem::path page_file(const Context& context, const std::string& name) {
-    return std::filesystem::path(context.environment("CREDENTIALS_DIRECTORY").value_or("")) / name;
-}
-
 bool is_only_for_service(const Context& context, const std::string& name) {
     const std::filesystem::path path = page_file(context, name);
     return !name.empty() && ::access(path.c_str(), R_OK) != 0 &&

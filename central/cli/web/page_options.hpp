@@ -13,9 +13,6 @@ namespace tapline::cli {
     const Context& context, const std::string& flag, bool only_check
 );
 
-/// Where a file of [page] is. A relative name is one of systemd's credentials, if there are any.
-[[nodiscard]] std::filesystem::path page_file(const Context& context, const std::string& name);
-
 /// Whether this process can't read that file although the service may: it is a credential, or
 /// belongs to another user.
 [[nodiscard]] bool is_only_for_service(const Context& context, const std::string& name);
