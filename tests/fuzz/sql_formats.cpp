@@ -135,8 +135,8 @@ bool check_rules(std::string_view input) {
         return false;
     }
     expect(
-        !rules.name.empty() && !rules.book.empty() && !rules.charge.empty(),
-        "accepted rules book and charge"
+        !rules.name.empty() && !rules.book.empty() && !rules.facts.empty(),
+        "accepted rules find and book pours"
     );
     const auto windows = parse_rules(with_crlf(input), bar::built_in_rules());
     expect(

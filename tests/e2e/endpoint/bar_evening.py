@@ -95,7 +95,7 @@ class Evening(unittest.TestCase):
 
     def test_quarantined_pour_counts_and_the_refusal_unlocks_the_visit(self):
         endpoint = self.start_endpoint()
-        write_pour(self.journal, self.cards[0], 550.5, price_cents=24_773)
+        write_pour(self.journal, self.cards[0], "550 ml", price_cents=24_773)
         wait_until(lambda: unmarked(self.journal) == 0, 60, "the pour is in quarantine")
         self.assertEqual(endpoint.authorise(self.cards[0])[0], 403)
         statuses = [("quarantined",), ("confirmed",)]

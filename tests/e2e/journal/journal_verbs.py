@@ -107,7 +107,7 @@ class JournalVerbs(unittest.TestCase):
         for volume in (2**62, 2**62, "much", None, 1.5, b"\x00"):
             sql(self.journal, "INSERT INTO pours (volume_ml, price_cents, tap_id) VALUES (?, ?, ?)", (volume, 10, "x"))
         stats = self.verb("stats")
-        self.assertEqual(stats["all"], {"rows": 6, "volume_ml": 0, "price_cents": 60})
+        self.assertEqual(stats["all"], {"rows": 6, "volume_ml": 2, "price_cents": 60})
 
     def test_show_finds_a_pour_by_seq_id_and_short_id_with_its_hash_and_verdict(self):
         lines = self.pour(4)

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import re
 import sqlite3
 import unittest
 import uuid

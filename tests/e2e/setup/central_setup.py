@@ -81,7 +81,7 @@ class Setup(ExistingBar):
         self.assertEqual((again["change"], again["token"], again["url"]), (None, None, result["url"]))
         self.assertEqual(self.problems("setup", "--team", "--name", "other.example"), ["setting_differs", "tls_name"])
         self.assertEqual(self.problems("setup", DATABASE_URL=self.cluster.url("postgres")),
-                         ["unknown_schema", "other_database"])
+                         ["no_mode", "other_database"])
 
     @only_long("central_setup.it_continues_after_kills_and_its_printed_command_and_token_work")
     def test_one_repeat_is_enough_after_a_kill_at_any_phase(self):

@@ -228,9 +228,9 @@ class Trust(unittest.TestCase):
         stage.add_tap(agent.journals[0], 1, count=30, rate=100).start()
         stage.finish_taps()
         self.agree()
-        tap_zero = run_command("tapline-central", ["controllers", "taps", "bar-1", "--tap", "0"],
+        negative_tap = run_command("tapline-central", ["controllers", "taps", "bar-1", "--tap", "-1"],
                                env={"DATABASE_URL": stage.database_url})
-        self.assertEqual(tap_zero.returncode, 2, tap_zero.stdout)
+        self.assertEqual(negative_tap.returncode, 2, negative_tap.stdout)
         for already in (False, True):
             made = stage.verb("controllers", "revoke", "bar-1", "--reason", "stolen on Saturday")
             self.assertEqual(made["already"], already)

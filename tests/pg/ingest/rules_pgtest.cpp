@@ -269,7 +269,7 @@ TEST_CASE("a pour in quarantine keeps no visit and no shift open") {
         f.later.visit(1, 1, "8c5efc0c", an_hour_before);
         f.later.authorise(1, 1, just_before);
         auto row = pour(1, "pour-1", 1'000);
-        set(row, "volume_ml", 1'000.5);
+        set(row, "volume_ml", Text{"a litre"});
         f.journal.add(std::move(row));
         CHECK(f.settle_all().quarantined.size() == 1);
         CHECK(f.later.left_open() == 0);
@@ -623,8 +623,10 @@ TEST_CASE("A bar that has charged stops charging only with rules that say so", "
     const std::string file(revision::embedded_recording().front().body);
     f.session.run(file.substr(0, file.find("-- tapline: downgrade")));
     f.add(2, "pour-2");
-    settle::Settler restarted(options_for(f.database.url()));
-    const auto send_both = [&] { return send(restarted, f.journal.controller(), f.journal.all()); };
+    const auto send_both = [&f] {
+        bar::forget_rules();
+        return send(f.settler, f.journal.controller(), f.journal.all());
+    };
     CHECK(problem(send_both()).code == "unknown_schema");
     f.session.run(
         "UPDATE tapline.settling_rules SET body = replace(body, '-- Needs:', E'-- Stops Charging: "

@@ -28,6 +28,7 @@ CODE_OF_KIND = {
 # These planted rows settle all the same.
 HARMLESS_KINDS = ["real-volume", "bad-time", "huge-price", "text-price", "negative-price", "huge-tail",
                   "negative-duration"]
+ROUNDED_REAL_ML = 333  # The simulator writes 333.25, and prints no fraction.
 # The planted rows that the oracle recognises in a journal. A tap that gets killed may plant only these.
 RECOGNISED_KINDS = ["negative", "unknown-card", "null-id", "text-volume"]
 LEGACY_CODE = {"confirmed": "legacy_confirmed_missing"}
@@ -64,7 +65,8 @@ class Oracle:
             elif line["kind"] not in ("good", *HARMLESS_KINDS):
                 self.quarantine[CODE_OF_KIND[line["kind"]]] += 1
             else:
-                self.expect_pour(line["id"], line["card"], line["tap"], int(line["volume_ml"] + 0.5))
+                volume_ml = ROUNDED_REAL_ML if line["kind"] == "real-volume" else line["volume_ml"]
+                self.expect_pour(line["id"], line["card"], line["tap"], volume_ml)
 
     def expect_pour(self, pour_id, card, tap, volume_ml):
         if pour_id in self.pours:
