@@ -109,7 +109,8 @@ constexpr std::string_view stored_sql =
     "SELECT name, body FROM tapline.settling_rules ORDER BY place LIMIT $1";
 constexpr std::string_view has_charged_sql = R"sql(
 SELECT EXISTS (SELECT FROM (SELECT amount FROM tapline.receipt WHERE settled_at IS NOT NULL
-    ORDER BY settled_at DESC LIMIT 100) r WHERE amount <> 0)
+    ORDER BY settled_at DESC LIMIT 100) r WHERE amount <> 0),
+    pg_typeof((NULL::tapline.receipt).guest_id) = 'uuid'::regtype
 )sql";
 constexpr std::int64_t max_stored_rules = 1'000;
 
@@ -251,9 +252,12 @@ Schema read_schema(pg::Session& session, const RuleCandidates& candidates) {
             schema.unfit.insert(each->name);
         }
     }
-    schema.has_charged = !candidates.newest_first.front()->charges() &&
-                         schema.columns.contains("tapline.receipt.amount") &&
-                         session.run(has_charged_sql)[0].boolean(0);
+    if (!candidates.newest_first.front()->charges() &&
+        schema.columns.contains("tapline.receipt.amount")) {
+        const pg::Result receipts = session.run(has_charged_sql);
+        schema.has_charged = receipts[0].boolean(0);
+        schema.needs_payer = receipts[0].boolean(1);
+    }
     return schema;
 }
 

@@ -154,6 +154,13 @@ std::variant<const Rules*, std::string> fitting(
                 rules->name
             );
         }
+        if (!rules->charges() && rules->payer.empty() && schema.needs_payer) {
+            return fmt::format(
+                "the rules {} name no payer, but this database's receipts need one. To only record "
+                "pours, set up an empty database",
+                rules->name
+            );
+        }
         const auto open = unfilled(*rules, schema);
         if (open.empty()) {
             return rules;

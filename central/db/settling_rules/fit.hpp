@@ -23,6 +23,7 @@ struct Schema {
     std::map<std::string, ColumnType, std::less<>> types{};
     /// Some of the last pours cost money. It is read only for rules that don't charge.
     bool has_charged = false;
+    bool needs_payer = false;  ///< its receipts take only a UUID for that
 };
 
 /// The newest rules whose needs are met, or a sentence that names what is in the way: columns that

@@ -628,11 +628,21 @@ TEST_CASE("A bar that has charged stops charging only with rules that say so", "
         return send(f.settler, f.journal.controller(), f.journal.all());
     };
     CHECK(problem(send_both()).code == "unknown_schema");
+    const auto obstacle = [&f] {
+        const auto [schema, rules] = bar::inspect_schema(f.session);
+        return std::get<std::string>(bar::usable(rules, schema));
+    };
+    CHECK(obstacle().starts_with("this bar has charged"));
     f.session.run(
         "UPDATE tapline.settling_rules SET body = replace(body, '-- Needs:', E'-- Stops Charging: "
         "a club now\\n-- Needs:')"
     );
-    CHECK(ack(send_both()).quarantined.empty());
+    CHECK(obstacle().starts_with("the rules recording name no payer"));
+    // As in a bar with its own tables.
+    f.session.run("ALTER TABLE tapline.receipt ALTER guest_id TYPE text, ALTER keg_id TYPE text");
+    settle::Settler restarted(options_for(f.database.url()));
+    wait_ready(restarted);
+    CHECK(ack(send(restarted, f.journal.controller(), f.journal.all())).quarantined.empty());
     CHECK(f.bar.text("SELECT client_tx_id FROM pour_log") == "pour-2");
     CHECK(f.bar.balance_cents(1) == 10'000 - 450);
 }
