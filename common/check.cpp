@@ -38,7 +38,7 @@ std::string check_text(const Check& check) {
     if (!check.what_to_do.empty()) {
         text += "          What to do: " + check.what_to_do + "\n";
     }
-    return text;
+    return fit_to_terminal(text);
 }
 
 std::string unchecked_text(std::span<const Check> checks) {

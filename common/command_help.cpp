@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "common/log.hpp"
+#include "common/similar.hpp"
 #include "common/strings.hpp"
 #include "common/system/terminal.hpp"
 
@@ -124,21 +125,6 @@ std::string subcommand_tables(const Command& command) {
     return text;
 }
 
-/// Whether one begins the other, or they share three quarters of their letters in order.
-bool is_similar(std::string_view typed, std::string_view name) {
-    if (typed.size() > 2 && (name.starts_with(typed) || typed.starts_with(name))) {
-        return true;
-    }
-    std::vector<std::size_t> common(name.size() + 1);  // lengths of common subsequences
-    for (const char letter : typed) {
-        const std::vector<std::size_t> before = common;
-        for (std::size_t i = 0; i < name.size(); ++i) {
-            common[i + 1] = letter == name[i] ? before[i] + 1 : std::max(before[i + 1], common[i]);
-        }
-    }
-    return common.back() * 8 >= (typed.size() + name.size()) * 3;
-}
-
 /// The lowest rank is the best.
 void find_similar(
     const Command& group, const std::string& word, int depth, std::map<int, Lines>& by_rank
@@ -146,7 +132,9 @@ void find_similar(
     for (const Command& command : group.subcommands()) {
         const CommandInfo& info = command.info();
         const auto resembles = [&word](const std::string& name) { return is_similar(word, name); };
-        if (resembles(command.name())) {
+        if (depth == 0 && lower_case(info.about).starts_with(word + ' ')) {
+            by_rank[0].push_back('`' + info.path + '`');
+        } else if (resembles(command.name())) {
             by_rank[command.name() == word ? 0 : 1 + 2 * depth].push_back('`' + info.path + '`');
         } else if (const auto alias = std::ranges::find_if(info.aliases, resembles);
                    alias != info.aliases.end()) {
@@ -174,11 +162,14 @@ std::string help_text(const Command& command) {
     for (const Option& each : command.options()) {
         const OptionInfo& option = each.info();
         const std::string& name = option.names.front();
+        if (option.is_hidden) {
+            continue;
+        }
         if (option.is_positional()) {
             const std::string place = name + (option.is_list ? "..." : "");
             usage += option.is_required ? ' ' + place : " [" + place + ']';
             positionals += option_row(option);
-        } else if (!option.is_hidden) {
+        } else {
             const bool is_common =
                 name == "--json" || name == "--config" || name == "--database-url";
             (is_common ? common_options : options) += option_row(option);

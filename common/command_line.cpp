@@ -58,7 +58,11 @@ Option* Option::duration() {
 
 Option* Option::money() {
     return type_name("MONEY")->check([](const std::string& text) {
-        static_cast<void>(parse_cents(text));
+        // The settings, which name the currency, aren't read yet.
+        const std::size_t first = text.find_first_of("-.,0123456789");
+        const std::size_t last = text.find_last_of("0123456789");
+        const std::string currency = first == 0 ? text.substr(last + 1) : text.substr(0, first);
+        static_cast<void>(parse_cents(text, currency));
         return "";
     });
 }

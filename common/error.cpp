@@ -3,7 +3,10 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include <unistd.h>
+
 #include "common/system/output.hpp"
+#include "common/system/terminal.hpp"
 
 namespace tapline {
 
@@ -37,7 +40,7 @@ std::string render_error(const std::string& program, const Error& error) {
     if (!error.hint().empty()) {
         text += "  What to do: " + error.hint() + '\n';
     }
-    return terminal_text(text);
+    return fit_to_terminal(terminal_text(text), STDERR_FILENO);
 }
 
 void check_failed(const char* condition, const char* file, int line) noexcept {

@@ -87,6 +87,27 @@ std::int64_t parse_quantity(const QuantityKind& kind, std::string_view text) {
     return std::stoll(whole) * factor + thousandths / 1'000;
 }
 
+/// The page prints amounts with spaces that don't break.
+std::string with_plain_spaces(std::string_view text) {
+    std::string plain;
+    while (!text.empty()) {
+        const bool is_space = take_prefix(text, "\u00A0") || take_prefix(text, "\u202F");
+        plain += is_space ? ' ' : text.front();
+        text.remove_prefix(is_space ? 0 : 1);
+    }
+    return plain;
+}
+
+/// Leaves "4 80" as it is, which may mean 4.80.
+std::string without_thousands_spaces(std::string_view whole) {
+    const auto groups = split_at(whole, ' ');
+    const auto has_three = [](const std::string& group) { return group.size() == 3; };
+    return groups.size() > 1 && groups.front().size() <= 3 &&
+                   std::all_of(groups.begin() + 1, groups.end(), has_three)
+               ? joined(groups, "")
+               : std::string(whole);
+}
+
 }  // namespace
 
 std::optional<std::int64_t> try_whole_number(std::string_view text) {
@@ -150,19 +171,23 @@ std::optional<std::int64_t> parse_duration_setting(std::string_view key, std::st
     }
 }
 
-std::int64_t parse_cents(std::string_view text) {
-    text = trimmed(text);
-    const auto mark = text.find_first_of(".,");
-    const std::string whole(text.substr(0, mark));
-    std::string fraction(mark == std::string_view::npos ? "0" : text.substr(mark + 1));
+std::int64_t parse_cents(std::string_view text, std::string_view currency) {
+    const std::string spaced = with_plain_spaces(text);
+    std::string_view number = trimmed(spaced);
+    if (!take_prefix(number, currency) && number.ends_with(currency)) {
+        number.remove_suffix(currency.size());
+    }
+    number = trimmed(number);
+    const auto mark = number.find_first_of(".,");
+    const std::string whole = without_thousands_spaces(number.substr(0, mark));
+    std::string fraction(mark == std::string_view::npos ? "0" : number.substr(mark + 1));
     if (!has_only_digits(whole) || whole.size() > 8 || !has_only_digits(fraction) ||
         fraction.size() > 2) {
         throw Error(
             ErrorKind::usage,
             "bad_amount",
             fmt::format("'{}' isn't a valid amount", printable(std::string(text), 40)),
-            "write it as 86.40, between 0 and 99999999.99, without a currency or a separator of "
-            "thousands"
+            "write it as 86.40, between 0 and 99999999.99; only spaces may separate thousands"
         );
     }
     fraction.resize(2, '0');

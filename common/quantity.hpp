@@ -33,8 +33,9 @@ namespace tapline {
     std::string_view key, std::string_view text
 );
 
-/// Reads "86", "86.4" or "86,40". Throws Error{usage, "bad_amount"}.
-[[nodiscard]] std::int64_t parse_cents(std::string_view text);
+/// Reads "86", "86.4", "86,40" or "4 800", with or without this currency. Throws Error{usage,
+/// "bad_amount"}.
+[[nodiscard]] std::int64_t parse_cents(std::string_view text, std::string_view currency = "");
 
 /// Rewrites a leading "30.12.2026" as "2026-12-30". Any other text is only trimmed.
 [[nodiscard]] std::string with_iso_date(std::string_view text);

@@ -1,8 +1,82 @@
 #include "common/text_table.hpp"
 
+#include <algorithm>
+
 #include "common/error.hpp"
+#include "common/system/terminal.hpp"
+#include "common/text_layout.hpp"
 
 namespace tapline {
+
+namespace {
+
+constexpr std::size_t fitted_gap = 2;
+/// Other columns are dropped before the last one is cut to less than this.
+constexpr std::size_t min_last_width = 32;
+
+}  // namespace
+
+std::vector<std::size_t> TextTable::fitted_widths(std::size_t terminal_width) const {
+    std::vector<std::size_t> widths;
+    for (std::size_t i = 0; i < columns_.size(); ++i) {
+        widths.push_back(std::max<std::size_t>(1, columns_[i].title.size()));
+        for (const auto& cells : rows_) {
+            widths[i] = std::max(widths[i], display_width(cells.at(i)));
+        }
+        widths[i] = columns_[i].drop_order == only_in_pipes ? 0 : widths[i];
+    }
+    widths.back() = std::min(widths.back(), min_last_width);
+    const auto total = [&] {
+        std::size_t sum = indent_;
+        for (const std::size_t width : widths) {
+            sum += width == 0 ? 0 : width + fitted_gap;
+        }
+        return sum - fitted_gap;
+    };
+    for (int order = 1; order <= std::ssize(columns_) && total() > terminal_width; ++order) {
+        for (std::size_t i = 0; i < columns_.size(); ++i) {
+            widths[i] = columns_[i].drop_order == order ? 0 : widths[i];
+        }
+    }
+    if (widths.back() > 0) {
+        widths.back() += terminal_width - std::min(terminal_width, total());
+    }
+    return widths;
+}
+
+std::string TextTable::text(std::optional<std::size_t> terminal_width) const {
+    if (!terminal_width) {
+        std::string lines = header();
+        for (const auto& cells : rows_) {
+            lines += format_line(cells);
+        }
+        return lines;
+    }
+    TextTable local = *this;
+    for (auto& cells : local.rows_) {
+        for (std::string& cell : cells) {
+            cell = with_local_times(cell, false);
+        }
+    }
+    const auto widths = local.fitted_widths(*terminal_width);
+    const auto fitted_line = [&](const auto& cell_at) {
+        std::string line(indent_, ' ');
+        for (std::size_t i = 0; i < widths.size(); ++i) {
+            if (widths[i] > 0) {
+                const std::string cell = shortened(cell_at(i), widths[i]);
+                const std::string padding(widths[i] - display_width(cell), ' ');
+                line += columns_[i].align == left ? cell + padding : padding + cell;
+                line.append(fitted_gap, ' ');
+            }
+        }
+        return line.substr(0, line.find_last_not_of(' ') + 1) + '\n';
+    };
+    std::string lines = fitted_line([this](std::size_t i) { return columns_[i].title; });
+    for (const auto& cells : local.rows_) {
+        lines += fitted_line([&cells](std::size_t i) { return cells[i]; });
+    }
+    return lines;
+}
 
 std::string TextTable::header() const {
     std::vector<std::string> titles;

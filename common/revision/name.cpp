@@ -8,6 +8,7 @@
 
 #include "common/error.hpp"
 #include "common/revision/retirement.hpp"
+#include "common/revision/title.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::revision {
@@ -70,6 +71,13 @@ std::string find_start(
     const Lineage& lineage, std::string_view symbol, const std::optional<std::string>& label
 ) {
     Ids found = completions(lineage, symbol);
+    if (found.empty()) {
+        for (const Revision& revision : lineage.revisions()) {
+            if (title_of(revision.id, revision.message) == symbol) {
+                found.push_back(revision.id);
+            }
+        }
+    }
     if (label) {
         Ids ids;
         for (const std::string& each : found) {

@@ -1,18 +1,55 @@
 #include "common/system/terminal.hpp"
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
+#include <ctime>
+#include <filesystem>
 #include <thread>
 
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
 
 #include "common/config.hpp"
 #include "common/counted.hpp"
-#include "common/strings.hpp"
+#include "common/pour.hpp"
+#include "common/system/clock.hpp"
+#include "common/text_layout.hpp"
 
 namespace tapline {
+
+namespace {
+
+/// Returns nullopt if this machine lacks the zone, for which the C library would silently use UTC.
+std::optional<std::string> local_minute(std::time_t utc_s) {
+    const std::string& zone = local_style().zone;
+    std::error_code unreadable;
+    if (!zone.empty() && zone != "UTC" &&
+        !std::filesystem::is_regular_file("/usr/share/zoneinfo/" + zone, unreadable)) {
+        return std::nullopt;
+    }
+    // NOLINTBEGIN(concurrency-mt-unsafe): only a command's main thread prints times. TZ is put
+    // back, because a server that the command starts would inherit it.
+    const auto former = process_environment()("TZ");
+    if (!zone.empty()) {
+        ::setenv("TZ", zone.c_str(), 1);
+    }
+    ::tzset();
+    std::tm parts{};
+    ::localtime_r(&utc_s, &parts);
+    if (!zone.empty()) {
+        former ? ::setenv("TZ", former->c_str(), 1) : ::unsetenv("TZ");
+        ::tzset();
+    }
+    // NOLINTEND(concurrency-mt-unsafe)
+    std::string text(sizeof "2026-11-20 18:03", '\0');
+    text.resize(std::strftime(text.data(), text.size(), "%F %R", &parts));
+    return text;
+}
+
+}  // namespace
 
 std::string coloured(Colour colour, std::string_view text) {
     static const bool has_colours = ::isatty(STDOUT_FILENO) == 1 &&
@@ -39,24 +76,39 @@ std::string verdict_line(std::int64_t critical, std::int64_t warnings, std::int6
            rest;
 }
 
+std::optional<std::size_t> terminal_columns(int descriptor) {
+    winsize size{};
+    const bool is_known = ::ioctl(descriptor, TIOCGWINSZ, &size) == 0 && size.ws_col > 0;
+    return is_known ? std::optional<std::size_t>(size.ws_col) : std::nullopt;
+}
+
+std::string fit_to_terminal(const std::string& text, int descriptor) {
+    const auto columns = terminal_columns(descriptor);
+    return columns ? fit_lines(with_local_times(text, true), *columns) : text;
+}
+
+LocalStyle& local_style() {
+    static LocalStyle style;
+    return style;
+}
+
+std::string with_local_times(std::string_view text, bool adds_age) {
+    return replace_stamps(text, [adds_age](std::string_view stamp) {
+        const auto time_us = parse_timestamp_us(stamp);
+        const std::time_t utc_s = static_cast<std::time_t>(time_us.value_or(0) / 1'000'000);
+        const auto local = time_us ? local_minute(utc_s) : std::nullopt;
+        const std::int64_t now_s = system_clock().now_utc().time_since_epoch().count() / 1'000;
+        return !local     ? std::string(stamp)
+               : adds_age ? fmt::format("{} ({})", *local, age_text(now_s - utc_s))
+                          : *local;
+    });
+}
+
 std::string wrapped(std::string_view text, const std::string& lead) {
-    std::string lines;
-    std::string line = lead;
-    for (text = trimmed(text); !text.empty();) {
-        std::string_view word = text.substr(0, text.find(' '));
-        if (std::ranges::count(word, '`') == 1) {
-            const auto command = text.substr(0, text.find(' ', text.find('`', word.size())));
-            word = lead.size() + command.size() <= screen_columns ? command : word;
-        }
-        if (line.size() > lead.size() && line.size() + word.size() >= screen_columns) {
-            lines += line + '\n';
-            line.assign(lead.size(), ' ');
-        }
-        line += line.size() > lead.size() ? " " : "";
-        line += word;
-        text = trimmed(text.substr(word.size()));
-    }
-    return lines + line + '\n';
+    const auto columns = terminal_columns();
+    return columns
+               ? wrap_words(with_local_times(text, true), lead, std::min(screen_columns, *columns))
+               : wrap_words(text, lead, screen_columns);
 }
 
 std::string span_text(std::int64_t seconds) {

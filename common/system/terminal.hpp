@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -22,8 +23,25 @@ enum class Colour { red = 31, green = 32, yellow = 33 };
     std::int64_t critical, std::int64_t warnings, std::int64_t unchecked
 );
 
-/// Returns whole lines that fit the screen. The first begins with `lead`, and the others with as
-/// many spaces. A command in backticks stays on one line if it fits on one.
+/// Returns nullopt for a file or a pipe, and for a terminal that doesn't tell its size.
+[[nodiscard]] std::optional<std::size_t> terminal_columns(int descriptor = 1);
+
+/// How the people at this program's terminal read times and money.
+struct LocalStyle {
+    std::string zone;  ///< empty: this machine's
+    std::string currency;
+};
+
+/// It is set once the settings are read, before any thread starts.
+[[nodiscard]] LocalStyle& local_style();
+
+/// Rewrites UTC stamps as local times, outside commands.
+[[nodiscard]] std::string with_local_times(std::string_view text, bool adds_age);
+
+/// For a terminal, it shows local times with their age, and wraps lines as fit_lines() does.
+[[nodiscard]] std::string fit_to_terminal(const std::string& text, int descriptor = 1);
+
+/// As wrap_words(), for the usual screen or a narrower terminal.
 [[nodiscard]] std::string wrapped(std::string_view text, const std::string& lead = "");
 
 /// Rounded down: "41 min", "3 days".
