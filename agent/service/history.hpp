@@ -15,8 +15,9 @@
 namespace tapline::service {
 
 struct HistoryEvent {
-    std::string at;    ///< by the device's clock
-    std::string kind;  ///< start, start_after_crash, start_after_power_loss, stop, warning or error
+    std::string at;  ///< by the device's clock
+    /// start, start_after_crash, start_after_power_loss, stop, warning, error or recovery
+    std::string kind;
     std::string text;
 };
 

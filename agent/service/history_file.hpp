@@ -24,6 +24,9 @@ class HistoryRecorder {
     HistoryRecorder(const HistoryRecorder&) = delete;
     HistoryRecorder& operator=(const HistoryRecorder&) = delete;
 
+    /// The end of a problem is added like one, so that a poor link can't wear the card out.
+    void add_problem(const char* kind, std::string text);
+
     /// Until this call, events are only collected.
     void start_writing();
     /// Waits for the last write. No other thread may log any more.
@@ -32,7 +35,6 @@ class HistoryRecorder {
   private:
     class Sink;
 
-    void add_problem(const char* kind, std::string text);
     void schedule_write();
     void write();
 

@@ -34,6 +34,7 @@ struct Served {
     int generation = 0;    ///< of the settings that it runs by
     bool leaving = false;  ///< told to end, the agent stays
     bool ended = false;
+    bool was_away = false;        ///< central was, and the journal hasn't been idle since
     std::int64_t trimmed_at = 0;  ///< acked pours when memory was given back last
 };
 

@@ -1,6 +1,7 @@
 // What systemd, `tapline-agent status` and the log are told.
 #include <algorithm>
 #include <filesystem>
+#include <utility>
 
 #include <malloc.h>
 #include <unistd.h>
@@ -37,6 +38,13 @@ void Service::changed(Served& served) {
     if (drained && status.acked_pours - served.trimmed_at >= pours_worth_a_trim) {
         served.trimmed_at = status.acked_pours;
         ::malloc_trim(0);
+    }
+    if (status.state == sync::SyncState::away) {
+        served.was_away = true;
+    } else if (status.state == sync::SyncState::idle && std::exchange(served.was_away, false)) {
+        history_.add_problem(
+            "recovery", served.file + ": central answers again, and has all pours"
+        );
     }
     choose_log_level();
     if (status_due_ || stopping_) {

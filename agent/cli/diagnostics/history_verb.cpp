@@ -6,6 +6,7 @@
 #include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/service/history_file.hpp"
+#include "common/system/terminal.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::cli {
@@ -28,12 +29,25 @@ int show_history(const HistoryArguments& arguments) {
         print_safely("No agent has recorded anything in {}.\n", state_dir);
         return 0;
     }
-    const TextTable table({{"DEVICE'S CLOCK (UTC)", 20, TextTable::left, 2}, {"EVENT"}});
+    const bool is_local = terminal_columns().has_value();
+    const TextTable table(
+        {{is_local ? "DEVICE'S CLOCK" : "DEVICE'S CLOCK (UTC)",
+          is_local ? 16U : 20U,
+          TextTable::left,
+          2},
+         {"EVENT"}}
+    );
     print_safely("{}", table.header());
     for (const auto& event : events) {
         const bool is_problem = event.kind == "warning" || event.kind == "error";
         const std::string label = is_problem ? event.kind + ": " : "";
-        print_safely("{}", table.row(event.at.substr(0, 19), label + event.text));
+        print_safely(
+            "{}",
+            fit_to_terminal(table.row(
+                is_local ? with_local_times(event.at, false) : event.at.substr(0, 19),
+                label + event.text
+            ))
+        );
     }
     return 0;
 }

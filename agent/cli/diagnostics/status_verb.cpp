@@ -105,7 +105,7 @@ json line_json(const JournalStatus& line, const JournalSummary& summary) {
 
 void print_field(const char* name, const std::string& value) {
     if (!value.empty()) {
-        print_safely("{}", TextTable({{"", 12}, {}}, 2).row(name, value));
+        print_safely("{}", fit_to_terminal(TextTable({{"", 12}, {}}, 2).row(name, value)));
     }
 }
 

@@ -131,7 +131,7 @@ void add_journal_export(Command& journal_verbs, int& exit_code) {
     auto* verb = journal_verbs.add_subcommand(
         "export", "Write pours that central doesn't have to a file for `tapline-central import`"
     );
-    add_journal_file(*verb, arguments->file);
+    add_optional_journal(*verb, arguments->file);
     verb->add_option(
             "-o,--output", arguments->output, "The output file; .gz is compressed; - for stdout"
     )
@@ -146,7 +146,12 @@ void add_journal_export(Command& journal_verbs, int& exit_code) {
         "A pour that is imported and later sent counts only once. Example:\n"
         "  tapline-agent journal export local_journal.db -o /media/usb/tap-3.jsonl.gz"
     );
-    verb->callback(verb_callback(arguments, exit_code, run_export));
+    verb->callback([arguments, &exit_code] {
+        exit_code = run_verb(arguments->json, [&] {
+            arguments->file = journal_to_read(arguments->file);
+            return run_export(*arguments);
+        });
+    });
 }
 
 }  // namespace tapline::cli

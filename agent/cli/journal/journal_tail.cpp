@@ -239,7 +239,7 @@ int show(const TailArguments& arguments) {
 void add_journal_tail(Command& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<TailArguments>();
     auto* verb = journal_verbs.add_subcommand("tail", "List the newest pours and their status");
-    add_journal_file(*verb, arguments->file);
+    add_optional_journal(*verb, arguments->file);
     verb->add_option("-n", arguments->count, "Number of pours (default 20)")
         ->in_range(std::int64_t{0}, journal::max_seen_pours);
     verb->add_flag("-f,--follow", arguments->follow, "Keep printing new pours until Ctrl-C");
@@ -247,10 +247,15 @@ void add_journal_tail(Command& journal_verbs, int& exit_code) {
     verb->add_flag("--json", arguments->json, "Print one JSON object; with --follow, one per pour");
     verb->footer(
         "Only reads; works while the agent runs. Examples:\n"
-        "  tapline-agent journal tail local_journal.db\n"
+        "  tapline-agent journal tail\n"
         "  tapline-agent journal tail local_journal.db -n 5 --follow"
     );
-    verb->callback(verb_callback(arguments, exit_code, tail));
+    verb->callback([arguments, &exit_code] {
+        exit_code = run_verb(arguments->json, [&] {
+            arguments->file = journal_to_read(arguments->file);
+            return tail(*arguments);
+        });
+    });
 
     const auto shown = std::make_shared<TailArguments>();
     verb = journal_verbs.add_subcommand("show", "Show all details of one pour");

@@ -21,6 +21,24 @@ Option* add_journal_file(Command& verb, std::string& file, const std::string& ab
     return verb.add_option("file", file, about)->required()->check(refuse_empty);
 }
 
+void add_optional_journal(Command& verb, std::string& file) {
+    add_journal_file(verb, file, "The journal file (default: from the settings)")->required(false);
+}
+
+std::string journal_to_read(const std::string& file) {
+    const auto journals = file.empty() ? settings_with_warnings({}).journals : std::vector{file};
+    if (journals.size() != 1) {
+        throw Error(
+            ErrorKind::usage,
+            "usage",
+            journals.empty() ? "the settings name no journal"
+                             : "the settings name several journals",
+            "Give the journal's file."
+        );
+    }
+    return journals.front();
+}
+
 void add_config_flag(Command& verb, service::Flags& flags) {
     verb.add_option("--config", flags.config, "Settings (default /etc/tapline/agent.toml)")
         ->type_name("FILE");

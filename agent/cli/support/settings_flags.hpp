@@ -14,6 +14,12 @@ Option* add_journal_file(
     Command& verb, std::string& file, const std::string& about = "The journal"
 );
 
+/// As add_journal_file(), for a command that only reads. It passes the file to journal_to_read().
+void add_optional_journal(Command& verb, std::string& file);
+
+/// An empty `file` stands for the only journal of the settings. Throws Error{usage, "usage"}.
+[[nodiscard]] std::string journal_to_read(const std::string& file);
+
 /// --config. `flags` outlives the verb.
 void add_config_flag(Command& verb, service::Flags& flags);
 
