@@ -89,6 +89,7 @@ constexpr Right rights[] = {
     {"tapline.backup", "UPDATE (host, directory, fault)", since_t0023},
     {"tapline.backup_cursor", "SELECT", since_t0023},
     {"tapline.history_watch", "SELECT, INSERT, UPDATE", since_t0023},
+    {"tapline.controller_tap", "DELETE", since_t0023},
     {"tapline.value_problem", "SELECT, INSERT, UPDATE", since_t0024},
 };
 
@@ -133,7 +134,7 @@ constexpr Right page_rights[] = {
     {"tapline.archived_takings", "SELECT", since_t0021},
     {"tapline.planned_window", "DELETE", since_t0021},
     {"tapline.check_result", "SELECT", since_t0023},
-    {"tapline.history_watch", "SELECT", since_t0023},
+    {"tapline.history_watch, tapline.rollout_event", "SELECT", since_t0023},
     {"tapline.value_problem", "SELECT, INSERT, UPDATE", since_t0024},
 };
 

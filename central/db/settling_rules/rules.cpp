@@ -35,7 +35,7 @@ struct Section {
     bool for_operators = false;
 };
 
-constexpr std::array<Section, 45> sections{{
+constexpr std::array<Section, 46> sections{{
     {"fits", &Rules::fits},
     {"facts", &Rules::facts, 4},
     {"spellings", &Rules::spellings, 1},
@@ -80,6 +80,7 @@ constexpr std::array<Section, 45> sections{{
     {"amend visit", &Rules::amend_visit, 2, 2, true, true},
     {"tell amendment", &Rules::tell_amendment, 2, 2, true, true},
     {"undo correct", &Rules::undo_correct, 1, 1, true, true},
+    {"held cards", &Rules::held_cards, 1, 1, true, true},
     {"guest cards", &Rules::guest_cards, 1, 1, true, true},
 }};
 

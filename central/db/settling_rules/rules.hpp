@@ -110,6 +110,7 @@ struct Rules {
     SqlStatement amend_visit;     ///< moves that row to a visit of its new payer
     SqlStatement tell_amendment;  ///< tells the till of a corrected pour
     SqlStatement undo_correct;    ///< reverses what `correct` booked for a pour
+    SqlStatement held_cards;      ///< those that a guest can pay with today
     SqlStatement guest_cards;     ///< for `erase`: the cards of a guest's visits
 
     // These describe one database and role, and are set by `inspect_schema` (choose.hpp).

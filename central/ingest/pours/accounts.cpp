@@ -95,7 +95,7 @@ std::string identify_holder(const Store& store, const std::string& card, const S
 
 KegState identify_keg(const Store& store, const std::string& keg_id, std::int64_t time_us) {
     store.require(store.rules().keg, "keg", "name another keg");
-    auto keg = read_keg(store, keg_id, time_us);
+    auto keg = read_keg(store, find_keg_key(store.session(), store.rules(), keg_id), time_us);
     if (!keg) {
         throw Error(
             ErrorKind::usage,

@@ -144,6 +144,34 @@ void BarDays::require_grants() const {
     }
 }
 
+std::vector<BarDay> searched_days(pg::Session& session, const TypedPeriod& period) {
+    const pg::Transaction same_bars(session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
+    const BarDays calendar(session);
+    const auto everywhere = [&calendar](TimeRange time) {
+        auto days = calendar.find("today");
+        for (BarDay& day : days) {
+            day.time = time;
+        }
+        return days;
+    };
+    const bool is_own = period.is_business_day;
+    if (!period.day.empty()) {
+        return is_own ? calendar.find(period.day) : everywhere(parse_day(session, period.day));
+    }
+    const auto starts = [&](const std::string& text, std::int64_t default_us) {
+        if (is_own && !text.empty() && text.find(':') == std::string::npos) {
+            return calendar.find(text);
+        }
+        return everywhere({text.empty() ? default_us : parse_time_us(session, text), 0});
+    };
+    auto days = starts(period.from, min_time_us);
+    const auto ends = starts(period.until, max_time_us);
+    for (std::size_t i = 0; i < days.size(); ++i) {
+        days[i].time.until_us = ends.at(i).time.from_us;
+    }
+    return days;
+}
+
 std::vector<BarDay> only_bar(std::vector<BarDay> days, const std::optional<std::string>& name) {
     if (!name) {
         return days;

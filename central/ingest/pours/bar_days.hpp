@@ -90,6 +90,17 @@ class BarDays {
     std::optional<bool> reads_history_;
 };
 
+/// Either a day, or the days or times between which to search. An empty text leaves that end open.
+struct TypedPeriod {
+    std::string day;
+    std::string from;
+    std::string until;
+    bool is_business_day = true;  ///< false: days run from midnight to midnight
+};
+
+/// Returns that period for each bar. Call it outside a transaction.
+[[nodiscard]] std::vector<BarDay> searched_days(pg::Session& session, const TypedPeriod& period);
+
 /// Keeps the day of this bar, or all if none is named. Throws Error{usage, "unknown_bar"}.
 [[nodiscard]] std::vector<BarDay> only_bar(
     std::vector<BarDay> days, const std::optional<std::string>& name

@@ -9,6 +9,13 @@ namespace tapline::pours {
 
 namespace {
 
+// The audit log names no guest, so that `erase` needn't change it.
+constexpr std::string_view refund_sql = R"sql(
+SELECT old_guest_id, (old_amount * 100)::bigint FROM tapline.correction
+WHERE journal_id = $1 AND epoch = $2 AND seq = $3 AND kind = 'void'
+AND created_at >= $4::timestamptz ORDER BY number LIMIT 1
+)sql";
+
 // $1 journal_id, $2 epoch, $3 seq, here and in the next three
 constexpr std::string_view receipt_details_sql = R"sql(
 SELECT r.guest_id, r.keg_id, r.volume_ml, (r.amount * 100)::bigint, (r.price_per_liter * 100)::bigint,
@@ -134,6 +141,20 @@ Explanation explain(const Store& store, const std::string& id) {
     result.guest_names = guest_names(store.session(), store.rules(), guest_ids);
     result.beer_names = beer_names(store.session(), store.rules(), keg_ids);
     return result;
+}
+
+std::optional<ChargeValues> find_refund(
+    pg::Session& session, const ReceiptId& receipt, const std::string& since
+) {
+    const pg::Result rows =
+        session.query(refund_sql, receipt.journal_id, receipt.epoch, receipt.seq, since);
+    if (rows.empty()) {
+        return std::nullopt;
+    }
+    ChargeValues refund;
+    refund.guest_id = rows[0].text(0);
+    refund.amount_cents = rows[0].integer(1);
+    return refund;
 }
 
 }  // namespace tapline::pours

@@ -70,4 +70,9 @@ struct Explanation {
 /// Only reads. Throws as find_pour.
 [[nodiscard]] Explanation explain(const Store& store, const std::string& id);
 
+/// Returns the guest and amount of the first void at or after `since`, an ISO 8601 time.
+[[nodiscard]] std::optional<ChargeValues> find_refund(
+    pg::Session& session, const ReceiptId& receipt, const std::string& since
+);
+
 }  // namespace tapline::pours

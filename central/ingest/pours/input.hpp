@@ -10,6 +10,10 @@
 
 namespace tapline::pours {
 
+/// The years 1 and 9999, which leave a range open at that end.
+inline constexpr std::int64_t min_time_us = -62'000'000'000'000'000;
+inline constexpr std::int64_t max_time_us = 253'400'000'000'000'000;
+
 /// Microseconds since 1970 UTC; `until_us` is exclusive.
 struct TimeRange {
     std::int64_t from_us = 0;

@@ -4,10 +4,12 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "common/card_uid.hpp"
 #include "common/error.hpp"
+#include "common/hex.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 
@@ -21,6 +23,25 @@ SELECT n.key, n.name FROM {}
 WHERE lower(n.name) LIKE ALL (ARRAY(
     SELECT '%' || regexp_replace(lower(w), '([\\%_])', '\\\1', 'g') || '%' FROM string_to_table(replace($1::text, ',', ' '), ' ') AS w))
 LIMIT $2::int
+)sql";
+
+// {0} is the rules' `on tap`.
+constexpr std::string_view kegs_on_tap_sql = R"sql(
+SELECT t.keg, left(concat(coalesce(t.name::text, t.tap::text), ': ', t.beer), 100) FROM ({0}
+) AS t (tap, name, keg, beer, ml) ORDER BY t.tap LIMIT $1
+)sql";
+
+// {} is the rules' `on tap`, and $1 what was typed.
+constexpr std::string_view kegs_by_tap_sql = R"sql(
+SELECT t.keg::text, concat(t.beer, ' on tap ', t.tap) FROM ({}
+) AS t (tap, name, keg, beer, ml)
+WHERE lower($1::text) IN (lower(t.beer::text), lower(t.name::text), 'tap ' || t.tap) LIMIT 6
+)sql";
+
+// $1 the start and $2 the end of a shortened UUID
+constexpr std::string_view kegs_by_key_ends_sql = R"sql(
+SELECT n.key::text, n.name FROM {}
+WHERE length(n.key::text) = 36 AND starts_with(n.key::text, $1::text) AND right(n.key::text, length($2::text)) = $2::text LIMIT 6
 )sql";
 
 std::string names_relation(const bar::SqlStatement& section) {
@@ -55,6 +76,24 @@ NamesByKey read_names(
         key_equals("n.key", column_type(session, relation, "n.key"), "i.key")
     );
     return to_names(bar::query(session, rules, sql, array));
+}
+
+/// Reads "1a2b…9f3c", "…9f3c" and "9f3c".
+NamesByKey kegs_by_short_key(
+    pg::Session& session, const bar::Rules& rules, const std::string& text
+) {
+    constexpr std::string_view hex_digits = "0123456789abcdef";
+    constexpr std::size_t min_digits = 4;
+    const std::string key = lower_case(text);
+    const std::size_t cut = key.find_first_not_of(hex_digits);
+    const std::string end = key.substr(key.find_last_not_of(hex_digits) + 1);
+    const bool is_whole = cut == std::string::npos;
+    const bool has_ellipsis = !is_whole && (key.find("…") == cut || key.find("...") == cut);
+    if (rules.kegs.empty() || end.size() < min_digits || !(is_whole || has_ellipsis)) {
+        return {};
+    }
+    const std::string sql = fmt::format(kegs_by_key_ends_sql, names_relation(rules.kegs));
+    return to_names(bar::query(session, rules, sql, key.substr(0, is_whole ? 0 : cut), end));
 }
 
 }  // namespace
@@ -122,6 +161,52 @@ NamesByKey find_one_guest(pg::Session& session, const bar::Rules& rules, const s
         );
     }
     return guests;
+}
+
+NamesByKey kegs_on_tap(pg::Session& session, const bar::Rules& rules, std::int64_t limit) {
+    if (rules.on_tap.empty()) {
+        return {};
+    }
+    return to_names(
+        bar::query(session, rules, fmt::format(kegs_on_tap_sql, rules.on_tap.sql), limit)
+    );
+}
+
+std::string find_keg_key(pg::Session& session, const bar::Rules& rules, const std::string& text) {
+    if (is_uuid(text) || !beer_names(session, rules, {text}).empty()) {
+        return text;
+    }
+    NamesByKey kegs;
+    if (!rules.on_tap.empty()) {
+        const std::string sql = fmt::format(kegs_by_tap_sql, rules.on_tap.sql);
+        kegs = to_names(bar::query(session, rules, sql, text));
+    }
+    kegs = kegs.empty() ? kegs_by_short_key(session, rules, text) : kegs;
+    if (kegs.size() == 1 || (kegs.empty() && rules.kegs.empty())) {
+        return kegs.empty() ? text : kegs.begin()->first;
+    }
+    std::vector<std::string> choices;
+    for (const auto& [key, name] : kegs) {
+        choices.push_back(printable(fmt::format("{} ({})", key, name)));
+    }
+    throw Error(
+        ErrorKind::usage,
+        kegs.empty() ? "unknown_keg" : "ambiguous_keg",
+        fmt::format(
+            "{} '{}'", kegs.empty() ? "there is no keg" : "several kegs match", printable(text, 100)
+        ),
+        kegs.empty() ? "give the beer of a keg that is on a tap now, 'tap N', or the keg's key"
+                     : "give 'tap N', or the key of one: " + first_few(choices, 5)
+    );
+}
+
+std::vector<std::string> held_cards(
+    pg::Session& session, const bar::Rules& rules, const std::string& guest_id
+) {
+    if (rules.held_cards.empty()) {
+        return {};
+    }
+    return pg::decode_all<std::string>(bar::query(session, rules, rules.held_cards.sql, guest_id));
 }
 
 std::vector<std::string> usual_spellings(const std::string& card) {

@@ -40,6 +40,23 @@ using NamesByKey = std::map<std::string, std::string>;
     pg::Session& session, const bar::Rules& rules, const std::string& text
 );
 
+/// Each is named as in "Tap 1: Pils".
+[[nodiscard]] NamesByKey kegs_on_tap(
+    pg::Session& session, const bar::Rules& rules, std::int64_t limit
+);
+
+/// Returns the key of the keg that a person means: by its key, by the end of it, or, if it is on a
+/// tap now, by its beer, the tap's name or "tap N". A text that may be a key is returned as it is.
+/// Throws Error{usage, "unknown_keg" | "ambiguous_keg"}.
+[[nodiscard]] std::string find_keg_key(
+    pg::Session& session, const bar::Rules& rules, const std::string& text
+);
+
+/// Returns the cards that the guest can pay with today, if the rules have the section `held cards`.
+[[nodiscard]] std::vector<std::string> held_cards(
+    pg::Session& session, const bar::Rules& rules, const std::string& guest_id
+);
+
 /// Returns the usual spellings of a card: in either case, and with or without separators.
 [[nodiscard]] std::vector<std::string> usual_spellings(const std::string& card);
 

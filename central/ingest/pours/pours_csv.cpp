@@ -4,6 +4,7 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/pours/takings_csv.hpp"
+#include "common/card_uid.hpp"
 #include "common/error.hpp"
 
 namespace tapline::pours {
@@ -16,6 +17,20 @@ FROM (SELECT journal_id, to_timestamp(0) + us * interval '1 microsecond' AS at, 
     FROM unnest($1::uuid[], $2::bigint[]) WITH ORDINALITY AS u(journal_id, us, ord)) i {}
 ORDER BY i.ord
 )sql";
+
+constexpr std::size_t date_chars = 10;
+constexpr std::size_t clock_chars = 8;
+
+/// A spreadsheet reads 049060E3 as a number, but not 04:90:60:E3. A shorter card would look like
+/// a time that way.
+std::string card_with_colons(const std::string& card) {
+    const std::string digits = upper_case(normalised_card(card));
+    std::string text;
+    for (std::size_t i = 0; i < digits.size(); i += 2) {
+        text += (i == 0 ? "" : digits.size() > 6 ? ":" : "_") + digits.substr(i, 2);
+    }
+    return text;
+}
 
 }  // namespace
 
@@ -31,9 +46,14 @@ std::vector<PourPlace> places_of(pg::Session& session, const std::vector<Settled
     return pg::decode_all<PourPlace>(session.query(sql, journals, times));
 }
 
-std::string pours_csv(const Store& store, Filter filter, std::size_t max_pours) {
+std::string pours_csv(const Store& store, Filter filter, const CsvOptions& options) {
+    const std::size_t max_pours = options.max_pours;
+    const auto shown = [&options](const std::string& card) {
+        return csv_cell(options.masks_cards ? masked_card(card) : card);
+    };
     std::string text =
-        "\uFEFFtime,day,bar,device,tap,beer,card,guest,volume_ml,amount_cents,corrections,id\r\n";
+        "\uFEFFtime,day,bar,device,tap,beer,card,guest,volume_ml,amount_cents,corrections,id,"
+        "local_time,litres,amount,card_number\r\n";
     filter.after.clear();
     filter.limit = max_page_size;
     std::size_t count = 0;
@@ -52,19 +72,23 @@ std::string pours_csv(const Store& store, Filter filter, std::size_t max_pours) 
         for (std::size_t i = 0; i < found.pours.size(); ++i) {
             const SettledPour& pour = found.pours[i];
             text += fmt::format(
-                "{},{},{},{},{},{},{},{},{},{},{},{}\r\n",
+                "{},{},{},{},{},{},{},{},{},{},{},{},{} {},{},{}\r\n",
                 places.at(i).time,
                 places[i].day,
                 csv_cell(places[i].bar),
                 csv_cell(pour.controller),
                 pour.tap_id ? std::to_string(*pour.tap_id) : "",
                 csv_cell(pour.beer_name),
-                csv_cell(pour.card_uid),
-                csv_cell(pour.guest_name.empty() ? pour.charge.guest_id : pour.guest_name),
+                shown(pour.card_uid),
+                pour.guest_name.empty() ? shown(pour.charge.guest_id) : csv_cell(pour.guest_name),
                 pour.charge.volume_ml,
                 pour.charge.amount_cents,
                 pour.corrections,
-                to_string(pour.receipt)
+                to_string(pour.receipt),
+                places[i].time.substr(0, date_chars),
+                places[i].time.substr(date_chars + 1, clock_chars),
+                decimal_cells(pour.charge.volume_ml, pour.charge.amount_cents),
+                shown(card_with_colons(pour.card_uid))
             );
         }
         filter.after = found.next;

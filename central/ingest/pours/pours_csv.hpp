@@ -16,10 +16,15 @@ struct PourPlace {
     pg::Session& session, const std::vector<SettledPour>& found
 );
 
+struct CsvOptions {
+    std::size_t max_pours = 100'000;
+    bool masks_cards = false;
+};
+
 /// All pours that match, whatever the filter's page. Throws as search(), and Error{usage,
 /// "too_many_pours"}.
 [[nodiscard]] std::string pours_csv(
-    const Store& store, Filter filter, std::size_t max_pours = 100'000
+    const Store& store, Filter filter, const CsvOptions& options = {}
 );
 
 }  // namespace tapline::pours

@@ -36,6 +36,12 @@ constexpr std::size_t recent_windows = 6;  // ten days
 constexpr std::int64_t first_window_us = 3'600'000'000;
 constexpr std::int64_t max_clock_lead_us = 86'400'000'000;
 
+/// It is longer than a tap's short id, so that neither is taken for the other.
+constexpr std::size_t short_key_chars = 10;
+constexpr const char* keys_by_end_sql =
+    "SELECT r.pour_id::text FROM tapline.receipt r WHERE right(r.pour_id::text, length($1::text)) "
+    "= $1::text";
+
 // The planner underrates block range indexes, and a short query doesn't repay JIT or workers.
 constexpr std::string_view search_settings_sql =
     "SET LOCAL enable_seqscan = off; SET LOCAL jit = off;"
@@ -260,6 +266,9 @@ class Search {
             key_equals("b.id", column_type(session_, bar_, "b.id"), "$1::text")
         );
         Texts keys = read_keys(sql, id);
+        if (keys.empty() && id.size() == short_key_chars && key_type_ == "uuid") {
+            keys = read_keys(keys_by_end_sql, lower_case(id));
+        }
         if (key_type_ != "uuid" || is_uuid(lower_case(id))) {
             keys.push_back(id);
         }
@@ -551,6 +560,10 @@ SearchPage search(const Store& store, const Filter& filter) {
     }
     add_names(store, page.pours);
     return page;
+}
+
+std::string short_key(const std::string& key) {
+    return is_uuid(key) ? key.substr(key.size() - short_key_chars) : key;
 }
 
 SettledPour find_pour(const Store& store, const std::string& id) {

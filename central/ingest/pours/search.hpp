@@ -13,9 +13,6 @@
 namespace tapline::pours {
 
 inline constexpr std::int64_t max_page_size = 1'000;
-/// The years 1 and 9999, which leave a range open at that end.
-inline constexpr std::int64_t min_time_us = -62'000'000'000'000'000;
-inline constexpr std::int64_t max_time_us = 253'400'000'000'000'000;
 
 /// A pour must match every member that is set. Guest and amount match both what was charged at
 /// first and what is charged now, so that a disputed pour can still be found after its correction.
@@ -51,5 +48,8 @@ struct SearchPage {
 
 /// `id` is as in Filter. Throws Error{usage, "no_such_pour" | "ambiguous_pour"}.
 [[nodiscard]] SettledPour find_pour(const Store& store, const std::string& id);
+
+/// Returns the end of a UUID, which Filter::id accepts too, and any other key whole.
+[[nodiscard]] std::string short_key(const std::string& key);
 
 }  // namespace tapline::pours

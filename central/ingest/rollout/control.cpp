@@ -14,6 +14,7 @@
 #include "central/ingest/rollout/store.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/revision/title.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::rollout {
@@ -406,6 +407,28 @@ void resume(pg::Session& session, const std::vector<std::string>& skip, const st
     transaction.commit();
 }
 
+std::string aim_at(Publication& publication, const std::string& typed) {
+    const auto ids = revision::ids_of(publication.revisions);
+    std::string target = typed.empty() ? "head" : typed;
+    for (const revision::Revision& each : publication.revisions.lineage.revisions()) {
+        target = revision::title_of(each.id, each.message) == target ? each.id : target;
+    }
+    if (!ids.empty()) {
+        publication.count = revision::resolve_user_target(ids, 0, target);
+    }
+    if (publication.count == 0) {
+        throw Error(
+            ErrorKind::usage,
+            "nothing_to_publish",
+            "there is no journal revision to publish",
+            ids.empty()
+                ? "create one: `tapline-central revision --lineage journal -m MESSAGE --dir DIR`"
+                : "to undo all revisions, run `tapline-central rollout rollback base`"
+        );
+    }
+    return ids[publication.count - 1];
+}
+
 std::string resolve_rollback(const Plan& plan, const std::string& typed) {
     const Rollout& rollout = newest_rollout(plan);
     // Repeating the bare command must not undo one more revision.
@@ -415,6 +438,9 @@ std::string resolve_rollback(const Plan& plan, const std::string& typed) {
     std::vector<std::string> ids;
     ids.reserve(plan.chain.size());
     for (const PublishedRevision& published : plan.chain) {
+        if (plan.title_of(published.id) == typed) {
+            return published.id;
+        }
         ids.push_back(published.id);
     }
     const std::size_t current = plan.ordinal_of(rollout.target).value_or(0);

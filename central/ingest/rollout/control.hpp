@@ -49,4 +49,8 @@ void roll_back(
     bool taps_updated = false
 );
 
+/// Publishes the revisions up to the one that was typed, or all, and returns its id. Throws
+/// Error{usage, "nothing_to_publish"}, and as resolve_user_target().
+[[nodiscard]] std::string aim_at(Publication& publication, const std::string& typed);
+
 }  // namespace tapline::rollout

@@ -1,5 +1,9 @@
 #include "central/ingest/rollout/state.hpp"
 
+#include <algorithm>
+
+#include "common/log.hpp"
+#include "common/revision/title.hpp"
 #include "common/revision/user_revisions.hpp"
 
 namespace tapline::rollout {
@@ -14,6 +18,14 @@ std::optional<std::size_t> Plan::ordinal_of(std::string_view id) const {
         }
     }
     return std::nullopt;
+}
+
+std::string Plan::title_of(const std::string& id) const {
+    const auto found = std::ranges::find(chain, id, &PublishedRevision::id);
+    return found != chain.end() &&
+                   std::ranges::count(chain, found->message, &PublishedRevision::message) == 1
+               ? printable(revision::title_of(id, found->message))
+               : id;
 }
 
 std::string Plan::id_at(std::size_t ordinal) const {

@@ -22,6 +22,7 @@ struct PublishedRevision {
     std::string requires_central{};
     bool central_ready = true;  ///< false if requires_central has been downgraded since
     bool required_by_contract = false;
+    std::string message{};
 };
 
 struct Pause {
@@ -56,6 +57,8 @@ struct Plan {
     /// How many revisions are applied at `id`; nullopt if it isn't published.
     [[nodiscard]] std::optional<std::size_t> ordinal_of(std::string_view id) const;
     [[nodiscard]] std::string id_at(std::size_t ordinal) const;
+    /// For people. It is the id unless that is random, and no other revision has the same message.
+    [[nodiscard]] std::string title_of(const std::string& id) const;
     /// The ordinal that applied contracts require.
     [[nodiscard]] std::size_t minimum() const;
 };

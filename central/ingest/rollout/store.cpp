@@ -18,7 +18,8 @@ constexpr std::int64_t rollout_lock_key = 0x7461'706c'0000'0003;
 constexpr pg::Statement select_chain{"rollout_chain", R"sql(
 SELECT u.revision, u.digest, u.chain_digest, u.irreversible, u.requires_central,
     ((SELECT tapline.app_heads()) <@ u.earlier_heads) IS NOT TRUE,
-    u.revision IN (SELECT m.revision FROM tapline.user_journal_minimum m)
+    u.revision IN (SELECT m.revision FROM tapline.user_journal_minimum m),
+    btrim(substring(left(u.body, 200) FROM '^\W?--([^\r\n]*)[\r\n]+--\s*Revision ID:'))
 FROM tapline.user_revision u ORDER BY u.ordinal
 )sql"};
 

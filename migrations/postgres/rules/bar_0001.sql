@@ -177,6 +177,11 @@ SELECT p.pour_id, p.client_tx_id, NULL::text, p.card_uid, p.tap_id, p.guest_id F
 -- Uses: guests SELECT (guest_id, last_name, first_name)
 SELECT g.guest_id, g.last_name || ' ' || g.first_name FROM guests g
 
+-- tapline: held cards
+-- $1 guest_id as text -> each card that the guest can pay with today
+-- Uses: cards SELECT (card_uid, guest_id, status)
+SELECT c.card_uid FROM cards c WHERE c.guest_id::text = $1::text AND c.status <> 'lost' ORDER BY 1
+
 -- tapline: kegs
 -- -> key, the name of its beer
 -- Uses: kegs SELECT (keg_id, beverage_id)

@@ -350,11 +350,16 @@ TEST_CASE("Pages give each of a busy card's pours once, newest first", "[pours]"
         filter.after = page.next;
     } while (!filter.after.empty() && times.size() < 20'000);
     CHECK(
-        std::ranges::count(pours::pours_csv(store, filter, ids.size()), '\n') == std::ssize(ids) + 1
+        std::ranges::count(pours::pours_csv(store, filter, {ids.size()}), '\n') ==
+        std::ssize(ids) + 1
     );
     CHECK(error_of([&] {
-              return pours::pours_csv(store, filter, ids.size() - 1);
+              return pours::pours_csv(store, filter, {ids.size() - 1});
           }) == "too_many_pours");
+    CHECK_THAT(
+        split_at(pours::pours_csv(store, filter, {ids.size()}), '\r').at(1),
+        Catch::Matches(R"(\n.*,\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d+\.\d{3},\d+\.\d\d,"8C:5E:FC:0C")")
+    );
     CHECK(times.size() == 10'051);
     CHECK(ids.size() == 10'051);
     CHECK(std::is_sorted(times.rbegin(), times.rend()));

@@ -263,6 +263,26 @@ TEST_CASE("a new code without taps leaves those that the controller has") {
     CHECK(fleet::list_controllers(room.session)[0].taps.empty());
 }
 
+TEST_CASE("a working device keeps its taps and its bar until its new code is used") {
+    TrustRoom room;
+    std::ignore = room.enrolled("bar-3", pki::Key::generate());
+    fleet::set_taps(room.session, "bar-3", {1}, "tester");
+    const auto place = [&room] {
+        return room.bar.text(
+            "SELECT concat(bar, array_agg(tap_id)) FROM tapline.controller, tapline.controller_tap "
+            "GROUP BY bar"
+        );
+    };
+    std::ignore = room.code("bar-3", {9});
+    const auto made = fleet::invite(room.session, {"bar-3", {2}, "Old Town"}, 1h, "tester");
+    CHECK(made.replaces_device);
+    CHECK(place() == "{1}");
+    REQUIRE(
+        outcome_code_of(room.enroll(room.session, made.code, pki::Key::generate())) == "enrolled"
+    );
+    CHECK(place() == "Old Town{2}");
+}
+
 TEST_CASE("names and lists of taps have limits") {
     TrustRoom room;
     for (const auto* name : {"", "bar 3", "bar/3", "b\xc3\xa4r"}) {

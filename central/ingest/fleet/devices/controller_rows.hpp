@@ -18,6 +18,8 @@ inline constexpr std::string_view set_status_sql =
 inline constexpr std::string_view cancel_all_codes_sql =
     "UPDATE tapline.enrollment SET cancelled_at = now() "
     "WHERE controller = $1 AND cancelled_at IS NULL";
+inline constexpr std::string_view clear_taps_sql =
+    "DELETE FROM tapline.controller_tap WHERE controller = $1 AND NOT tap_id = ANY ($2::int[])";
 inline constexpr std::string_view add_taps_sql =
     "INSERT INTO tapline.controller_tap (controller, tap_id) SELECT $1, unnest($2::int[]) "
     "ON CONFLICT DO NOTHING";

@@ -9,6 +9,7 @@
 #include "central/ingest/fleet/devices/caller.hpp"
 #include "central/ingest/fleet/devices/code.hpp"
 #include "central/ingest/fleet/devices/controller_rows.hpp"
+#include "central/ingest/fleet/devices/token_placement.hpp"
 #include "central/ingest/settle/core/stored_hash.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -31,8 +32,6 @@ constexpr std::string_view add_code_sql =
     "INSERT INTO tapline.enrollment (code_id, code_hash, controller, created_by, expires_at, "
     "max_attempts) VALUES ($1, $2::bytea, $3, $4, now() + make_interval(secs => $5::bigint), $6) "
     "RETURNING to_char(expires_at AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"')";
-constexpr std::string_view clear_taps_sql =
-    "DELETE FROM tapline.controller_tap WHERE controller = $1 AND NOT tap_id = ANY ($2::int[])";
 constexpr std::string_view revoke_certificates_sql =
     "UPDATE tapline.certificate SET state = 'revoked', revoked_at = now(), revoked_reason = $2 "
     "WHERE controller = $1 AND state <> 'revoked'";
@@ -145,15 +144,22 @@ Invitation invite(
         );
     }
     session.query(cancel_codes_sql, name);
-    if (!taps.empty()) {
-        write_taps(session, name, taps);
-    }
-    place_device(session, name, bar_name, who);
     Invitation made;
-    for (const auto row : session.query(select_taps.sql, name)) {
-        made.taps.push_back(row.integer(0));
-    }
     made.code = pki::random_code(code_chars);
+    made.replaces_device = is_working(session, name);
+    if (made.replaces_device) {
+        defer_placement(
+            session, name, code_id(made.code), {taps.empty() ? "" : array_of(taps), bar_name}
+        );
+    } else {
+        if (!taps.empty()) {
+            write_taps(session, name, taps);
+        }
+        place_device(session, name, bar_name, who);
+    }
+    const std::set<std::int64_t> named(taps.begin(), taps.end());
+    made.taps = taps.empty() ? pg::decode_all<std::int64_t>(session.query(select_taps.sql, name))
+                             : std::vector(named.begin(), named.end());
     const std::int64_t seconds = lifetime.count();
     const auto row = session.query(
         add_code_sql,

@@ -24,7 +24,9 @@ struct Invitee {
 struct Invitation {
     std::string code;  ///< shown once, kept nowhere
     std::string expires_at;
-    std::vector<std::int64_t> taps;  ///< that it may report for now; empty: every one
+    std::vector<std::int64_t> taps;  ///< that it may report for afterwards; empty: every one
+    bool replaces_device =
+        false;  ///< one that works; nothing changes for it until the code is used
 };
 
 /// Throws the usage errors of invite(), without a database.

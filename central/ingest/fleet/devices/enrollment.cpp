@@ -13,6 +13,7 @@
 #include "central/ingest/fleet/devices/controller_rows.hpp"
 #include "central/ingest/fleet/devices/image_tokens.hpp"
 #include "central/ingest/fleet/devices/problems.hpp"
+#include "central/ingest/fleet/devices/token_placement.hpp"
 #include "central/ingest/settle/core/problems.hpp"
 #include "central/ingest/settle/core/stored_hash.hpp"
 #include "common/error.hpp"
@@ -332,6 +333,7 @@ EnrollOutcome enroll(
     const auto made = issue(session, issuer, *csr, name, "enrolled");
     session.exec(supersede, name, settle::bytea_of(key));
     session.exec(use_code, id, settle::bytea_of(key), settle::bytea_of(made.fingerprint()));
+    apply_placement(session, name, id);
     session.exec(set_enrolled, name, from, printable(request.agent_version, 200));
     session.exec(insert_event, name, "enrolled", from, "certificate " + made.serial());
     auto enrolled = answer(session, issuer, name, made.pem());

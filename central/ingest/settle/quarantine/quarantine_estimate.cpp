@@ -8,6 +8,7 @@
 #include "central/ingest/settle/core/facts.hpp"
 #include "central/ingest/settle/recovery/resend.hpp"
 #include "central/ingest/settle/times/history.hpp"
+#include "common/error.hpp"
 
 namespace tapline::settle {
 
@@ -97,6 +98,24 @@ ChargeEstimate estimate_charge(pg::Session& session, std::int64_t id, const Oper
     }
     estimate.amounts_cents.assign(amounts.begin(), amounts.end());
     return estimate;
+}
+
+ChargeEstimate try_estimate_charge(
+    pg::Session& session, std::int64_t id, const OperatorWord& word
+) {
+    try {
+        // A migration that locks the bar's tables must not block the listing.
+        const pg::Transaction reading(
+            session,
+            "SET TRANSACTION READ ONLY; SET LOCAL lock_timeout = '50ms'; SET LOCAL jit = off"
+        );
+        return estimate_charge(session, id, word);
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable) {
+            throw;
+        }
+        return {};
+    }
 }
 
 std::string current_card_holder(pg::Session& session, const std::string& card_uid) {

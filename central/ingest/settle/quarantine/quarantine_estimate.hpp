@@ -36,6 +36,11 @@ struct ChargeEstimate {
     pg::Session& session, std::int64_t id, const OperatorWord& word
 );
 
+/// The same in a transaction of its own, and empty if the bar's tables can't be read now.
+[[nodiscard]] ChargeEstimate try_estimate_charge(
+    pg::Session& session, std::int64_t id, const OperatorWord& word
+);
+
 /// Returns the key of the guest who holds the card today, or "". The card must be spelled as in its
 /// table.
 [[nodiscard]] std::string current_card_holder(pg::Session& session, const std::string& card_uid);
