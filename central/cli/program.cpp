@@ -1,7 +1,10 @@
 #include <array>
 #include <iostream>
+#include <optional>
 #include <string_view>
 #include <vector>
+
+#include <unistd.h>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -33,6 +36,7 @@
 #include "common/revision/errors.hpp"
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
+#include "common/system/fitted_stream.hpp"
 
 namespace tapline::cli {
 
@@ -98,6 +102,12 @@ constexpr VerbGroup verb_groups[] = {
     {"Commands to migrate and back up",
      " deploy upgrade downgrade change rekey backup rebuild audit "},
 };
+
+/// These print prose and tables. Others may print SQL or files, which must stay as they are.
+constexpr std::string_view prose_commands =
+    " status devices controllers fleet pours quarantine takings reconcile backup bars rollout "
+    "people "
+    "doctor hold tls ";
 
 /// Declaring all commands takes milliseconds, so this stops once it has the wanted one.
 void add_commands(Command& app, Context& context, std::string_view wanted) {
@@ -244,6 +254,13 @@ int run_program(int argc, char** argv) {
     try {
         const std::vector<std::string_view> arguments(argv, argv + argc);
         context.json = has_item(arguments, "--json");
+        std::optional<FittedStream> output;
+        std::optional<FittedStream> errors;
+        if (prose_commands.find(' ' + context.typed_command + ' ') != std::string_view::npos &&
+            !context.json && !has_item(arguments, "--csv") && !has_item(arguments, "--help")) {
+            output.emplace(std::cout, STDOUT_FILENO);
+            errors.emplace(std::cerr, STDERR_FILENO);
+        }
         return line.run(argc, argv) ? context.exit_code : exit_code(ErrorKind::usage);
     } catch (const Error& error) {
         // With --current no database is asked.

@@ -8,12 +8,12 @@
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/problems_output.hpp"
 #include "central/cli/ingest/rollout_output.hpp"
+#include "central/cli/support/page_words.hpp"
 #include "central/cli/support/pending_journals.hpp"
 #include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
-#include "central/ingest/settle/core/decide.hpp"
 #include "central/ops/health/disk_loss.hpp"
 #include "central/ops/health/server_problems.hpp"
 #include "central/schema/revision/ledger.hpp"
@@ -24,6 +24,7 @@
 #include "central/web/data/read.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
+#include "common/revision/title.hpp"
 #include "common/strings.hpp"
 #include "common/system/terminal.hpp"
 
@@ -45,9 +46,7 @@ struct StatusReport {
     page::DashboardData data;
     page::Findings findings{};
     std::string revisions{};
-    page::BarState fleet{};
-    page::Today today{};
-    std::int64_t quarantined = 0;
+    page::Totals totals{};
 
     [[nodiscard]] std::int64_t count(ProblemSeverity severity) const {
         return findings.severities.contains(severity) ? findings.severities.at(severity) : 0;
@@ -92,8 +91,9 @@ std::string schema_summary(pg::Session& session, const std::string& directory) {
         const std::size_t pending = each.lineage.revisions().size() -
                                     revision::applied_with_files(each.lineage, heads).size();
         for (std::string& id : heads) {
-            const bool is_random = id.find_first_not_of("0123456789abcdef") == std::string::npos;
-            id = is_known && is_random ? '"' + each.lineage.at(id).message + '"' : id;
+            const std::string title =
+                is_known ? revision::title_of(id, each.lineage.at(id).message) : id;
+            id = title == id ? id : '"' + title + '"';
         }
         parts.push_back(
             joined(heads) + (is_known && pending > 0 ? fmt::format(" ({} pending)", pending) : "")
@@ -139,18 +139,7 @@ StatusReport read_status(
         findings.alerts.insert(findings.alerts.begin(), *problem);
         ++findings.severities[ProblemSeverity::critical];
     }
-    for (const page::BarState& state : findings.bars) {
-        report.fleet.devices += state.devices;
-        report.fleet.online += state.online;
-        report.fleet.unsent += state.unsent;
-    }
-    for (const auto& [name, day] : data.today) {
-        report.today.cents += day.cents;
-        report.today.volume_ml += day.volume_ml;
-    }
-    for (const health::QuarantineKind& kind : data.quarantine) {
-        report.quarantined += kind.pours;
-    }
+    report.totals = page::totals_of(data, findings);
     return report;
 }
 
@@ -206,25 +195,28 @@ std::string status_text(const StatusReport& report, const StatusOptions& options
             fmt::format("  {:<12}", title)
         );
     };
-    const page::BarState& fleet = report.fleet;
+    const auto& [fleet, quarantined, today, yesterday] = report.totals;
     add("Devices",
         "devices",
         fleet.devices == 0 ? "none; `tapline-central devices enroll NAME` adds one"
                            : fmt::format(
                                  "{} of {} online; {} on them",
                                  fleet.online,
-                                 fleet.devices,
+                                 fleet.online + fleet.offline,
                                  counted(fleet.unsent, "pour waits", "pours wait")
                              ));
     add("Quarantine",
         "quarantine",
-        counted(report.quarantined, "pour waits", "pours wait") + " for a decision" +
+        counted(quarantined, "pour waits", "pours wait") + " for a decision" +
             (options.bar ? " (all bars)" : ""));
-    const std::string litres = litres_text(report.today.volume_ml) + " litres";
+    const auto sales = [&data](const page::Today& day) {
+        return (data.charges ? amount_text(day.cents) + " for " : "") + litres_text(day.volume_ml) +
+               " litres";
+    };
     add("Today",
         "yesterday",
-        data.charges ? settle::money_text(report.today.cents) + " for " + litres
-                     : litres + ", recorded without charging");
+        sales(today) + (data.charges ? "" : ", recorded without charging") + "; yesterday " +
+            sales(yesterday));
     if (!data.charges) {
         add("By tap", "kegs", tap_volumes_text(data));
     }
@@ -235,7 +227,9 @@ std::string status_text(const StatusReport& report, const StatusOptions& options
     add("Last backup", "safety", time_with_age(data.backup, data.now));
     add("Lost disk", "", "would cost " + disk_loss_text(health::disk_loss_of(data), data.now));
     if (const auto& unchecked = report.findings.unchecked; !unchecked.empty()) {
-        add("Not checked", "", joined(unchecked) + "; `tapline-central doctor` says why");
+        std::string names = joined(unchecked);
+        std::ranges::replace(names, '_', terminal_columns() ? ' ' : '_');
+        add("Not checked", "", names + "; `tapline-central doctor` says why");
     }
     if (const auto& accepted = report.findings.accepted; !accepted.empty()) {
         add("Accepted", "", joined(accepted));
@@ -256,7 +250,7 @@ nlohmann::ordered_json status_json(const StatusReport& report, int exit_code) {
     const auto if_read = [&data](const char* part, const ordered_json& value) {
         return data.unread.contains(part) ? ordered_json() : value;
     };
-    const page::BarState& fleet = report.fleet;
+    const auto& [fleet, quarantined, today, yesterday] = report.totals;
     auto taps = ordered_json::array();
     for (const page::TapVolume& row : data.tap_volumes) {
         taps.push_back(
@@ -275,11 +269,12 @@ nlohmann::ordered_json status_json(const StatusReport& report, int exit_code) {
              "devices",
              {{"total", fleet.devices}, {"online", fleet.online}, {"waiting", fleet.unsent}}
          )},
-        {"quarantined_pours", if_read("quarantine", report.quarantined)},
+        {"quarantined_pours", if_read("quarantine", quarantined)},
         {"today",
+         if_read("yesterday", {{"charged_cents", today.cents}, {"charged_ml", today.volume_ml}})},
+        {"yesterday",
          if_read(
-             "yesterday",
-             {{"charged_cents", report.today.cents}, {"charged_ml", report.today.volume_ml}}
+             "yesterday", {{"charged_cents", yesterday.cents}, {"charged_ml", yesterday.volume_ml}}
          )},
         {"charges", if_read("kegs", data.charges)},
         {"taps", data.charges ? ordered_json() : if_read("kegs", taps)},

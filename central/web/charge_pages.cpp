@@ -16,13 +16,6 @@ namespace tapline::page {
 
 namespace {
 
-// The log itself names no guest, so that `erase` needn't change it.
-constexpr std::string_view refund_sql = R"sql(
-SELECT old_guest_id, (old_amount * 100)::bigint FROM tapline.correction
-WHERE journal_id = $1 AND epoch = $2 AND seq = $3 AND kind = 'void'
-AND created_at >= (SELECT at FROM tapline.page_event WHERE event_id = $4) ORDER BY number LIMIT 1
-)sql";
-
 void set_bar_and_time(pg::Session& session, const Fields& query, pours::Filter& filter) {
     const std::string day = query.trimmed("day");
     const std::string from = query.trimmed("start");
@@ -46,19 +39,30 @@ void set_bar_and_time(pg::Session& session, const Fields& query, pours::Filter& 
     }
 }
 
-pours::Filter search_filter(pg::Session& session, const Fields& query) {
+pours::Filter search_filter(const View& view, const pours::Store& store) {
+    pg::Session& session = store.session();
+    const Fields& query = view.query;
     pours::Filter filter;
     filter.id = query.trimmed("id");
     filter.card = query.trimmed("card");
     filter.guest = query.trimmed("guest");
+    // Trying numbers would reveal the hidden part of a card.
+    if (view.hides_cards() && (!filter.card.empty() || view.card(filter.guest) != filter.guest)) {
+        throw Error(ErrorKind::usage, "cards_hidden", "this role can't search by card");
+    }
+    if (filter.guest.empty() && !filter.card.empty() && pours::is_storable(filter.card) &&
+        filter.card.find_first_of("0123456789") == std::string::npos &&
+        !pours::find_guests(session, store.rules(), filter.card).empty()) {
+        std::swap(filter.card, filter.guest);
+    }
     filter.tap_id = query.number("tap", INT32_MAX);
     set_bar_and_time(session, query, filter);
     if (const std::string amount = query.trimmed("amount"); !amount.empty()) {
         const std::size_t dash = amount.find('-');
-        filter.min_cents = parse_cents(trimmed(amount.substr(0, dash)));
+        filter.min_cents = parse_cents(amount.substr(0, dash), view.currency);
         filter.max_cents = dash == std::string::npos
                                ? *filter.min_cents
-                               : parse_cents(trimmed(amount.substr(dash + 1)));
+                               : parse_cents(amount.substr(dash + 1), view.currency);
     }
     if (const std::string flag = query.text("flag"); !flag.empty()) {
         filter.flags = pours::parse_flag(flag);
@@ -105,7 +109,7 @@ Page read_search_page(const View& view, pg::Session& session) {
     SearchResult result;
     result.labels.shows_names = !store.rules().guests.empty();
     try {
-        result.filter = search_filter(session, view.query);
+        result.filter = search_filter(view, store);
         // Counting comes first, so that the button marks no pour that arrives after the search.
         if (selects_all_unseen(result.filter)) {
             result.unseen = pours::count_unseen(session);
@@ -137,7 +141,8 @@ Page read_search_page(const View& view, pg::Session& session) {
 }
 
 std::string read_pours_csv(const View& view, pg::Session& session) {
-    return pours::pours_csv(store_for(view, session), search_filter(session, view.query));
+    const pours::Store store = store_for(view, session);
+    return pours::pours_csv(store, search_filter(view, store), {.masks_cards = view.hides_cards()});
 }
 
 Page read_charge_page(const View& view, pg::Session& session) {
@@ -154,25 +159,24 @@ Page read_charge_page(const View& view, pg::Session& session) {
 }
 
 Page read_record_page(const View& view, pg::Session& session) {
-    const auto entries = list_audit_entries(
-        session, view.query.number("before").value_or(INT64_MAX), rows_per_page + 1
+    const access::AuditLog log = access::read_audit_log(
+        session,
+        {view.query.number("from").value_or(0), rows_per_page + 1, view.query.has("previews")}
     );
     std::map<std::int64_t, pours::ChargeValues> refunds;
     std::vector<std::string> guests;
-    for (const AuditEntry& entry : entries) {
+    for (const AuditEntry& entry : log.entries) {
         const auto receipt = pours::parse_receipt_id(audit_subject(entry));
         if (entry.action != "/charge/void" || entry.outcome != "done" || !receipt) {
             continue;
         }
-        for (const pg::Row row : session.query(
-                 refund_sql, receipt->journal_id, receipt->epoch, receipt->seq, entry.id
-             )) {
-            refunds[entry.id].guest_id = guests.emplace_back(row.text(0));
-            refunds[entry.id].amount_cents = row.integer(1);
+        if (const auto refund = pours::find_refund(session, *receipt, entry.at)) {
+            refunds[entry.id] = *refund;
+            guests.push_back(refund->guest_id);
         }
     }
     return record_page(
-        view, entries, refunds, guests.empty() ? Labels() : read_labels(view, session, guests, {})
+        view, log, refunds, guests.empty() ? Labels() : read_labels(view, session, guests, {})
     );
 }
 

@@ -6,6 +6,7 @@
 #include "central/db/access/environment.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/quarantine/quarantine_estimate.hpp"
 #include "central/web/charge_pages.hpp"
 #include "central/web/data/changes.hpp"
 #include "central/web/data/exports.hpp"
@@ -97,6 +98,9 @@ Page read_pour_page(const View& view, pg::Session& session, const Options& optio
     const Charges charges = item.state == "settled" ? read_charges(session, {item.id}) : Charges();
     PourStory story{item, line, decisions, charges};
     if (item.state == "waiting") {
+        story.amounts_cents =
+            settle::try_estimate_charge(session, item.id, {"", "", options.price_from_journal})
+                .amounts_cents;
         story.lost = read_lost_entries(session);
         std::erase_if(story.lost, [&item](const auto& entry) {
             return !has_item(entry.ids, item.id);

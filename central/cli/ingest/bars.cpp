@@ -11,11 +11,12 @@
 
 #include <fmt/format.h>
 
+#include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/pg/time_zone.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/actions/device_actions.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
-#include "central/ingest/pours/bar_days.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/web/service.hpp"
@@ -24,6 +25,7 @@
 #include "common/log.hpp"
 #include "common/strings.hpp"
 #include "common/system/clock.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::cli {
 
@@ -32,10 +34,6 @@ namespace {
 // PostgreSQL reads a name with an offset by POSIX, where UTC+1 is west of UTC.
 constexpr std::string_view set_named_zone_sql =
     "SELECT set_config('TimeZone', $1, false) WHERE $1 ~ '^[A-Za-z_/-]+$'";
-
-constexpr std::string_view use_bar_zone_sql =
-    "SELECT set_config('TimeZone', time_zone, false) FROM tapline.bar"
-    " WHERE name = btrim($1) AND time_zone IS NOT NULL";
 
 struct BarOptions {
     std::string name;
@@ -110,8 +108,10 @@ void run_bars_list(const Context& context) {
 void run_bars_set(const Context& context, const BarOptions& options) {
     pg::Session session = connect_for_bars(context);
     const std::vector<fleet::Bar> bars = fleet::list_bars(session);
+    const std::string note = confirm_new_bar(Confirmation().asks(context), session, options.name);
     const fleet::Bar record =
         fleet::set_bar(session, options.name, options.update, revision::who());
+    std::cerr << (bars.empty() ? "" : note);
     print_bar(context, record);
     const auto old = std::ranges::find(bars, record.name, &fleet::Bar::name);
     if (old != bars.end() && old->day_start_minute != record.day_start_minute) {
@@ -153,24 +153,6 @@ void add_bars_set(Command& family, Context& context, const std::shared_ptr<BarOp
     set->callback([&context, options] { run_bars_set(context, *options); });
 }
 
-/// A day or a local time is read by the bar's own clock, or else by the page's.
-fleet::Backdating read_backdating(pg::Session& session, const BarOptions& options) {
-    if (options.since == "always") {
-        return {};
-    }
-    if (options.since.find(':') != std::string::npos) {
-        session.query(use_bar_zone_sql, options.name);
-        return {pours::parse_time_us(session, options.since)};
-    }
-    const auto days = pours::BarDays(session).find(options.since);
-    const auto own = std::ranges::find(days, trimmed(options.name, " "), &pours::BarDay::bar);
-    fleet::Backdating backdating{(own == days.end() ? days.front() : *own).time.from_us};
-    for (const pours::BarDay& day : days) {
-        backdating.day_starts_us[day.bar] = day.time.from_us;
-    }
-    return backdating;
-}
-
 std::string backdating_text(const std::map<std::string, std::int64_t>& moved_us) {
     std::string text = moved_us.empty() ? "All their pours now count there.\n" : "";
     for (const auto& [device, since_us] : moved_us) {
@@ -185,14 +167,9 @@ void run_assign_bar(const Context& context, BarOptions options) {
     pg::Session session = options.since.empty() ? pg::Session(context.connect_options())
                                                 : connect_in_zone(context, "");
     options.name = fleet::bar_spelling(session, options.name);
-    std::optional<fleet::Backdating> backdating;
-    if (!options.since.empty()) {
-        fleet::require_bar_days(session, "--since");
-        backdating = read_backdating(session, options);
-    }
-    const std::string note = new_bar_note(session, options.name);
+    const std::string note = confirm_new_bar(Confirmation().asks(context), session, options.name);
     const auto moved_us =
-        fleet::assign_to_bar(session, devices, options.name, revision::who(), backdating);
+        actions::move_to_bar(session, {devices, options.name, options.since}, revision::who());
     std::cerr << note;
     print(
         context,
@@ -201,7 +178,7 @@ void run_assign_bar(const Context& context, BarOptions options) {
             "the page shows {} under {}\n{}",
             joined(devices),
             options.name.empty() ? "no bar" : options.name,
-            backdating ? backdating_text(moved_us) : ""
+            options.since.empty() ? "" : backdating_text(moved_us)
         )
     );
 }
@@ -233,21 +210,27 @@ void add_bar_option(Command& command, std::string& name) {
         ->type_name("NAME");
 }
 
-std::string new_bar_note(pg::Session& session, const std::string& name) {
-    const std::string wanted(trimmed(name, " "));
-    // Older revisions keep neither zones nor hours.
-    if (wanted.empty() || !pours::is_storable(wanted) ||
-        !session.run(fleet::can_read_bars_sql)[0].boolean(0) ||
-        !session
-             .query("SELECT FROM tapline.bar WHERE name = $1", fleet::bar_spelling(session, wanted))
-             .empty()) {
-        return "";
+std::string confirm_new_bar(bool asks, pg::Session& session, const std::string& name) {
+    const auto [is_new, similar] = actions::check_new_bar(session, name);
+    const std::string doubt =
+        similar.empty() ? "" : "There is a bar '" + printable(similar) + "'. ";
+    const std::string typed = printable(std::string(trimmed(name, " ")));
+    if (asks && !doubt.empty() &&
+        ask_yes_or_no(doubt + "Create '" + typed + "' too? [y/N]") != true) {
+        throw Error(
+            ErrorKind::refused,
+            "not_confirmed",
+            "nothing was done",
+            "repeat the command with the name " + in_shell_quotes(printable(similar))
+        );
     }
-    return fmt::format(
-        "Created the bar '{}', without a time zone or hours; `tapline-central bars set` adds "
-        "them.\n",
-        printable(wanted)
-    );
+    return is_new ? fmt::format(
+                        "{}Created the bar '{}'; `tapline-central bars set` changes its time zone "
+                        "and hours.\n",
+                        asks ? "" : doubt,
+                        typed
+                    )
+                  : "";
 }
 
 void add_bar_filter(Command& command, std::optional<std::string>& name) {

@@ -15,9 +15,9 @@ void add_assign_bar_command(Command& controllers, Context& context);
 /// Adds --bar to a command that enrols devices.
 void add_bar_option(Command& command, std::string& name);
 
-/// Returns a note if no bar has this name, which may be a typo. Call it before the work that
-/// creates the bar, and print it afterwards.
-[[nodiscard]] std::string new_bar_note(pg::Session& session, const std::string& name);
+/// Returns a note if no bar has this name. Call it before the work that creates the bar, and print
+/// it afterwards. With `asks`, a name that resembles another bar's must be confirmed.
+[[nodiscard]] std::string confirm_new_bar(bool asks, pg::Session& session, const std::string& name);
 
 /// Adds --bar to a report.
 void add_bar_filter(Command& command, std::optional<std::string>& name);

@@ -9,11 +9,12 @@
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/ingest/actions/device_actions.hpp"
 #include "central/ingest/fleet/devices/code.hpp"
 #include "central/ingest/fleet/devices/device_trust.hpp"
 #include "central/ingest/fleet/devices/image_tokens.hpp"
 #include "central/ingest/fleet/devices/retire.hpp"
-#include "central/ingest/fleet/overview.hpp"
+#include "central/ingest/fleet/devices/token_placement.hpp"
 #include "central/ingest/fleet/shared_taps.hpp"
 #include "central/ingest/trust/address.hpp"
 #include "central/ingest/trust/files.hpp"
@@ -117,26 +118,29 @@ std::vector<pki::Certificate> chain_of(const Context& context, const ControllerF
 
 void enroll(const Context& context, const ControllerFlags& flags) {
     const auto chain = chain_of(context, flags);
-    const pki::Certificate& root = chain.back();
     const auto hosts = chain.front().names();
     const std::string host = hosts.empty() ? "HOST" : hosts.front();
     const std::string& listen = context.settings().listen;
     pg::Session session(context.connect_options());
-    const std::string command = fleet::agent_setup_command(
-        session,
-        listen.empty() ? "https://" + host + ":PORT"
-                       : trust::https_url(host, parse_listen(listen, true).port)
-    );
-    const std::string note = new_bar_note(session, flags.bar);
-    const auto made = fleet::invite(
-        session,
+    const actions::TokenRequest request{
         {flags.name, flags.taps, flags.bar},
         std::chrono::minutes(flags.minutes),
-        revision::who()
+        chain.back().fingerprint(),
+        listen.empty() ? "https://" + host + ":PORT"
+                       : trust::https_url(host, parse_listen(listen, true).port)};
+    const bool is_taken = fleet::is_working(session, flags.name);
+    const std::string taken = fmt::format(
+        "{} is a working device. Nothing changes for it until the token is used; then it is locked "
+        "out. For an additional device, give another name.\n",
+        flags.name
     );
-    std::cerr << note;
-    const std::string token = fleet::token_of(root.fingerprint(), made.code);
-    const auto shared = fleet::find_shared_taps(session, flags.name, made.taps);
+    if (is_taken) {
+        flags.require(context, [&taken] { return std::string(taken); });
+    }
+    const std::string note = confirm_new_bar(flags.asks(context), session, flags.bar);
+    const auto [token, command, made, shared] =
+        actions::make_token(session, request, revision::who());
+    std::cerr << (!is_taken ? note : flags.asks(context) ? "" : taken);
     print(
         context,
         {{"controller", flags.name},
@@ -161,27 +165,11 @@ void enroll(const Context& context, const ControllerFlags& flags) {
 bool confirm_removal(const Context& context, const ControllerFlags& flags, const char* effect) {
     return flags.allows(context, [&] {
         pg::Session session(context.connect_options());
-        std::int64_t waiting = 0;
-        std::string status;
-        for (const fleet::FleetLine& line : fleet::overview(session)) {
-            if (line.controller == flags.name &&
-                (flags.journal.empty() || line.journal_id == lower_case(flags.journal))) {
-                waiting += line.waiting;
-                status = line.status;
-            }
-        }
+        const auto [status, waiting] = actions::preview_removal(session, flags.name, flags.journal);
         const std::string name = printable(
             flags.journal.empty() ? flags.name
                                   : fmt::format("journal {} of {}", flags.journal, flags.name)
         );
-        if (status.empty()) {
-            throw Error(
-                ErrorKind::usage,
-                flags.journal.empty() ? "unknown_controller" : "unknown_journal",
-                name + " isn't known",
-                "`tapline-central devices` lists the devices"
-            );
-        }
         return fmt::format(
             "{} is {}, and last reported {}.\n{}\n",
             name,
@@ -258,29 +246,24 @@ void approve_controllers(Context& context, const ControllerFlags& flags) {
         throw Error(ErrorKind::usage, "usage", "no device is named", "give names, or --all");
     }
     pg::Session session(context.connect_options());
-    const auto candidates = flags.all ? fleet::pending_image_devices(session) : flags.names;
-    std::set<std::string> approved(candidates.begin(), candidates.end());
+    const actions::Approval plan = actions::plan_approval(session, flags.names);
+    const std::set<std::string>& approved = plan.approved;
     std::vector<std::string> skipped;
     std::string warnings;
-    for (const auto& device : fleet::waiting_devices(session)) {
-        if (!approved.contains(device.name)) {
-            continue;
-        }
-        const auto& shared = device.shared_taps;
-        if (flags.all && !shared.empty()) {
-            approved.erase(device.name);
-            skipped.push_back(device.name);
-            const auto& [tap, other] = shared.front();
-            warnings +=
-                fmt::format("{} is skipped: {} also uses tap {}\n", device.name, other, tap);
-        } else {
-            warnings += shared_taps_text(device.name, shared);
-        }
+    for (const fleet::WaitingDevice& device : plan.skipped) {
+        skipped.push_back(device.name);
+        const auto& [tap, other] = device.shared_taps.front();
+        warnings += fmt::format("{} is skipped: {} also uses tap {}\n", device.name, other, tap);
     }
-    const std::string note = approved.empty() ? "" : new_bar_note(session, flags.bar);
+    for (const fleet::WaitingDevice& device : plan.sharing) {
+        warnings += shared_taps_text(device.name, device.shared_taps);
+    }
+    const std::string note =
+        approved.empty() ? "" : confirm_new_bar(flags.asks(context), session, flags.bar);
     fleet::approve(session, approved, revision::who(), flags.bar);
     std::cerr << note;
-    std::string text = candidates.empty() ? "no device with an image token is waiting\n" : "";
+    std::string text =
+        approved.empty() && skipped.empty() ? "no device with an image token is waiting\n" : "";
     for (const std::string& name : approved) {
         text += name + " may send pours\n";
     }
@@ -302,7 +285,7 @@ void approve_controllers(Context& context, const ControllerFlags& flags) {
 void create_token(const Context& context, const ControllerFlags& flags) {
     const auto root = chain_of(context, flags).back();
     pg::Session session(context.connect_options());
-    const std::string note = new_bar_note(session, flags.bar);
+    const std::string note = confirm_new_bar(flags.asks(context), session, flags.bar);
     const auto made =
         fleet::create_image_token(session, flags.devices, flags.days, revision::who(), flags.bar);
     std::cerr << note;
@@ -333,13 +316,17 @@ void create_token(const Context& context, const ControllerFlags& flags) {
 void print_tokens(const Context& context) {
     pg::Session session(context.connect_options());
     const auto tokens = fleet::list_image_tokens(session);
-    const TextTable table(
-        {{"id", 9}, {"state", 8}, {"devices", 12}, {"expires", 21}, {"by", 20}, {"bar"}}
+    TextTable table(
+        {{"id", 9},
+         {"state", 8},
+         {"devices", 12},
+         {"expires", 21},
+         {.title = "by", .width = 20, .drop_order = 1},
+         {"bar"}}
     );
-    std::string text = tokens.empty() ? "no image tokens\n" : table.header();
     for (const auto& token : tokens) {
         const auto devices = fmt::format("{} of {}", token.used_devices, token.max_devices);
-        text += table.row(
+        table.add(
             token.id,
             token.state,
             devices,
@@ -348,6 +335,7 @@ void print_tokens(const Context& context) {
             token.bar.value_or("-")
         );
     }
+    const std::string text = tokens.empty() ? "no image tokens\n" : table.text(terminal_columns());
     print(context, {{"tokens", tokens}}, text);
 }
 
@@ -380,6 +368,12 @@ void set_taps(const Context& context, const ControllerFlags& flags) {
     );
 }
 
+void mark_clock_seen(const Context& context, const ControllerFlags& flags) {
+    pg::Session session(context.connect_options());
+    actions::mark_clock_seen(session, flags.name, revision::who());
+    print(context, {{"controller", flags.name}}, "The wrong clock is marked as seen.\n");
+}
+
 void add_taps(Command& verb, ControllerFlags& flags) {
     verb.add_option("--tap", flags.taps, "a tap that the device may report for; repeatable")
         ->in_range(std::int64_t{0}, std::int64_t{INT32_MAX})
@@ -400,6 +394,7 @@ void add_enroll_options(Command& verb, ControllerFlags& flags) {
         ->in_range(std::int64_t{1}, max_minutes)
         ->capture_default_str();
     add_root_options(verb, flags);
+    verb.add_flag("-y,--yes", flags.yes, "don't ask if a working device has this name");
 }
 
 std::string check_token_url(const std::string& url) {
@@ -476,7 +471,7 @@ void add_controllers_verbs(Command& app, Context& context) {
     Command* verb = add("revoke", "revoke a device's access", revoke_controller);
     flags->add_to(*verb, add_reason_option(*verb, flags->reason));
 
-    verb = add("retire", "retire a device permanently", retire);
+    verb = add("retire", "remove a device for good", retire);
     flags->add_to(*verb, add_reason_option(*verb, flags->reason));
     verb->add_option(
             "--journal", flags->journal, "retire only this journal, after its SD card was replaced"
@@ -508,6 +503,8 @@ void add_controllers_verbs(Command& app, Context& context) {
         "--tap 3"
     );
 
+    add("clock-seen", "stop reporting a device's wrong clock", mark_clock_seen)
+        ->footer("Example:\n  tapline-central devices clock-seen bar-3");
     add_token_commands(*family, context);
     add_assign_bar_command(*family, context);
     add_forks_verbs(*family, context);

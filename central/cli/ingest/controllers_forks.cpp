@@ -239,6 +239,9 @@ void add_forks_verbs(Command& family, Context& context) {
     const auto moved = std::make_shared<ForkFlags>();
     verb = add_verb(family, context, "move", "assign a journal to another device");
     add_journal(*verb, *moved);
+    verb->add_option("bar", moved->to)->hidden()->check([](const std::string&) {
+        return "to move a device to a bar, run `tapline-central devices bar BAR DEVICE`";
+    });
     verb->add_option("--device,--to", moved->to, "the device that has the journal's SD card now")
         ->required()
         ->type_name("NAME");

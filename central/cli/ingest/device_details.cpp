@@ -5,6 +5,7 @@
 
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/problems_output.hpp"
+#include "central/cli/support/page_words.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/web/data/read.hpp"
 #include "common/counted.hpp"
@@ -61,6 +62,9 @@ void show_device(const Context& context, const std::string& name) {
         journal.revision =
             revisions.contains(journal.id) ? revisions.at(journal.id) : journal.revision;
         journals.push_back({{"id", journal.id}, {"revision", journal.revision}});
+        if (details.rollout) {
+            journal.revision = revision_name(details.rollout->overview.plan, journal.revision);
+        }
     }
     const health::Device& device = details.device;
     const health::When now = health::read_now(session);

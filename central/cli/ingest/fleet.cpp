@@ -11,6 +11,7 @@
 #include "central/cli/ingest/problems_output.hpp"
 #include "central/cli/ingest/rollout_output.hpp"
 #include "central/cli/support/fleet_text.hpp"
+#include "central/cli/support/page_words.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/compat/blockers.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
@@ -145,14 +146,14 @@ std::string age_of(const std::string& time, health::When now) {
 }
 
 std::string devices_table(FleetListing& listing) {
-    const TextTable table(
+    TextTable table(
         {{"DEVICE", 16},
          {"BAR", 12},
          {"STATUS", 8},
-         {"REVISION", 12},
+         {.title = "REVISION", .width = 12, .drop_order = 2},
          {"WAITING", 7, TextTable::right, 2},
          {"LAST SEEN", 11},
-         {"AGENT"}}
+         {.title = "AGENT", .drop_order = 1}}
     );
     const auto revisions = user_revisions_by_journal(listing.state.rollout);
     std::map<std::string, int> journals;
@@ -163,19 +164,30 @@ std::string devices_table(FleetListing& listing) {
     for (const fleet::SilentController& one : listing.silence.controllers) {
         silent.insert(one.name);
     }
+    std::set<std::string> online;
+    for (const health::Device& device : listing.state.devices) {
+        if (device.is_in_service() && device.is_online(listing.state.now)) {
+            online.insert(device.name);
+        }
+    }
     const auto or_dash = [](const std::string& text) {
         return text.empty() ? "-" : printable(text);
     };
-    std::string text = table.header();
     for (const fleet::FleetLine& one : listing.lines) {
         const auto own = revisions.find(one.journal_id);
-        text += table.row(
+        table.add(
             one.controller,
             or_dash(listing.bar_of_device[one.controller]),
             silent.contains(one.controller)                 ? "silent"
             : listing.switched_off.contains(one.controller) ? "off"
-                                                            : one.status,
-            or_dash(own == revisions.end() ? one.revision : own->second),
+            : online.contains(one.controller) && terminal_columns()
+                ? "online"
+                : page_word("status.", one.status),
+            or_dash(
+                own == revisions.end()
+                    ? one.revision
+                    : revision_name(listing.state.rollout->overview.plan, own->second)
+            ),
             one.journal_id.empty() ? "-" : std::to_string(one.waiting),
             one.last_seen ? age_of(*one.last_seen, listing.state.now) : "never",
             or_dash(one.agent_version) + (journals[one.controller] > 1
@@ -183,6 +195,7 @@ std::string devices_table(FleetListing& listing) {
                                               : "")
         );
     }
+    std::string text = table.text(terminal_columns());
     if (journals.size() < listing.lines.size()) {
         text += wrapped(
             "A device has one row for each journal, also for a replaced one. You can ignore that "

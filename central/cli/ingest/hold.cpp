@@ -51,12 +51,7 @@ std::string hold_text(const hold::Hold& one) {
     const std::string end =
         one.paused
             ? "settling is paused until the change is finished or undone (see `change status`)"
-            : fmt::format(
-                  "ends at {}, in {} min {} s",
-                  one.ends_at,
-                  one.left_seconds / 60,
-                  one.left_seconds % 60
-              );
+            : "ends at " + one.ends_at;
     std::string text = fmt::format(
         "on hold by {} since {}: {}\n{}; {}\n",
         one.opened_by,

@@ -13,6 +13,7 @@
 #include "central/cli/ingest/pours_output.hpp"
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/operator_name.hpp"
+#include "central/cli/support/page_words.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/pours/input.hpp"
 #include "common/counted.hpp"
@@ -74,58 +75,31 @@ void add_pours_zone_option(Command& command, std::string& zone) {
         ->type_name("NAME");
 }
 
-std::optional<std::int64_t> parse_amount_option(const std::string& text) {
-    return text.empty() ? std::nullopt : std::optional(parse_cents(text));
+std::optional<std::int64_t> parse_amount(const Context& context, const std::string& text) {
+    return text.empty() ? std::nullopt
+                        : std::optional(parse_cents(text, context.settings().page.currency));
 }
 
 settle::Flags parse_flag_options(const std::vector<std::string>& names) {
     settle::Flags flags = 0;
     for (const std::string& name : names) {
-        flags |= pours::parse_flag(name);
+        flags |= pours::parse_flag(code_of_word("flag.", name));
     }
     return flags;
-}
-
-/// A day is each bar's own, unless --zone asks for the calendar's.
-std::vector<pours::BarDay> searched_days(pg::Session& session, const PourListOptions& options) {
-    const pg::Transaction same_bars(session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
-    const pours::BarDays calendar(session);
-    const auto everywhere = [&calendar](pours::TimeRange time) {
-        auto days = calendar.find("today");
-        for (pours::BarDay& day : days) {
-            day.time = time;
-        }
-        return days;
-    };
-    const bool is_own = options.zone.empty();
-    if (!options.day.empty()) {
-        return is_own ? calendar.find(options.day)
-                      : everywhere(pours::parse_day(session, options.day));
-    }
-    const auto starts = [&](const std::string& text, std::int64_t default_us) {
-        if (is_own && !text.empty() && text.find(':') == std::string::npos) {
-            return calendar.find(text);
-        }
-        return everywhere({text.empty() ? default_us : pours::parse_time_us(session, text), 0});
-    };
-    auto days = starts(options.from, pours::min_time_us);
-    const auto ends = starts(options.until, pours::max_time_us);
-    for (std::size_t i = 0; i < days.size(); ++i) {
-        days[i].time.until_us = ends.at(i).time.from_us;
-    }
-    return days;
 }
 
 void list_settled_pours(const Context& context, const PourListOptions& options) {
     pours::Filter filter = options.filter;
     filter.flags = parse_flag_options(options.flags);
     filter.min_cents =
-        parse_amount_option(options.amount.empty() ? options.min_amount : options.amount);
+        parse_amount(context, options.amount.empty() ? options.min_amount : options.amount);
     filter.max_cents =
-        parse_amount_option(options.amount.empty() ? options.max_amount : options.amount);
+        parse_amount(context, options.amount.empty() ? options.max_amount : options.amount);
     pg::Session session = connect_in_zone(context, options.zone);
     if (options.bar || !options.day.empty() || !options.from.empty() || !options.until.empty()) {
-        pours::set_days(filter, searched_days(session, options), options.bar);
+        const pours::TypedPeriod period{
+            options.day, options.from, options.until, options.zone.empty()};
+        pours::set_days(filter, pours::searched_days(session, period), options.bar);
     }
     const pours::SearchPage page = pours::search(pours::Store(session), filter);
     print(
@@ -147,7 +121,7 @@ void show_settled_pour(const Context& context, const PourShowOptions& options) {
 
 void correct_settled_pour(const Context& context, const PourCorrectionOptions& options) {
     pours::CorrectionRequest request = options.request;
-    request.amount_cents = parse_amount_option(options.amount);
+    request.amount_cents = parse_amount(context, options.amount);
     request.who = operator_name();
     pg::Session session = connect_in_zone(context, options.zone);
     const pours::Store store(session);
@@ -321,8 +295,7 @@ void add_pours_amend(Command& family, Context& context) {
     add_nonblank_option(command, "--card", request.card, "charge whoever had this card at the time")
         ->type_name("UID")
         ->excludes("--guest");
-    add_nonblank_option(command, "--keg", request.keg_id, "the key of the keg that it came from")
-        ->type_name("KEY");
+    add_nonblank_option(command, "--keg", request.keg_id, keg_option_help)->type_name("KEG");
     command.add_option("--volume", request.volume_ml, "the volume poured")
         ->volume()
         ->in_range(std::int64_t{0}, max_volume_ml);

@@ -5,12 +5,13 @@
 #include <fmt/format.h>
 
 #include "central/cli/ingest/pours_output.hpp"
-#include "central/ingest/settle/core/assignment.hpp"
+#include "central/cli/support/page_words.hpp"
 #include "central/ingest/settle/core/decide.hpp"
 #include "central/ingest/settle/core/settle_row.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
+#include "common/system/terminal.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::cli::pours_output {
@@ -18,11 +19,13 @@ namespace tapline::cli::pours_output {
 namespace {
 
 using pours::Explanation;
-using settle::money_text;
 
 constexpr pg::Statement local_time_sql{
     "pours_local_time",
     "SELECT to_char(to_timestamp($1::bigint / 1000000), 'Dy YYYY-MM-DD HH24:MI:SS TZ')"};
+
+constexpr std::size_t weekday_chars = 4;
+constexpr std::size_t minute_chars = 16;  // of YYYY-MM-DD HH24:MI
 
 std::string local_time(pg::Session& session, std::int64_t time_us) {
     return std::string(session.exec(local_time_sql, time_us)[0].text(0));
@@ -32,7 +35,11 @@ std::string label(const std::string& key, const std::string& name) {
     if (key == pours::erased_guest_id) {
         return "(erased)";
     }
-    return printable(name.empty() ? key : fmt::format("{} ({})", name, key));
+    return printable(
+        name.empty()         ? key
+        : terminal_columns() ? name
+                             : fmt::format("{} ({})", name, key)
+    );
 }
 
 std::string label(const std::string& key, const pours::NamesByKey& names) {
@@ -64,7 +71,7 @@ std::string charge_text(const pours::ChargeValues& charge, const Explanation& ex
     }
     return fmt::format(
         "{} to guest {} for {} ml from keg {}",
-        money_text(charge.amount_cents),
+        amount_text(charge.amount_cents),
         label(charge.guest_id, explanation.guest_names),
         charge.volume_ml,
         label(charge.keg_id, explanation.beer_names)
@@ -101,34 +108,10 @@ std::string time_sentences(pg::Session& session, const Explanation& explanation)
     return text;
 }
 
-std::string_view basis_sentence(const Explanation& explanation) {
-    const auto basis = settle::parse_basis(explanation.basis);
-    if (!basis) {
-        return "The receipt doesn't record why this guest, keg and price were taken.";
-    }
-    switch (*basis) {
-        case settle::Basis::unchanged:
-            return "This guest had the card, this keg was on the tap and this price applied; no "
-                   "change is recorded for the time in which the pour may have begun.";
-        case settle::Basis::only_candidate:
-            return "Only this guest, keg and price were possible: for the rest of that time, the "
-                   "card had no holder or the tap had no keg.";
-        case settle::Basis::tap_price:
-            return "Something changed around that time, and the amount that the tap recorded fits "
-                   "only this guest, keg and price.";
-        case settle::Basis::authorisation:
-            return "The authorisation at the tap fits only this guest, keg and price.";
-        case settle::Basis::guessed:
-            return "Several guests, kegs or prices were possible, and this one is a guess.";
-        case settle::Basis::by_operator:
-            return "An operator chose the guest, keg or price.";
-        case settle::Basis::first_charge:
-            return "The pour was resent after a restore, and was charged as it had been the first "
-                   "time.";
-        case settle::Basis::booking:
-            return "That was before the tap's record arrived, and central only wrote the receipt.";
-    }
-    return {};
+std::string basis_sentence(const Explanation& explanation) {
+    const page::Translations& words = english_view().translate;
+    const std::string key = "basis." + explanation.basis;
+    return words(words.has(key) ? key : "basis.none").plain_text();
 }
 
 std::string first_charge_sentence(pg::Session& session, const Explanation& explanation) {
@@ -164,9 +147,9 @@ std::string price_sentence(const Explanation& explanation) {
     const std::int64_t computed = settle::amount_cents(first.volume_ml, price);
     return fmt::format(
         "At {} a litre, {} ml cost {}{}.\n",
-        money_text(price),
+        amount_text(price),
         first.volume_ml,
-        money_text(computed),
+        amount_text(computed),
         computed == first.amount_cents ? "" : "; the tap or a person set the amount instead"
     );
 }
@@ -175,7 +158,7 @@ std::string flag_sentences(pg::Session& session, const Explanation& explanation)
     std::string text;
     for (const std::string& name : pours::flag_names(explanation.pour.flags)) {
         const settle::Flags flag = pours::parse_flag(name);
-        text += fmt::format("Flag {}: {}.", name, pours::flag_meaning(flag));
+        text += fmt::format("Flag {}: {}.", page_word("flag.", name), pours::flag_meaning(flag));
         const auto mark = std::ranges::find(explanation.seen, flag, &pours::SeenMark::flag);
         if (mark != explanation.seen.end()) {
             text += fmt::format(
@@ -223,9 +206,8 @@ std::string remarks(const pours::SettledPour& pour) {
         notes.push_back("time " + pour.time_quality);
     }
     for (const std::string& name : pours::flag_names(pour.flags & pours::reported_flags)) {
-        notes.push_back(
-            (pour.unseen_flags & pours::parse_flag(name)) != 0 ? name + " (unseen)" : name
-        );
+        const bool is_unseen = (pour.unseen_flags & pours::parse_flag(name)) != 0;
+        notes.push_back(page_word("flag.", name) + (is_unseen ? " (unseen)" : ""));
     }
     return notes.empty() ? "" : fmt::format("  [{}]", joined(notes));
 }
@@ -236,30 +218,32 @@ std::string page_text(pg::Session& session, const pours::SearchPage& page) {
     if (page.pours.empty()) {
         return "No settled pour matches.\n";
     }
-    const TextTable table(
+    const auto width = terminal_columns();
+    TextTable table(
         {{"ID", std::max<std::size_t>(page.pours.front().pour_id.size(), 2), TextTable::left, 2},
          {"TIME", 28},
          {"TAP", 3, TextTable::right, 2},
-         {"CARD", 14},
+         {.title = "CARD", .width = 14, .drop_order = 1},
          {"ML", 5, TextTable::right},
          {"AMOUNT", 8, TextTable::right, 2},
          {"GUEST"}}
     );
-    std::string text = table.header();
     for (const pours::SettledPour& pour : page.pours) {
         const std::string guest = pour.guest_name.empty()
                                       ? label(pour.charge.guest_id, pour.guest_name)
                                       : printable(pour.guest_name);
-        text += table.row(
-            printable(pour.pour_id),
-            local_time(session, pour.time_us),
+        const std::string time = local_time(session, pour.time_us);
+        table.add(
+            printable(width ? pours::short_key(pour.pour_id) : pour.pour_id),
+            width ? time.substr(weekday_chars, minute_chars) : time,
             tap_text(pour),
             card_text(pour),
             pour.charge.volume_ml,
-            money_text(pour.charge.amount_cents),
+            amount_text(pour.charge.amount_cents),
             guest + remarks(pour)
         );
     }
+    const std::string text = table.text(width);
     return page.next.empty() ? text
                              : text +
                                    "Older pours match too. Raise --limit, or narrow the search "
@@ -307,17 +291,17 @@ std::string effect_text(pg::Session& session, const pours::Effect& effect) {
     text += fmt::format(
         "  Before: {} ml for {}. After: {} ml for {}.\n",
         before.volume_ml,
-        money_text(before.amount_cents),
+        amount_text(before.amount_cents),
         effect.after.volume_ml,
-        money_text(effect.after.amount_cents)
+        amount_text(effect.after.amount_cents)
     );
     for (const pours::BalanceEffect& guest : effect.balances) {
         text += fmt::format(
             "  Guest {} {} {}{}.\n",
             label(guest.name.empty() ? guest.guest_id : guest.name, ""),
             guest.change_cents > 0 ? "gets back" : "pays",
-            money_text(std::abs(guest.change_cents)),
-            guest.balance_cents ? "; the balance becomes " + money_text(*guest.balance_cents) : ""
+            amount_text(std::abs(guest.change_cents)),
+            guest.balance_cents ? "; the balance becomes " + amount_text(*guest.balance_cents) : ""
         );
     }
     for (const pours::KegEffect& keg : effect.kegs) {
@@ -336,7 +320,7 @@ std::string effect_text(pg::Session& session, const pours::Effect& effect) {
     if (effect.earlier_refund_cents != 0) {
         text += fmt::format(
             "  This allows for an earlier refund of {} by `reconcile --correct`.\n",
-            money_text(effect.earlier_refund_cents)
+            amount_text(effect.earlier_refund_cents)
         );
     }
     if (effect.in_z_report) {
@@ -351,7 +335,7 @@ std::string unseen_text(const pours::UnseenFlags& flags, const std::vector<settl
         if (count.pours > 0) {
             text += fmt::format(
                 "  {}, {}: {}\n",
-                count.name,
+                page_word("flag.", count.name),
                 counted(count.pours, "pour"),
                 pours::flag_meaning(count.flag)
             );

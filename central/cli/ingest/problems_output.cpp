@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/support/page_words.hpp"
 #include "central/web/data/alerts.hpp"
 #include "common/counted.hpp"
 #include "common/system/terminal.hpp"
@@ -42,17 +43,20 @@ nlohmann::ordered_json disk_loss_json(const health::DiskLoss& loss) {
 std::string problems_text(std::vector<health::Problem> problems, health::When now) {
     page::rank_problems(problems);
     std::map<std::string, std::string> by_remedy;
-    for (health::Problem& problem : problems) {
-        if (problem.kind == "quarantine") {
-            std::ranges::replace(problem.detail, '_', ' ');
-        }
+    for (const health::Problem& problem : problems) {
         const ProblemSeverity severity = health::severity_of(problem);
+        health::Problem worded = problem;
+        if (problem.kind == "quarantine") {
+            std::ranges::replace(worded.detail, '_', ' ');
+        } else if (problem.kind == "flagged") {
+            worded.detail = page_word("flag.", problem.detail);
+        }
         const std::string label(severity_name(severity));
         const std::int64_t age_s = now.utc_s - problem.since.utc_s;
         const std::string age = problem.since.known() ? " (" + age_text(age_s) + ")" : "";
         const Colour colour = severity == ProblemSeverity::critical ? Colour::red : Colour::yellow;
         by_remedy[health::remedy_of(problem)] +=
-            wrapped(health::summary_of(problem) + age, label + ": ")
+            wrapped(health::summary_of(worded) + age, label + ": ")
                 .replace(0, label.size(), coloured(colour, label));
     }
     std::string text;

@@ -14,14 +14,12 @@
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/actions/quarantine_actions.hpp"
 #include "central/ingest/fleet/devices/retire.hpp"
 #include "central/ingest/pours/input.hpp"
 #include "central/ingest/pours/names.hpp"
-#include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
-#include "common/counted.hpp"
 #include "common/error.hpp"
-#include "common/hex.hpp"
 #include "common/json_mapping.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
@@ -29,6 +27,7 @@
 #include "common/quantity.hpp"
 #include "common/strings.hpp"
 #include "common/system/output.hpp"
+#include "common/system/terminal.hpp"
 
 namespace tapline::cli {
 
@@ -167,7 +166,7 @@ void retry(Context& context, const QuarantineOptions& options) {
     pg::Session session = connect(context);
     const auto word = word_of(context, options);
     if (!many) {
-        print_results(context, session, {settle::retry_quarantined(session, options.id, word)});
+        print_results(context, session, {actions::decide(session, options.id, {.word = word})});
         return;
     }
     std::vector<settle::MoveResult> results;
@@ -191,16 +190,6 @@ settle::Override override_of(
     pg::Session& session, const QuarantineOptions& options, const settle::OperatorWord& word
 ) {
     auto instead = options.instead;
-    const bool is_key =
-        instead.keg_id.empty() || is_uuid(instead.keg_id) || revision::has_own_tables(session);
-    if (!is_key) {
-        throw Error(
-            ErrorKind::usage,
-            "usage",
-            "--keg isn't a UUID in lower case",
-            "use a keg_id from the kegs table"
-        );
-    }
     for (const std::string& text : options.values) {
         const std::size_t equals = text.find('=');
         if (equals == 0 || equals == std::string::npos || !is_valid_utf8(text)) {
@@ -214,22 +203,13 @@ settle::Override override_of(
         instead.given.guest_id = payer_key(session, options.guest);
     }
     if (options.price) {
-        instead.given.price_cents_per_liter = parse_cents(*options.price);
+        instead.given.price_cents_per_liter = parse_cents(*options.price, local_style().currency);
     }
-    // Resolving explains why a pour no longer waits.
-    if (!options.candidate || settle::find_quarantined(session, options.id).state != "waiting") {
-        return instead;
-    }
-    const auto candidates = settle::candidates_of(session, options.id, word, instead);
-    if (*options.candidate > std::ssize(candidates)) {
-        throw Error(
-            ErrorKind::usage,
-            "unknown_candidate",
-            fmt::format("pour {} has {}", options.id, counted(candidates.size(), "candidate")),
-            "`tapline-central quarantine show` lists them; or use --guest, --keg and --price"
+    if (options.candidate) {
+        instead.given = actions::find_candidate(
+            session, options.id, {.word = word, .instead = instead}, *options.candidate
         );
     }
-    instead.given = candidates[static_cast<std::size_t>(*options.candidate - 1)].assignment();
     return instead;
 }
 
@@ -269,20 +249,21 @@ void resolve_lost(Context& context, const QuarantineOptions& options) {
         options.id,
         is_guest ? settle::LostKind::guest : settle::LostKind::keg,
         is_guest ? payer_key(session, options.guest) : options.instead.keg_id};
-    const auto replace = [&](bool commits) {
+    const auto results_of = [&](const std::vector<settle::Preview>& effects, bool is_done) {
         std::vector<settle::MoveResult> results;
-        for (const settle::Preview& one : settle::replace_lost_entry(
-                 session, replacement, word, [commits](const auto&) { return commits; }
-             )) {
+        for (const settle::Preview& one : effects) {
             results.push_back(one.result);
-            results.back().pour_id = commits ? one.result.pour_id : "";
+            results.back().pour_id = is_done ? one.result.pour_id : "";
         }
         return results;
     };
+    std::optional<std::string> shown = options.dry_run ? std::optional("") : std::nullopt;
     options.require(context, [&] {
         const QuarantinePrinter printer(session, word);
+        const auto effects = actions::replace_lost(session, replacement, word, "");
+        shown = actions::mark_of(effects);
         std::string text;
-        for (const settle::MoveResult& result : replace(false)) {
+        for (const settle::MoveResult& result : results_of(effects, false)) {
             text += printer.result_text(result, true);
         }
         const std::string& key = replacement.new_key;
@@ -291,57 +272,46 @@ void resolve_lost(Context& context, const QuarantineOptions& options) {
                           is_guest ? printer.guest_text(key) : printer.keg_text(key)
                       );
     });
-    print_results(context, session, replace(!options.dry_run), options.dry_run);
+    const auto effects = actions::replace_lost(session, replacement, word, shown);
+    const bool is_done = !shown || actions::mark_of(effects) == *shown;
+    print_results(context, session, results_of(effects, is_done), !is_done);
+    if (!is_done && !options.dry_run) {
+        std::cerr << "The effect has changed since you were asked. Repeat the command.\n";
+        context.exit_code = exit_code(ErrorKind::data);
+    }
 }
 
-void resolve(Context& context, const QuarantineOptions& options) {
+void decide(Context& context, const QuarantineOptions& options, actions::Verdict verdict) {
     pg::Session session = connect(context);
     const auto word = word_of(context, options);
-    const auto instead = override_of(session, options, word);
-    const auto preview = [&] {
-        return settle::preview_resolving(session, options.id, instead, word);
-    };
-    if (!instead.card_uid.empty() && instead.given.guest_id.empty()) {
+    const actions::Decision decision{verdict, word, override_of(session, options, word)};
+    const auto preview = [&] { return actions::preview(session, options.id, decision); };
+    if (!options.instead.card_uid.empty() && decision.instead.given.guest_id.empty()) {
         warn_of_former_holder(session, preview());
     }
+    const QuarantinePrinter printer(session, word);
+    std::optional<std::string> shown;
     options.require(context, [&] {
-        auto effect = preview().result;
-        effect.pour_id.clear();
-        return QuarantinePrinter(session, word).result_text(effect, true);
+        const settle::Preview effect = preview();
+        shown = actions::mark_of(effect);
+        const std::string text = printer.result_text(effect.result, true);
+        return verdict == actions::Verdict::resolve
+                   ? text
+                   : printer.list_text({settle::find_quarantined(session, options.id)}) + text +
+                         "This is final.\n";
     });
-    auto result = options.dry_run ? preview().result
-                                  : settle::resolve_quarantined(session, options.id, instead, word);
-    if (options.dry_run && result.outcome == "settled") {
-        result.pour_id.clear();  // that row was rolled back
-    }
+    const auto result =
+        options.dry_run ? preview().result : actions::decide(session, options.id, decision, shown);
     print_results(context, session, {result}, options.dry_run);
     if (!context.json && result.code == settle::assignment_uncertain_code) {
         // The numbers must be those that --candidate takes, which excludes --guest, --keg and
         // --price.
         auto recorded = options.instead;
         recorded.keg_id.clear();
-        const auto candidates = settle::candidates_of(session, options.id, word, recorded);
-        std::cout << QuarantinePrinter(session, word).candidates_text(candidates);
+        std::cout << printer.candidates_text(
+            settle::candidates_of(session, options.id, word, recorded)
+        );
     }
-}
-
-void leave_uncharged(Context& context, const QuarantineOptions& options, bool is_write_off) {
-    pg::Session session = connect(context);
-    auto word = word_of(context, options);
-    const settle::WriteOffOptions values{
-        options.instead.tap_id, options.instead.volume_ml, options.instead.keg_id};
-    const auto decide = [&](bool is_preview) {
-        word.is_preview = is_preview;
-        return is_write_off ? settle::write_off_quarantined(session, options.id, word, values)
-                            : settle::dismiss_quarantined(session, options.id, word);
-    };
-    options.require(context, [&] {
-        const QuarantinePrinter printer(session, word);
-        const std::string effect = printer.result_text(decide(true), true);
-        return printer.list_text({settle::find_quarantined(session, options.id)}) + effect +
-               "This is final.\n";
-    });
-    print_results(context, session, {decide(options.dry_run)}, options.dry_run);
 }
 
 void add_looking_verbs(Command& family, Context& context) {
@@ -400,8 +370,7 @@ void add_pour_value_options(Command& command, QuarantineOptions& options) {
     command.add_option("--volume", options.instead.volume_ml, "the volume poured")
         ->volume()
         ->in_range(std::int64_t{0}, max_volume_ml);
-    command.add_option("--keg", options.instead.keg_id, "the keg's key in its table")
-        ->type_name("KEY");
+    command.add_option("--keg", options.instead.keg_id, keg_option_help)->type_name("KEG");
     options.add_to(command, add_reason_option(command, options.reason));
 }
 
@@ -458,7 +427,8 @@ void add_resolve_command(Command& family, Context& context) {
         all->excludes(other);
     }
     verb->callback([&context, options] {
-        (options->all ? resolve_lost : resolve)(context, *options);
+        options->all ? resolve_lost(context, *options)
+                     : decide(context, *options, actions::Verdict::resolve);
     });
 }
 
@@ -474,7 +444,7 @@ void add_write_off_commands(Command& family, Context& context) {
         "  tapline-central quarantine write-off 18 --volume 0 --reason 'only water flowed'"
     );
     add_pour_value_options(*verb, *options);
-    verb->callback([&context, options] { leave_uncharged(context, *options, true); });
+    verb->callback([&context, options] { decide(context, *options, actions::Verdict::write_off); });
 
     const auto dismissed = std::make_shared<QuarantineOptions>();
     verb = add_verb(
@@ -486,7 +456,8 @@ void add_write_off_commands(Command& family, Context& context) {
     );
     verb->add_option("id", dismissed->id, "a pour's id from `quarantine list`")->required();
     dismissed->add_to(*verb, add_reason_option(*verb, dismissed->reason));
-    verb->callback([&context, dismissed] { leave_uncharged(context, *dismissed, false); });
+    verb->callback([&context, dismissed] { decide(context, *dismissed, actions::Verdict::dismiss); }
+    );
 }
 
 }  // namespace

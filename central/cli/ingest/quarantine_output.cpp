@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/ingest/problems_output.hpp"
+#include "central/cli/support/page_words.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/names.hpp"
 #include "central/web/data/read.hpp"
@@ -35,9 +36,8 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
     {"card_without_guest", "name the payer with `resolve --guest GUEST`, or `write-off` the pour"},
     {"card_", "name the card with `resolve --card UID`"},
     {"unknown_card",
-     "a charge needs a known card. Add this one and `retry`, name the guest's own with `resolve "
-     "--card UID`, or `write-off` the "
-     "pour"},
+     "add this card and `retry`, name the payer with `resolve --card UID` or `resolve --guest "
+     "GUEST`, or `write-off` the pour"},
     {"unknown_guest", "enter the guest again, and name them with `resolve --all --guest GUEST`"},
     {"unknown_keg", "enter the keg again, and name it with `resolve --all --keg KEY`"},
     {"unknown_visit",
@@ -56,7 +56,7 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
     {"tap_not_yours",
      "first check TAP_ID on the device. If it is wrong, correct it and use `resolve --tap N`. If "
      "it is right, assign the tap with `devices taps` and `retry`"},
-    {"tap_without_keg", "use `resolve --keg KEY` or `resolve --price MONEY`"},
+    {"tap_without_keg", "use `resolve --keg KEG` or `resolve --price MONEY`"},
     {"tap_", "name the tap with `resolve --tap N`"},
     {"unknown_tap", "add the tap and `retry`, or use `resolve --tap N`"},
     {"history_missing",
@@ -86,8 +86,8 @@ std::optional<std::string> estimated_amount_text(const settle::ChargeEstimate& e
     if (cents.empty()) {
         return std::nullopt;
     }
-    return settle::money_text(cents.front()) +
-           (cents.size() > 1 ? "-" + settle::money_text(cents.back()) : "");
+    return (cents.size() > 1 ? settle::money_text(cents.front()) + "-" : "") +
+           amount_text(cents.back());
 }
 
 /// The commands that the advice names, in full.
@@ -185,7 +185,7 @@ std::string QuarantinePrinter::result_text(const settle::MoveResult& result, boo
     if (result.outcome == "settled") {
         const std::string charge = fmt::format(
             "{} to {} for {} ml of {}",
-            settle::money_text(result.amount_cents),
+            amount_text(result.amount_cents),
             guest_text(result.guest_id),
             result.volume_ml,
             keg_text(result.keg_id)
@@ -215,23 +215,23 @@ std::string QuarantinePrinter::result_text(const settle::MoveResult& result, boo
 }
 
 std::string QuarantinePrinter::list_text(const std::vector<settle::QuarantineItem>& items) const {
-    const TextTable table(
+    const auto width = terminal_columns();
+    TextTable table(
         {{"ID", 8, TextTable::right, 2},
-         {"CODE", 26},
-         {"DEVICE", 16},
+         {.title = "CODE", .width = 26, .drop_order = TextTable::only_in_pipes},
+         {.title = "DEVICE", .width = 16, .drop_order = 2},
          {"ARRIVED", 12},
          {"ML", 6, TextTable::right},
          {"AMOUNT", 11, TextTable::right, 2},
-         {"DETAIL"}}
+         {width ? "CAUSE" : "DETAIL"}}
     );
     const std::int64_t now_ms = system_clock().now_utc().time_since_epoch().count();
-    std::string text = table.header();
     for (const auto& item : items) {
-        const auto charge = estimate(item.id);
+        const auto charge = settle::try_estimate_charge(session_, item.id, word_);
         const auto arrived_us = parse_timestamp_us(item.created_at);
         const bool names_guest =
             item.code == settle::interrupted_code && charge.candidates.size() == 1;
-        text += table.row(
+        table.add(
             item.id,
             item.code,
             item.controller,
@@ -239,10 +239,11 @@ std::string QuarantinePrinter::list_text(const std::vector<settle::QuarantineIte
             charge.volume_ml ? std::to_string(*charge.volume_ml) : "-",
             estimated_amount_text(charge).value_or("-"),
             (names_guest ? guest_text(charge.candidates.front().guest_id) + ": " : "") +
-                printable(item.detail, 100)
+                (width ? page::code_text(english_view(), "why", item.code).plain_text()
+                       : printable(item.detail, 100))
         );
     }
-    return text;
+    return table.text(width);
 }
 
 Json QuarantinePrinter::details_json(const settle::QuarantineItem& item) const {
@@ -257,7 +258,7 @@ Json QuarantinePrinter::details_json(const settle::QuarantineItem& item) const {
              {"outcome", past.outcome}}
         );
     }
-    const auto charge = estimate(item.id);
+    const auto charge = settle::try_estimate_charge(session_, item.id, word_);
     json["amount"] = charge.amounts_cents.size() == 1
                          ? Json(settle::money_text(charge.amounts_cents.front()))
                          : Json();
@@ -299,7 +300,7 @@ std::string QuarantinePrinter::details_text(const settle::QuarantineItem& item) 
         return time_with_age(health::when_of(health::in_zone(session_, time)), now);
     };
     const page::PourLine pour = page::line_of(item.raw);
-    const auto charge = estimate(item.id);
+    const auto charge = settle::try_estimate_charge(session_, item.id, word_);
     add("Device", item.controller);
     add("Tap", pour.tap);
     add("Card", pour.card);
@@ -336,7 +337,7 @@ std::string QuarantinePrinter::candidates_text(const std::vector<settle::Candida
             "  {}. {} pays {} for {}, if it was poured {} {}\n",
             ++number,
             guest_text(candidate.guest_id),
-            settle::money_text(candidate.amount_cents),
+            amount_text(candidate.amount_cents),
             keg_text(candidate.keg_id),
             candidate.from_us ? fmt::format("between {} and", local(*candidate.from_us)) : "before",
             local(candidate.until_us)
@@ -348,17 +349,6 @@ std::string QuarantinePrinter::candidates_text(const std::vector<settle::Candida
 std::optional<std::vector<settle::LostEntry>> QuarantinePrinter::lost_entries() const {
     return empty_if_unreadable([this] { return std::optional(settle::list_lost_entries(session_)); }
     );
-}
-
-settle::ChargeEstimate QuarantinePrinter::estimate(std::int64_t id) const {
-    return empty_if_unreadable([&] {
-        // A migration that locks the bar's tables must not block the listing.
-        const pg::Transaction reading(
-            session_,
-            "SET TRANSACTION READ ONLY; SET LOCAL lock_timeout = '50ms'; SET LOCAL jit = off"
-        );
-        return settle::estimate_charge(session_, id, word_);
-    });
 }
 
 std::string QuarantinePrinter::guest_name(const std::string& guest_id) const {

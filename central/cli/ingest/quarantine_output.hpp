@@ -38,7 +38,6 @@ class QuarantinePrinter {
     [[nodiscard]] std::optional<std::vector<settle::LostEntry>> lost_entries() const;
 
   private:
-    [[nodiscard]] settle::ChargeEstimate estimate(std::int64_t id) const;
     [[nodiscard]] std::string guest_name(const std::string& guest_id) const;
     [[nodiscard]] std::string beer_name(const std::string& keg_id) const;
 

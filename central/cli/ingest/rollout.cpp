@@ -14,6 +14,7 @@
 
 #include "central/cli/ingest/rollout_output.hpp"
 #include "central/cli/support/journal_check.hpp"
+#include "central/cli/support/page_words.hpp"
 #include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
@@ -30,6 +31,7 @@
 #include "common/log.hpp"
 #include "common/quantity.hpp"
 #include "common/revision/tap_statements.hpp"
+#include "common/system/terminal.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::rollout {
@@ -79,32 +81,15 @@ void require_rollout_stage(const rollout::Stage& stage) {
 void start_rollout(pg::Session& session, const RolloutOptions& options) {
     require_rollout_stage(options.stage);
     JournalCheck check = check_journal_revisions(options.directory, options.writer_sql);
-    const auto ids = revision::ids_of(check.revisions);
     auto publication = deploy::publication_of(options.directory, std::move(check.revisions));
-    if (!ids.empty()) {
-        publication.count = revision::resolve_user_target(
-            ids, 0, options.revision.empty() ? "head" : options.revision
-        );
-    }
-    if (publication.count == 0) {
-        throw Error(
-            ErrorKind::usage,
-            "nothing_to_publish",
-            "there is no journal revision to publish",
-            ids.empty()
-                ? "create one: `tapline-central revision --lineage journal -m MESSAGE --dir DIR`"
-                : "to undo all revisions, run `tapline-central rollout rollback base`"
-        );
-    }
+    const std::string target = rollout::aim_at(publication, options.revision);
     publication.assume_applied = options.assume_applied;
     if (check.untested && access::is_production(session)) {
         throw Error(*check.untested);
     }
     std::cerr << check.summary;
     confirm_rollout(
-        session,
-        options,
-        fmt::format("this migrates production journals to {}", ids[publication.count - 1])
+        session, options, fmt::format("this migrates production journals to {}", target)
     );
     rollout::start(session, publication, options.stage, revision::who());
 }
@@ -179,12 +164,24 @@ void run_rollout_log(const Context& context, std::int64_t limit) {
     pg::Session session(context.connect_options());
     bar::require_rollout_tables(session);
     const auto events = rollout::read_events(session, limit);
-    const TextTable table{{"TIME", 20}, {"ACTION", 9}, {"REVISION", 16}, {"BY", 20}, {"DETAIL"}};
-    std::string text = events.empty() ? "No rollout has been started.\n" : table.header();
+    const rollout::Plan plan = rollout::read_plan(session);
+    TextTable table{
+        {"TIME", 20},
+        {"ACTION", 9},
+        {"REVISION", 16},
+        {.title = "BY", .width = 20, .drop_order = 1},
+        {"DETAIL"}};
     for (const rollout::Event& event : events) {
-        text +=
-            table.row(event.at, event.action, event.revision, printable(event.who), event.detail);
+        table.add(
+            event.at,
+            event.action,
+            revision_name(plan, event.revision),
+            printable(event.who),
+            event.detail
+        );
     }
+    const std::string text =
+        events.empty() ? "No rollout has been started.\n" : table.text(terminal_columns());
     print(context, {{"events", events}}, text);
 }
 

@@ -8,10 +8,12 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/support/page_words.hpp"
 #include "central/db/compat/fleet_terms.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
+#include "common/system/terminal.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::cli {
@@ -30,48 +32,16 @@ JournalsByReason group_by_rollout_reason(const rollout::Overview& overview) {
     return groups;
 }
 
-const char* rollout_reason_text(rollout::Reason reason) {
-    using rollout::Reason;
-    switch (reason) {
-        case Reason::at_target:
-            return "at the target";
-        case Reason::failed:
-            return "failed";
-        case Reason::migrating:
-            return "migrating";
-        case Reason::waiting:
-            return "waiting; the agent retries by itself";
-        case Reason::queued:
-            return "queued";
-        case Reason::offline:
-            return "offline; a device catches up when it returns";
-        case Reason::never_seen:
-            return "no revision reported yet";
-        case Reason::paused:
-            return "held back by the pause";
-        case Reason::bar_open:
-            return "waiting for the bar to close";
-        case Reason::no_opening_hours:
-            return "opening hours unknown; set them with `tapline-central bars set`";
-        case Reason::central_not_ready:
-            return "a required PostgreSQL revision was downgraded; apply it again";
-        case Reason::old_agent:
-            return "the agent is too old to take part; upgrade its package";
-        case Reason::refuses_remote:
-            return "remote revisions are off; use `tapline-agent journal upgrade` or `downgrade`";
-        case Reason::other_chain:
-            return "at unpublished revisions; publish them, or use `tapline-agent journal "
-                   "downgrade`";
-        case Reason::ahead:
-            return "above the target";
-        case Reason::skipped:
-            return "skipped; `tapline-central rollout extend --device NAME` includes one again";
-        case Reason::not_in_stage:
-            return "not in this stage";
-        case Reason::replaced:
-            return "replaced by another journal; it catches up if its card returns";
-    }
-    return "unknown";
+/// The page's words, and the command that helps.
+std::string rollout_reason_text(rollout::Reason reason) {
+    using enum rollout::Reason;
+    static const std::map<rollout::Reason, std::string> commands{
+        {no_opening_hours, "tapline-central bars set"},
+        {refuses_remote, "tapline-agent journal upgrade"},
+        {other_chain, "tapline-agent journal downgrade"},
+        {skipped, "tapline-central rollout extend --device NAME"}};
+    return english_view().translate.term("rollout.", to_string(reason)).plain_text() +
+           (commands.contains(reason) ? "; see `" + commands.at(reason) + "`" : "");
 }
 
 std::string rollout_journal_note(const rollout::JournalState& journal) {
@@ -80,9 +50,12 @@ std::string rollout_journal_note(const rollout::JournalState& journal) {
         notes.push_back(fmt::format("{}: {}", journal.attempt.code, journal.attempt.message));
     }
     if (!journal.online && !journal.last_seen.empty()) {
-        notes.push_back(
-            fmt::format("journal {} last heard {}", journal.journal_id, journal.last_seen)
-        );
+        notes.push_back(fmt::format(
+            "journal {:.{}} last heard {}",
+            journal.journal_id,
+            terminal_columns() ? 8 : 36,
+            journal.last_seen
+        ));
     }
     if (!journal.online && journal.attempt.state == wire::AttemptState::running) {
         notes.emplace_back("it went silent while migrating, and keeps its turn unless skipped");
@@ -137,7 +110,7 @@ std::string rollout_heading(const rollout::Overview& overview) {
     std::string text = fmt::format(
         "{} {} on {}{}: {}\n",
         newest.is_rollback ? "rollback to" : "rollout of",
-        overview.target,
+        revision_name(overview.plan, overview.target),
         newest.all_devices ? "all devices"
                            : first_few({newest.devices.begin(), newest.devices.end()}, 3),
         newest.when_closed ? ", while closed" : "",
@@ -163,7 +136,11 @@ std::string rollout_heading(const rollout::Overview& overview) {
 std::string rollout_text(const rollout::Overview& overview) {
     std::string text = rollout_heading(overview);
     for (const rollout::RevisionCount& count : overview.counts) {
-        text += fmt::format("  {} at {}\n", counted(count.devices, "device"), count.revision);
+        text += fmt::format(
+            "  {} at {}\n",
+            counted(count.devices, "device"),
+            revision_name(overview.plan, count.revision)
+        );
     }
     JournalsByReason groups = group_by_rollout_reason(overview);
     groups.erase(rollout::Reason::at_target);
@@ -175,7 +152,9 @@ std::string rollout_text(const rollout::Overview& overview) {
             const rollout::JournalState& journal = *journals[i];
             const std::string head =
                 journal.journal_id.empty() ? "-" : rollout::display_name(journal.head);
-            text += table.row(journal.device, head, rollout_journal_note(journal));
+            text += table.row(
+                journal.device, revision_name(overview.plan, head), rollout_journal_note(journal)
+            );
         }
         if (shown < journals.size()) {
             text += fmt::format("  and {} more; --json lists all\n", journals.size() - shown);

@@ -6,10 +6,10 @@
 #include <fmt/format.h>
 
 #include "central/cli/ingest/bars.hpp"
+#include "central/cli/support/page_words.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/takings_csv.hpp"
-#include "central/ingest/settle/core/decide.hpp"
 #include "common/counted.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
@@ -83,7 +83,7 @@ std::string takings_text(const pours::TakingsReport& report, const std::string& 
             day,
             row.sum.pours,
             fmt::format("{:.3f}", static_cast<double>(row.sum.charged_ml) / 1'000),
-            charges ? settle::money_text(row.sum.charged_cents) : "",
+            charges ? amount_text(row.sum.charged_cents) : "",
             (row.bar.empty() ? "(no bar)" : printable(row.bar)) +
                 (row.is_complete ? "" : "  (incomplete)")
         );

@@ -22,7 +22,7 @@ using Json = nlohmann::ordered_json;
 constexpr int negative = 1;
 
 struct TlsFlags {
-    std::string directory = default_tls_directory;
+    std::string directory;
     trust::NameChanges names;
     std::string url;
     bool finish = false;
@@ -201,7 +201,15 @@ void announce_central(const Context& context, const TlsFlags& flags) {
 void add_tls_directory(Command& verb, TlsFlags& flags) {
     verb.add_option("--tls,--dir", flags.directory, "the directory of the certificates and keys")
         ->type_name("DIR")
-        ->capture_default_str();
+        ->show_default(fmt::format("tls.dir, or {}", default_tls_directory));
+}
+
+const TlsFlags& with_directory(const Context& context, TlsFlags& flags) {
+    if (flags.directory.empty()) {
+        const std::string& configured = context.settings().tls.directory;
+        flags.directory = configured.empty() ? default_tls_directory : configured;
+    }
+    return flags;
 }
 
 void add_announce_command(
@@ -217,7 +225,8 @@ void add_announce_command(
     verb->add_flag("--clear", flags->clear, "stop announcing; devices stay where they are")
         ->excludes(url);
     verb->add_flag("--force", flags->force, "don't check the certificate's names");
-    verb->callback([&context, flags] { announce_central(context, *flags); });
+    verb->callback([&context, flags] { announce_central(context, with_directory(context, *flags)); }
+    );
 }
 
 }  // namespace
@@ -237,7 +246,8 @@ void add_tls_verbs(Command& app, Context& context) {
         add_json_option(*verb, context);
         add_tls_directory(*verb, *flags);
         verb->callback([&context, flags, run] {
-            show_certificates(context, flags->directory, run(context, *flags));
+            const TlsResult result = run(context, with_directory(context, *flags));
+            show_certificates(context, flags->directory, result);
         });
         return verb;
     };
@@ -271,7 +281,9 @@ void add_tls_verbs(Command& app, Context& context) {
         verb->add_flag("--force", flags->force, "go ahead even if devices may be cut off");
     }
     add_announce_command(*family, context, flags);
-    add("show", "show names, fingerprints and expiry dates", load_tls);
+    add_database_options(
+        *add("show", "show names, fingerprints and expiry dates", load_tls), context
+    );
 }
 
 }  // namespace tapline::cli

@@ -27,6 +27,8 @@
 #include "common/one_line.hpp"
 #include "common/strings.hpp"
 #include "common/system/clock.hpp"
+#include "common/system/terminal.hpp"
+#include "common/text_table.hpp"
 
 namespace tapline::cli {
 
@@ -69,6 +71,41 @@ Json manifest_json(const Manifest& one) {
         {"copied_at", one.copied_at}};
 }
 
+std::string restore_notes(const Manifest& one) {
+    std::string text =
+        one.excluded.empty() ? "" : fmt::format("  it lacks: {}\n", joined(one.excluded));
+    for (const std::string& need : one.restore_needs) {
+        text += fmt::format("  to restore it: {}\n", need);
+    }
+    return text;
+}
+
+std::string backups_table(const std::vector<Manifest>& backups, std::size_t width) {
+    TextTable table(
+        {{"BACKUP"},
+         {.title = "DATABASE", .drop_order = 2},
+         {"TAKEN"},
+         {"MIB", 0, TextTable::right},
+         {"VERIFIED"},
+         {"OFF-SITE"},
+         {.title = "CHANGE", .drop_order = 1}}
+    );
+    std::string notes;
+    for (const Manifest& one : backups) {
+        table.add(
+            one.id,
+            printable(one.database),
+            one.taken_at,
+            fmt::format("{:.1f}", static_cast<double>(one.bytes) / (1 << 20)),
+            one.verified_at.empty() ? "NO" : "yes",
+            one.copied_at.empty() ? "no" : "yes",
+            one.change
+        );
+        notes += restore_notes(one).empty() ? "" : one.id + ":\n" + restore_notes(one);
+    }
+    return table.text(width) + notes;
+}
+
 std::string manifest_line(const Manifest& one) {
     std::string text = fmt::format(
         "{}  {}  {:.1f} MiB, taken in {} s  {}{}{}\n",
@@ -82,13 +119,7 @@ std::string manifest_line(const Manifest& one) {
         one.copied_at.empty() ? "" : "  copied off-site " + one.copied_at,
         one.change.empty() ? "" : "  change " + one.change
     );
-    if (!one.excluded.empty()) {
-        text += fmt::format("  it lacks: {}\n", joined(one.excluded));
-    }
-    for (const std::string& need : one.restore_needs) {
-        text += fmt::format("  to restore it: {}\n", need);
-    }
-    return text;
+    return text + restore_notes(one);
 }
 
 void take(Context& context, const BackupFileOptions& options) {
@@ -241,9 +272,13 @@ void print_backups(const Context& context, const BackupFileOptions& options) {
     Json json = Json::array();
     std::string text;
     std::vector<std::string> unreadable;
-    for (const Manifest& one : store.list(&unreadable)) {
+    const auto backups = store.list(&unreadable);
+    for (const Manifest& one : backups) {
         json.push_back(manifest_json(one));
         text += manifest_line(one);
+    }
+    if (const auto width = terminal_columns(); width && !backups.empty()) {
+        text = backups_table(backups, *width);
     }
     for (const std::string& each : unreadable) {
         text += each + "\n";

@@ -46,7 +46,9 @@ class TerminalOperator final : public deploy::Operator {
     }
 
     void report(std::string_view lines) override {
-        (context_.text_to_stderr ? std::cerr : std::cout) << lines << std::flush;
+        (context_.text_to_stderr ? std::cerr : std::cout)
+            << (terminal_columns() ? with_local_times(lines, true) : std::string(lines))
+            << std::flush;
     }
 
     void warn(std::string_view lines) override { std::cerr << lines; }

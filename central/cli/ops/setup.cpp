@@ -490,7 +490,7 @@ class SetupCommand {
         }
         const auto root =
             pki::Certificate::all_from_pem(trust::load(files_.tls).server_chain).back();
-        const std::string note = new_bar_note(session, options_.bar);
+        const std::string note = confirm_new_bar(false, session, options_.bar);
         const auto invitation = fleet::invite(
             session, {name, options_.taps, options_.bar}, first_token_lifetime, revision::who()
         );

@@ -107,8 +107,14 @@ void run_lint(Context& context, LintArguments options) {
     for (const std::string& note : result.notes) {
         std::cerr << "note: " << note << '\n';
     }
-    const lint::Report& report = result.report;
+    lint::Report report = result.report;
     nlohmann::ordered_json body = preflight::lint_json(report);
+    // A downgrade loses data with a mere warning only if it drops what its upgrade has added.
+    std::erase_if(report.findings, [](const lint::Finding& finding) {
+        return finding.direction == revision::Direction::downgrade &&
+               finding.hazard == lint::Hazard::data_loss &&
+               finding.severity == lint::Severity::warn;
+    });
     std::string text = options.format == "github" ? lint_annotations(report) : lint_text(report);
     if (result.expanded) {
         body["files"] = result.files;

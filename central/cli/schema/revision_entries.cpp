@@ -1,9 +1,12 @@
 #include "central/cli/schema/revision_entries.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "common/strings.hpp"
+#include "common/system/output.hpp"
 
 namespace tapline::cli {
 
@@ -86,7 +89,7 @@ std::string entry_line(const Lineage& lineage, const Revision& revision, bool cu
         parents_of(revision),
         revision.id,
         marks(lineage, revision, current),
-        revision.message,
+        terminal_text(revision.message),
         revision::to_string(revision.phase)
     );
 }
@@ -126,7 +129,11 @@ ordered_json entries_json(const std::vector<Entry>& entries, const EntryStyle& s
 std::string entries_text(const std::vector<Entry>& entries, const EntryStyle& style) {
     std::string text;
     const revision::DatabaseLineage* heading = nullptr;
-    for (const Entry& entry : entries) {
+    std::vector<Entry> own_first = entries;
+    std::ranges::stable_partition(own_first, [](const Entry& entry) {
+        return entry.lineage->name != revision::LineageName::tapline;
+    });
+    for (const Entry& entry : own_first) {
         if (entry.lineage != heading) {
             heading = entry.lineage;
             text += fmt::format("{}:\n", revision::to_string(heading->name));
@@ -138,7 +145,7 @@ std::string entries_text(const std::vector<Entry>& entries, const EntryStyle& st
                 : fmt::format("    {}\n", entry_line(heading->lineage, *entry.revision, current));
         text += style.children && !style.verbose ? children_lines(entry) : "";
     }
-    return text.empty() ? "no revisions\n" : text;
+    return text.empty() ? "no revisions\n" : terminal_text(text);
 }
 
 }  // namespace tapline::cli

@@ -11,6 +11,7 @@
 #include "common/error.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
+#include "common/system/terminal.hpp"
 
 namespace tapline::cli {
 
@@ -130,6 +131,7 @@ page::Settings read_page(ConfigFile& file) {
     read.database_url = file.text("page.database_url").value_or("");
     read.zone = pg::unambiguous_zone(file.text("page.zone").value_or(read.zone));
     read.currency = file.text("page.currency").value_or("");
+    read.masks_cards = file.boolean("page.mask_cards").value_or(false);
     read.url = file.text("page.url").value_or("");
     if (read.url.ends_with('/')) {
         read.url.pop_back();
@@ -266,6 +268,7 @@ const Settings& Context::settings() const {
     if (!kept_settings) {
         kept_settings = config_path.empty() ? read_settings(default_config_path, false)
                                             : read_settings(config_path, true);
+        local_style() = {kept_settings->page.zone, kept_settings->page.currency};
     }
     return *kept_settings;
 }

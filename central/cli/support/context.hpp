@@ -23,6 +23,8 @@ namespace tapline::cli {
 inline constexpr const char* program_name = "tapline-central";
 inline constexpr const char* default_tls_directory = "/etc/tapline/tls";
 inline constexpr const char* default_backup_directory = "/var/lib/tapline-central/backups";
+inline constexpr const char* keg_option_help =
+    "a keg's key; if it is on tap now, its beer or 'tap N'";
 inline constexpr const char* default_config_path = "/etc/tapline/central.toml";
 
 /// The table [tls]: a directory as `tls init` makes it, or files one by one.

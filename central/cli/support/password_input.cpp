@@ -6,15 +6,14 @@
 
 #include "central/web/data/people.hpp"
 #include "common/error.hpp"
+#include "common/system/secret_input.hpp"
 
 namespace tapline::cli {
 
 namespace {
 
 std::string typed_password(const char* prompt) {
-    // NOLINTNEXTLINE(concurrency-mt-unsafe): the command has one thread
-    const char* typed = ::getpass(prompt);
-    return typed == nullptr ? "" : typed;
+    return read_secret_line(prompt, 2 * page::max_password_bytes);
 }
 
 }  // namespace

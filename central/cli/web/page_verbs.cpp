@@ -1,22 +1,27 @@
 // people add, role, password, remove, list, log.
+#include <iostream>
 #include <memory>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/support/confirm.hpp"
+#include "central/cli/support/page_words.hpp"
 #include "central/cli/support/password_input.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/web/data/people.hpp"
+#include "central/web/views/view_audit.hpp"
 #include "common/command_line.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
+#include "common/system/terminal.hpp"
 #include "common/text_table.hpp"
 
-namespace tapline::page {
+namespace tapline::access {
 TAPLINE_TO_JSON(AuditEntry, at, who, address, action, detail, outcome)
-}  // namespace tapline::page
+}  // namespace tapline::access
 
 namespace tapline::cli {
 
@@ -27,6 +32,7 @@ struct PeopleFlags : Confirmation {
     std::string role = "see";
     std::string server_user;
     bool by_proxy = false;
+    bool shows_previews = false;
     std::int64_t limit = 100;
 };
 
@@ -113,13 +119,40 @@ void list_people(const Context& context, pg::Session& session, const PeopleFlags
 }
 
 void print_audit_log(const Context& context, pg::Session& session, const PeopleFlags& flags) {
-    const auto entries = page::list_audit_entries(session, INT64_MAX, flags.limit);
-    const TextTable table({{.gap = 2}, {"", 16}, {"", 15}, {"", 20}, {"", 16}, {}});
-    std::string text;
-    for (const page::AuditEntry& one : entries) {
-        text += table.row(one.at, one.who, one.address, one.action, one.outcome, one.detail);
+    const auto [entries, unread] =
+        access::read_audit_log(session, {0, flags.limit, flags.shows_previews || context.json});
+    const auto width = terminal_columns();
+    TextTable fields(
+        {{"TIME", 25, TextTable::left, 2},
+         {"WHO", 16},
+         {"FROM", 15},
+         {"ACTION", 20},
+         {"RESULT", 16},
+         {"DETAIL"}}
+    );
+    TextTable sentences({{"TIME"}, {"ACTION"}});
+    for (const access::AuditEntry& one : entries) {
+        fields.add(
+            one.at,
+            printable(one.who),
+            one.address,
+            one.action,
+            one.outcome,
+            printable(one.detail, 2'000)
+        );
+        sentences.add(
+            health::when_of(one.at).iso_utc(), printable(page::audit_line(english_view(), one))
+        );
     }
-    print(context, {{"events", entries}}, text.empty() ? "nothing is recorded\n" : text);
+    if (!unread.empty()) {
+        std::cerr << "Decisions may be missing, because this role may not read " << joined(unread)
+                  << ".\n";
+    }
+    print(
+        context,
+        {{"events", entries}},
+        entries.empty() ? "nothing is recorded\n" : (width ? sentences : fields).text(width)
+    );
 }
 
 }  // namespace
@@ -172,8 +205,11 @@ void add_people_verbs(Command& app, Context& context) {
         ->type_name("NAME");
     role->add_option("role", flags->role, "the new role")->required()->one_of(roles);
     add("list", "list the accounts", list_people);
-    add("log", "list logins, actions and refusals, newest first", print_audit_log)
-        ->add_option("--limit", flags->limit, "show at most N lines")
+    Command* log = add("log", "list decisions, logins and refusals, newest first", print_audit_log);
+    log->add_flag(
+        "--previews", flags->shows_previews, "also list the page's previews, as --json does"
+    );
+    log->add_option("--limit", flags->limit, "show at most N lines")
         ->in_range(1, 100'000)
         ->type_name("N");
 }

@@ -71,6 +71,10 @@ void merge_certificate_names(const LocalFiles& files, Answers& answers, Problems
 
 std::string config_text(const LocalFiles& files, const Answers& answers) {
     std::string text = read_file_if_exists(files.config).value_or("");
+    // A bar that was set up earlier keeps what its staff see.
+    if (!ConfigFile::parse(text, "central.toml").has("listen")) {
+        text = with_setting(text, "page.mask_cards", "true");
+    }
     text = with_setting(text, "listen", toml_string(answers.listen));
     if (!files.is_packaged && !files.tls_directory.empty()) {
         text = with_setting(text, "tls.dir", toml_string(files.tls_directory.string()));

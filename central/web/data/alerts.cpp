@@ -134,6 +134,29 @@ Urgency urgency_of(const Problem& alert) {
         alert.margin};
 }
 
+Totals totals_of(const DashboardData& dashboard, const Findings& findings) {
+    Totals all;
+    for (const BarState& state : findings.bars) {
+        all.fleet.devices += state.devices;
+        all.fleet.online += state.online;
+        all.fleet.offline += state.offline;
+        all.fleet.off_until_opening += state.off_until_opening;
+        all.fleet.unsent += state.unsent;
+    }
+    for (const health::QuarantineKind& kind : dashboard.quarantine) {
+        all.quarantined += kind.pours;
+    }
+    for (const auto& [name, day] : dashboard.today) {
+        all.today.volume_ml += day.volume_ml;
+        all.today.cents += day.cents;
+    }
+    for (const auto& [name, day] : dashboard.takings) {
+        all.yesterday.volume_ml += day.charged_ml;
+        all.yesterday.cents += day.charged_cents;
+    }
+    return all;
+}
+
 Findings evaluate(const DashboardData& dashboard, std::size_t per_kind) {
     const health::DeviceRules rules(dashboard);
     std::map<std::string, BarState> bars;

@@ -39,6 +39,16 @@ struct Findings {
     std::vector<std::string> unchecked;  ///< as health::find_unchecked()
 };
 
+/// The sums over all bars, which head the start page and `status`.
+struct Totals {
+    BarState fleet;
+    std::int64_t quarantined = 0;
+    Today today;
+    Today yesterday;
+};
+
+[[nodiscard]] Totals totals_of(const DashboardData& dashboard, const Findings& findings);
+
 /// The start page names so many bars.
 inline constexpr std::size_t dashboard_bars = 10;
 /// The list of bars names so many devices of each.

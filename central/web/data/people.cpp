@@ -58,15 +58,6 @@ SELECT $1, name, now() + make_interval(mins => $3) FROM tapline.page_account WHE
 )sql";
 constexpr std::string_view end_session_sql =
     "DELETE FROM tapline.page_session WHERE token_hash = $1";
-constexpr std::string_view record_sql = R"sql(
-INSERT INTO tapline.page_event (who, address, action, detail, outcome) VALUES ($1, $2, $3, $4, $5) RETURNING event_id
-)sql";
-constexpr std::string_view outcome_sql =
-    "UPDATE tapline.page_event SET outcome = $2 WHERE event_id = $1";
-constexpr std::string_view audit_entries_sql = R"sql(
-SELECT who, address, action, detail, outcome, event_id, to_char(at, 'YYYY-MM-DD"T"HH24:MI:SSTZH:TZM')
-FROM tapline.page_event WHERE event_id < $1 ORDER BY event_id DESC LIMIT $2
-)sql";
 
 std::string random_secret() {
     TAPLINE_CHECK(sodium_init() >= 0);
@@ -297,30 +288,6 @@ std::optional<Account> account_of_session(pg::Session& session, const std::strin
 
 void end_session(pg::Session& session, const std::string& cookie) {
     session.query(end_session_sql, to_hex(sha256(cookie)));
-}
-
-std::int64_t record_audit_entry(pg::Session& session, const AuditEntry& entry) {
-    constexpr std::size_t max_detail_bytes = 2'000;
-    return session
-        .query(
-            record_sql,
-            entry.who,
-            entry.address,
-            printable(entry.action),
-            printable(entry.detail, max_detail_bytes),
-            entry.outcome
-        )[0]
-        .integer(0);
-}
-
-void record_outcome(pg::Session& session, std::int64_t id, const std::string& outcome) {
-    session.query(outcome_sql, id, outcome);
-}
-
-std::vector<AuditEntry> list_audit_entries(
-    pg::Session& session, std::int64_t before_id, std::int64_t most
-) {
-    return pg::decode_all<AuditEntry>(session.query(audit_entries_sql, before_id, most));
 }
 
 }  // namespace tapline::page

@@ -1,4 +1,4 @@
-// Accounts, sessions and the record of what people did. All of it is in the database, so every
+// Accounts and sessions. All of it is in the database, so every
 // central knows the same people. Blocking.
 #pragma once
 
@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "central/db/access/audit_log.hpp"
 #include "central/db/pg/session.hpp"
 
 namespace tapline::page {
@@ -72,22 +73,6 @@ void remove_account(pg::Session& session, const std::string& name, const std::st
 );
 void end_session(pg::Session& session, const std::string& cookie);
 
-struct AuditEntry {
-    std::string who;
-    std::string address;
-    std::string action;
-    std::string detail;
-    std::string outcome;  ///< "begun", "done", or the code of an error
-    std::int64_t id = 0;
-    std::string at{};  ///< ISO 8601, in the session's zone
-};
-
-/// Returns its id.
-std::int64_t record_audit_entry(pg::Session& session, const AuditEntry& entry);
-void record_outcome(pg::Session& session, std::int64_t id, const std::string& outcome);
-/// The newest first.
-[[nodiscard]] std::vector<AuditEntry> list_audit_entries(
-    pg::Session& session, std::int64_t before_id, std::int64_t most
-);
+using access::AuditEntry;
 
 }  // namespace tapline::page

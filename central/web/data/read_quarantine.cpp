@@ -1,12 +1,11 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/actions/quarantine_actions.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
 #include "central/ops/health/columns.hpp"
 #include "central/web/data/read.hpp"
-#include "common/log.hpp"
 #include "common/strings.hpp"
-#include "common/wire/wire.hpp"
 
 namespace tapline::page {
 
@@ -24,25 +23,14 @@ FROM tapline.quarantine_decision d JOIN tapline.receipt r USING (journal_id, epo
 WHERE d.quarantine_id = ANY ($1::bigint[]) AND d.outcome = 'settled'
 )sql";
 
-std::string cell_text(const Value* value) {
-    if (const auto* whole = std::get_if<std::int64_t>(value)) {
-        return std::to_string(*whole);
-    }
-    if (const auto* real = std::get_if<double>(value)) {
-        return fmt::format("{}", *real);
-    }
-    const auto* text = std::get_if<Text>(value);
-    return text == nullptr ? "–" : printable(text->bytes, 2 * max_card_uid_chars);
-}
-
 }  // namespace
 
 PourLine line_of(const std::string& raw) {
-    const RawPour pour = wire::decode_row(raw);
+    auto [card, tap, volume_ml] = actions::recorded_values(raw);
     PourLine line;
-    line.card = cell_text(pour.find("card_uid"));
-    line.tap = cell_text(pour.find("tap_id"));
-    line.volume_ml = cell_text(pour.find("volume_ml"));
+    line.card = std::move(card);
+    line.tap = std::move(tap);
+    line.volume_ml = std::move(volume_ml);
     return line;
 }
 

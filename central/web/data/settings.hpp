@@ -10,8 +10,9 @@ struct Settings {
     std::string listen;        ///< "HOST:PORT"; empty: no page
     std::string database_url;  ///< empty: that of `serve`
     std::string zone = "UTC";
-    std::string currency;  ///< follows each amount
-    std::string url;       ///< the address that browsers see, if a proxy stands in front
+    std::string currency;      ///< follows each amount
+    bool masks_cards = false;  ///< for the role `see`
+    std::string url;           ///< the address that browsers see, if a proxy stands in front
     std::string certificate;
     std::string key;
     std::string proxy_ca;    ///< signs the certificate of the proxy that may name users

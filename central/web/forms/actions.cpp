@@ -2,9 +2,7 @@
 
 #include <algorithm>
 
-#include "central/ingest/fleet/devices/code.hpp"
-#include "central/ingest/fleet/devices/controllers.hpp"
-#include "central/ingest/fleet/devices/device_trust.hpp"
+#include "central/ingest/actions/device_actions.hpp"
 #include "central/web/data/read.hpp"
 #include "central/web/forms/change_actions.hpp"
 #include "central/web/forms/charge_actions.hpp"
@@ -27,29 +25,16 @@ http::Response make_token(Action& action) {
     const std::string listed = action.fields.trimmed("taps");
     std::vector<std::int64_t> taps;
     for (std::string_view rest = listed; !rest.empty();) {
-        taps.push_back(whole_number("tap", take_until(rest, ','), 1, INT32_MAX));
+        taps.push_back(whole_number("tap", take_until(rest, ','), 0, INT32_MAX));
     }
     const std::string name = action.fields.trimmed("name");
-    const auto namesakes = health::read_devices(action.session, name);
-    const bool taken = std::ranges::any_of(namesakes, [](const Device& device) {
-        return device.status != "pending" && device.status != "revoked";
-    });
-    const auto shared_taps = fleet::find_shared_taps(action.session, name, taps);
-    const fleet::Invitee invitee{name, taps, action.fields.trimmed("bar")};
-    const auto command =
-        fleet::agent_setup_command(action.session, action.context.options.fleet_url);
-    const auto made =
-        fleet::invite(action.session, invitee, std::chrono::minutes(token_minutes), action.who());
-    return answer_with(
-        action.context,
-        token_page(
-            action.context.view,
-            name,
-            {fleet::token_of(*root, made.code), command},
-            taken,
-            shared_taps
-        )
-    );
+    const actions::TokenRequest request{
+        {name, taps, action.fields.trimmed("bar")},
+        std::chrono::minutes(token_minutes),
+        *root,
+        action.context.options.fleet_url};
+    const auto made = actions::make_token(action.session, request, action.who());
+    return answer_with(action.context, token_page(action.context.view, name, made));
 }
 
 http::Response log_out(Action& action) {
@@ -208,7 +193,7 @@ Actions::Answer Actions::answer(RequestContext& context, pg::Session& session) {
         entry.id = record_audit_entry(session, entry);
         Action action{context, session, fields, passwords_};
         http::Response response = route->run(action);
-        record_outcome(session, entry.id, action.outcome);
+        access::record_outcome(session, entry.id, action.outcome);
         return {std::move(response), route->role != Role::see};
     } catch (const Error& error) {
         if (error.kind() == ErrorKind::unreachable) {
@@ -218,7 +203,7 @@ Actions::Answer Actions::answer(RequestContext& context, pg::Session& session) {
         if (entry.id == 0) {
             record_refusal(session, entry);
         } else {
-            record_outcome(session, entry.id, entry.outcome);
+            access::record_outcome(session, entry.id, entry.outcome);
         }
         Answer failure{answer_with(context, error, fields.text("next"))};
         // Only a form that has passed authentication is filled in again.

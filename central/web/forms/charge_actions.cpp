@@ -1,5 +1,6 @@
 #include "central/web/forms/charge_actions.hpp"
 
+#include "central/ingest/actions/device_actions.hpp"
 #include "central/web/data/read.hpp"
 #include "central/web/forms/read_labels.hpp"
 #include "central/web/views/charge_views.hpp"
@@ -8,11 +9,6 @@
 namespace tapline::page {
 
 namespace {
-
-constexpr std::string_view mark_clock_sql = R"sql(
-INSERT INTO tapline.controller_event (controller, action, who) SELECT $1, 'clock_seen', $2
-WHERE NOT EXISTS (SELECT FROM tapline.controller_event WHERE controller = $1 AND action = 'clock_seen')
-)sql";
 
 pours::ReceiptId receipt_field(const Action& action) {
     const auto receipt = pours::parse_receipt_id(action.fields.text("id"));
@@ -104,10 +100,7 @@ http::Response mark_gap_seen(Action& action) {
 
 http::Response mark_clock_seen(Action& action) {
     const std::string name = action.fields.text("name");
-    if (health::read_devices(action.session, name).empty()) {
-        refuse("not_found");
-    }
-    action.session.query(mark_clock_sql, name, action.who());
+    actions::mark_clock_seen(action.session, name, action.who());
     return redirect_to("/device?name=" + url_encoded(name));
 }
 

@@ -1,9 +1,9 @@
 #include "central/web/forms/fleet_actions.hpp"
 
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/actions/device_actions.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/fleet/devices/controllers.hpp"
-#include "central/ingest/fleet/shared_taps.hpp"
 #include "central/ingest/rollout/control.hpp"
 #include "common/strings.hpp"
 
@@ -20,16 +20,7 @@ http::Response back_to_device(const Action& action) {
 http::Response approve_devices(Action& action) {
     // A device that has enrolled since the person looked isn't part of the decision.
     const auto shown = split_at(action.fields.text("name"), ' ');
-    std::set<std::string> names;
-    for (const auto& device : fleet::waiting_devices(action.session, rows_per_page)) {
-        if (device.is_routine() && has_item(shown, device.name)) {
-            names.insert(device.name);
-        }
-    }
-    if (names.size() != shown.size()) {
-        refuse("devices_changed");
-    }
-    fleet::approve(action.session, names, action.who(), action.fields.trimmed("bar"));
+    actions::approve_listed(action.session, shown, action.who(), action.fields.trimmed("bar"));
     return redirect_to("/devices");
 }
 
@@ -47,9 +38,9 @@ http::Response revoke_device(Action& action) {
 }
 
 http::Response move_device(Action& action) {
-    const std::string name = fleet::bar_spelling(action.session, action.fields.trimmed("bar"));
-    fleet::check_bar_name(name);
-    fleet::assign_to_bar(action.session, {action.fields.text("name")}, name, action.who());
+    const actions::BarMove move{{action.fields.text("name")}, action.fields.trimmed("bar")};
+    fleet::check_bar_name(move.bar);
+    actions::move_to_bar(action.session, move, action.who());
     return back_to_device(action);
 }
 

@@ -49,7 +49,8 @@ std::string required_reason(const Action& action) {
 
 std::optional<std::int64_t> cents_field(const Action& action, const char* name) {
     const std::string typed = action.fields.trimmed(name);
-    return typed.empty() ? std::nullopt : std::optional(parse_cents(typed));
+    return typed.empty() ? std::nullopt
+                         : std::optional(parse_cents(typed, action.context.view.currency));
 }
 
 std::optional<std::int64_t> volume_field_ml(const Action& action) {

@@ -1,17 +1,13 @@
 #include "central/web/forms/quarantine_actions.hpp"
 
 #include <algorithm>
-#include <cctype>
 
 #include <fmt/format.h>
 
-#include "central/schema/revision/own_tables.hpp"
+#include "central/ingest/actions/quarantine_actions.hpp"
 #include "central/web/data/read.hpp"
 #include "central/web/forms/read_labels.hpp"
 #include "central/web/views/views.hpp"
-#include "common/hex.hpp"
-#include "common/log.hpp"
-#include "common/row_hash.hpp"
 #include "common/system/clock.hpp"
 
 namespace tapline::page {
@@ -28,68 +24,43 @@ settle::OperatorWord operator_of(const Action& action) {
         action.who(), required_reason(action), options.price_from_journal, options.guess_uncertain};
 }
 
-bool writes_off(const Action& action) {
-    return action.context.request.target.ends_with("write-off");
+/// "retry", "resolve", "write-off" or "dismiss".
+std::string command_of(const Action& action) {
+    const std::string& target = action.context.request.target;
+    return target.substr(target.rfind('/') + 1);
 }
 
-settle::Assignment chosen_candidate(const Action& action) {
-    const std::int64_t id = action.fields.number("id").value_or(0);
-    const settle::OperatorWord options{"", "", action.context.options.price_from_journal};
-    for (const settle::Candidate& candidate : settle::candidates_of(action.session, id, options)) {
-        if (candidate_key(candidate) == action.fields.text("candidate")) {
-            return candidate.assignment();
-        }
-    }
-    refuse(
-        settle::find_quarantined(action.session, id).state == "waiting" ? "stale_preview"
-                                                                        : "decided"
-    );
-}
-
-settle::Override values_instead(const Action& action, const std::string& guest_id) {
-    settle::Override instead;
+actions::Decision decision_of(const Action& action, const std::string& guest_id) {
+    using enum actions::Verdict;
+    const std::string command = command_of(action);
+    actions::Decision decision{
+        command == "resolve"     ? resolve
+        : command == "write-off" ? write_off
+        : command == "dismiss"   ? dismiss
+                                 : retry,
+        operator_of(action)};
+    settle::Override& instead = decision.instead;
     if (action.fields.text("candidate").empty()) {
         instead.given.guest_id = guest_id;
         instead.given.price_cents_per_liter = cents_field(action, "price");
     } else {
-        instead.given = chosen_candidate(action);
+        instead.given = actions::find_candidate(
+            action.session,
+            action.fields.number("id").value_or(0),
+            decision,
+            action.fields.text("candidate")
+        );
     }
     instead.card_uid = action.fields.trimmed("card");
     instead.tap_id = action.fields.number("tap", INT32_MAX);
     instead.volume_ml = volume_field_ml(action);
     instead.keg_id = action.fields.trimmed("keg");
     instead.separate = !action.fields.text("separate").empty();
-    if (!instead.keg_id.empty() && !is_uuid(instead.keg_id) &&
-        !revision::has_own_tables(action.session)) {
-        refuse("bad_keg");
-    }
-    return instead;
-}
-
-/// Two pours that both lack a card aren't therefore one guest's, so a blank equals no other.
-std::string compared_value(const std::string& value, std::int64_t id) {
-    const bool blank = std::ranges::none_of(value, [](unsigned char c) { return std::isalnum(c); });
-    return blank ? "\n" + std::to_string(id) : value;
-}
-
-/// What the pour has in the places that the person replaces. A write-off counts as replacing the
-/// card, so that guests' beer isn't written off along with the line cleaner's.
-std::vector<std::string> replaced_values(
-    const Action& action, const settle::QuarantineItem& item, const settle::Override& instead
-) {
-    const PourLine line = line_of(item.raw);
-    const bool payer =
-        !instead.card_uid.empty() || !instead.given.guest_id.empty() || writes_off(action);
-    const bool beer =
-        instead.tap_id || !instead.keg_id.empty() || instead.given.price_cents_per_liter;
-    return {
-        payer ? compared_value(line.card, item.id) : "",
-        beer ? item.controller + " " + line.tap : "",
-        instead.volume_ml ? compared_value(line.volume_ml, item.id) : ""};
+    return decision;
 }
 
 /// One more than max_decided_at_once if there are more.
-std::vector<std::int64_t> chosen_pours(const Action& action, const settle::Override& instead) {
+std::vector<std::int64_t> chosen_pours(const Action& action, const actions::Decision& decision) {
     if (const auto id = action.fields.number("id")) {
         return {*id};
     }
@@ -98,20 +69,7 @@ std::vector<std::int64_t> chosen_pours(const Action& action, const settle::Overr
     filter.after_id = action.fields.number("after").value_or(0);
     filter.limit = max_decided_at_once + 1;
     const std::int64_t through = action.fields.number("through").value_or(0);
-    std::vector<std::int64_t> ids;
-    std::vector<std::string> of_first;
-    for (const settle::QuarantineItem& item : settle::list_quarantine(action.session, filter)) {
-        if (item.id <= through && item.code == filter.code) {
-            // One guest's new card must not pay for everybody whose card is unknown.
-            if (ids.empty()) {
-                of_first = replaced_values(action, item, instead);
-            } else if (replaced_values(action, item, instead) != of_first) {
-                refuse(writes_off(action) ? "mixed_write_off" : "mixed_pours");
-            }
-            ids.push_back(item.id);
-        }
-    }
-    return ids;
+    return actions::select_alike(action.session, filter, through, decision);
 }
 
 /// It goes on behind the pours that were tried, which may still wait.
@@ -123,20 +81,6 @@ Html form_for_the_rest(const Action& action, const settle::Override& instead, st
                hidden("guest", instead.given.guest_id) + hidden("after", after),
                translate("decide.go_on")
            );
-}
-
-/// Tells one charge from another. It guards against changes, not against the person, who may charge
-/// anyway.
-std::string mark_of(const settle::Preview& one) {
-    const std::string charge = fmt::format(
-        "{} {} {} {} {}",
-        one.result.outcome,
-        one.volume_ml,
-        one.amount_cents,
-        one.guest_id,
-        one.result.keg_id
-    );
-    return to_hex(sha256(charge)).substr(0, 6);
 }
 
 /// The field `shown` of a confirmation: "ID-MARK." for each pour that would leave the quarantine.
@@ -161,14 +105,6 @@ Labels labels_of_previews(const Action& action, const std::vector<settle::Previe
     return read_labels(action.context.view, action.session, guests, kegs);
 }
 
-std::string mark_of_all(const std::vector<settle::Preview>& previews) {
-    std::string marks;
-    for (const settle::Preview& preview : previews) {
-        marks += fmt::format("{}-{}.", preview.result.id, mark_of(preview));
-    }
-    return to_hex(sha256(marks));
-}
-
 /// Names the replacement too, because a pour that goes on waiting doesn't show it.
 Page replacement_preview(
     const Action& action,
@@ -185,31 +121,30 @@ Page replacement_preview(
     const Html name = is_guest ? guest_link(view, key, name_of(named.guests, key))
                                : keg_label(key, name_of(named.beers, key));
     const Html fields =
-        hidden("guest", is_guest ? key : "") + hidden("shown", mark_of_all(previews));
+        hidden("guest", is_guest ? key : "") + hidden("shown", actions::mark_of(previews));
     const Html next = paragraph(view.translate("lost.will_name", {name})) +
                       repeated_form(action, fields, view.translate("lost.confirm"));
     return preview_page(view, previews, labels_of_previews(action, previews), next);
 }
 
 /// A mistyped card or volume is easily overlooked, so the person first sees who would pay how much.
-http::Response preview_charges(
-    Action& action, const settle::Override& instead, const settle::OperatorWord& word
-) {
+http::Response preview_charges(Action& action, const actions::Decision& decision) {
+    const settle::Override& instead = decision.instead;
     const View& view = action.context.view;
     const MonoTime until = system_clock().now_mono() + longest_deciding;
     std::vector<settle::Preview> previews;
     std::string shown;
     Html next;
     Html rest;
-    for (const std::int64_t id : chosen_pours(action, instead)) {
+    for (const std::int64_t id : chosen_pours(action, decision)) {
         if (std::ssize(previews) == max_previewed || system_clock().now_mono() > until) {
             next = form_for_the_rest(action, instead, id - 1);
             rest = hidden("after", id - 1);
             break;
         }
-        previews.push_back(settle::preview_resolving(action.session, id, instead, word));
+        previews.push_back(actions::preview(action.session, id, decision));
         if (previews.back().result.outcome != "waiting") {
-            shown += fmt::format("{}-{}.", id, mark_of(previews.back()));
+            shown += fmt::format("{}-{}.", id, actions::mark_of(previews.back()));
         }
     }
     if (!shown.empty()) {
@@ -217,7 +152,10 @@ http::Response preview_charges(
                repeated_form(
                    action,
                    rest + hidden("guest", instead.given.guest_id) + hidden("shown", shown),
-                   view.translate("preview.confirm")
+                   view.translate(
+                       command_of(action) == "resolve" ? "preview.confirm"
+                                                       : "decide." + command_of(action)
+                   )
                );
     }
     const Labels labels = labels_of_previews(action, previews);
@@ -226,38 +164,6 @@ http::Response preview_charges(
     }
     action.outcome = "previewed";
     return answer_with(action.context, preview_page(view, previews, labels, next));
-}
-
-/// A price, a card or a keg may have changed since the preview. Then the pour goes on waiting.
-settle::MoveResult charge_as_shown(
-    const Action& action,
-    std::int64_t id,
-    const std::string& mark,
-    const settle::Override& instead,
-    const settle::OperatorWord& word
-) {
-    // The second copy of a pour is shown as a charge, and is a duplicate once the first is charged.
-    const auto as_shown = [&mark](const settle::Preview& now) {
-        return now.result.outcome != "settled" || mark_of(now) == mark;
-    };
-    const auto done = settle::resolve_if(action.session, id, instead, word, as_shown);
-    return done ? done->result : settle::MoveResult{id, "waiting", "changed", "", ""};
-}
-
-settle::MoveResult decide_without_preview(
-    const Action& action,
-    std::int64_t id,
-    const settle::Override& instead,
-    const settle::OperatorWord& word
-) {
-    if (writes_off(action)) {
-        return settle::write_off_quarantined(
-            action.session, id, word, {instead.tap_id, instead.volume_ml, instead.keg_id}
-        );
-    }
-    return action.context.request.target.ends_with("retry")
-               ? settle::retry_quarantined(action.session, id, word)
-               : settle::dismiss_quarantined(action.session, id, word);
 }
 
 /// card: the one that paid in the place of the pours' own; may be empty.
@@ -301,12 +207,9 @@ http::Response replace_lost(Action& action) {
         action.fields.number("id").value_or(0),
         is_guest ? settle::LostKind::guest : settle::LostKind::keg,
         is_guest ? std::get<std::string>(guest) : action.fields.trimmed("keg")};
-    const auto is_as_shown = [&action](const std::vector<settle::Preview>& now) {
-        return mark_of_all(now) == action.fields.text("shown");
-    };
-    const auto previews =
-        settle::replace_lost_entry(action.session, replacement, word, is_as_shown);
-    if (!is_as_shown(previews)) {
+    const std::string shown = action.fields.text("shown");
+    const auto previews = actions::replace_lost(action.session, replacement, word, shown);
+    if (actions::mark_of(previews) != shown) {
         action.outcome = "previewed";
         return answer_with(action.context, replacement_preview(action, replacement, previews));
     }
@@ -317,22 +220,21 @@ http::Response replace_lost(Action& action) {
 
 http::Response decide_on_pours(Action& action) {
     const View& view = action.context.view;
-    const std::string& target = action.context.request.target;
-    const settle::OperatorWord word = operator_of(action);
     const auto guest = choose_guest(action);
     if (const auto* choice = std::get_if<Page>(&guest)) {
         action.outcome = "previewed";
         return answer_with(action.context, *choice);
     }
-    const settle::Override instead = values_instead(action, std::get<std::string>(guest));
-    const bool resolves = target.ends_with("resolve");
+    const actions::Decision decision = decision_of(action, std::get<std::string>(guest));
+    const settle::Override& instead = decision.instead;
+    const bool is_final = decision.verdict != actions::Verdict::retry;
     const auto marks = shown_charges(action.fields);
-    if (resolves && marks.empty()) {
-        return preview_charges(action, instead, word);
+    if (is_final && marks.empty()) {
+        return preview_charges(action, decision);
     }
     std::vector<std::int64_t> ids;
     Html more;
-    if (resolves) {
+    if (is_final) {
         for (const auto& [id, mark] : marks) {
             ids.push_back(id);
         }
@@ -340,7 +242,7 @@ http::Response decide_on_pours(Action& action) {
             more = form_for_the_rest(action, instead, *after);
         }
     } else {
-        ids = chosen_pours(action, instead);
+        ids = chosen_pours(action, decision);
     }
     const MonoTime until = system_clock().now_mono() + longest_deciding;
     std::vector<settle::MoveResult> results;
@@ -350,10 +252,8 @@ http::Response decide_on_pours(Action& action) {
             break;
         }
         try {
-            results.push_back(
-                resolves ? charge_as_shown(action, id, marks.at(id), instead, word)
-                         : decide_without_preview(action, id, instead, word)
-            );
+            const auto shown = is_final ? std::optional(marks.at(id)) : std::nullopt;
+            results.push_back(actions::decide(action.session, id, decision, shown));
         } catch (const Error& error) {
             if (results.empty()) {
                 throw;
@@ -368,7 +268,7 @@ http::Response decide_on_pours(Action& action) {
         std::ranges::count(results, "waiting", &settle::MoveResult::outcome) > 0) {
         action.outcome = "still_waiting";
     }
-    const std::string card = resolves ? instead.card_uid : "";
+    const std::string card = is_final ? instead.card_uid : "";
     return answer_with(action.context, result_of_deciding(action, results, card, more));
 }
 

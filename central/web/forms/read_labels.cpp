@@ -3,10 +3,7 @@
 #include <map>
 #include <mutex>
 
-#include <fmt/format.h>
-
 #include "central/db/settling_rules/choose.hpp"
-#include "central/db/settling_rules/settings.hpp"
 #include "central/web/data/read.hpp"
 #include "common/error.hpp"
 
@@ -16,12 +13,6 @@ namespace {
 
 constexpr std::string_view local_times_sql =
     "SELECT us, to_timestamp(us / 1000000) FROM unnest($1::bigint[]) us WHERE us IS NOT NULL";
-
-// {0} is the rules' `on tap`.
-constexpr std::string_view kegs_on_tap_sql = R"sql(
-SELECT t.keg, left(concat(coalesce(t.name::text, t.tap::text), ': ', t.beer), 100) FROM ({0}
-) AS t (tap, name, keg, beer, ml) ORDER BY t.tap LIMIT $1
-)sql";
 
 const bar::Rules& visible_rules(const View& view, const bar::Rules& rules) {
     if (view.may(Role::settle) || rules.guests.empty()) {
@@ -37,17 +28,6 @@ const bar::Rules& visible_rules(const View& view, const bar::Rules& rules) {
         copy->second.guests.sql.clear();
     }
     return copy->second;
-}
-
-pours::NamesByKey read_kegs_on_tap(pg::Session& session, const bar::Rules& rules) {
-    pours::NamesByKey kegs;
-    if (!rules.on_tap.empty()) {
-        const std::string sql = fmt::format(kegs_on_tap_sql, rules.on_tap.sql);
-        for (const pg::Row row : bar::query(session, rules, sql, max_kegs)) {
-            kegs.emplace(row.text(0), row.text(1));
-        }
-    }
-    return kegs;
 }
 
 }  // namespace
@@ -90,7 +70,7 @@ Labels read_labels(
             labels.shows_names = !rules->guests.empty();
             labels.guests = pours::guest_names(session, *rules, guest_ids);
             labels.beers = pours::beer_names(session, *rules, keg_ids);
-            labels.kegs_on_tap = read_kegs_on_tap(session, *rules);
+            labels.kegs_on_tap = pours::kegs_on_tap(session, *rules, max_kegs);
         }
     } catch (const Error& error) {
         // A migration may lock the tables, or the rules may be broken. The page then shows keys.

@@ -1,5 +1,7 @@
 #include "central/web/text/html.hpp"
 
+#include <algorithm>
+
 #include "common/error.hpp"
 #include "common/pour.hpp"
 
@@ -58,6 +60,21 @@ Html Html::filled(std::initializer_list<Html> parts) const {
     }
     whole.markup_.append(markup_, from);
     return whole;
+}
+
+std::string Html::plain_text() const {
+    std::string text;
+    for (std::size_t at = 0; at < markup_.size(); ++at) {
+        if (markup_[at] == '<') {
+            at = std::min(markup_.find('>', at), markup_.size());
+        } else if (markup_.compare(at, 2, "&#") == 0) {
+            text += static_cast<char>(std::stoi(markup_.substr(at + 2, 2)));
+            at += 4;
+        } else {
+            text += markup_[at];
+        }
+    }
+    return text;
 }
 
 Html html(Literal pattern, std::initializer_list<Html> parts) {

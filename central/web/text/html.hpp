@@ -51,6 +51,9 @@ class Html {
 
     [[nodiscard]] const std::string& markup() const noexcept { return markup_; }
 
+    /// Without tags and escapes.
+    [[nodiscard]] std::string plain_text() const;
+
     [[nodiscard]] bool empty() const noexcept { return markup_.empty(); }
 
     friend Html html(Literal pattern, std::initializer_list<Html> parts);

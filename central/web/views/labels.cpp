@@ -21,6 +21,10 @@ Html guest_link(const View& view, const std::string& id, const std::string& name
     if (id == pours::erased_guest_id) {
         return view.translate("guest.erased");
     }
+    // A prepaid card is its own payer.
+    if (view.card(id) != id) {
+        return view.translate("guest.unnamed", {view.card(id)});
+    }
     return link_to(
         "/pours?guest=" + url_encoded(id),
         name.empty() ? view.translate("guest.unnamed", {abbreviated_key(id)}) : Html(name)

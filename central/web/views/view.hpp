@@ -7,6 +7,7 @@
 #include "central/web/data/people.hpp"
 #include "central/web/text/i18n.hpp"
 #include "central/web/text/web.hpp"
+#include "common/card_uid.hpp"
 
 namespace tapline::page {
 
@@ -32,6 +33,7 @@ struct View {
     std::string form_token{};
     std::string currency{};
     bool charges = true;  ///< false: the bar only records pours, so no money is shown
+    bool masks_cards = false;
     /// form() takes it. If the page has no such form any more, the error stands above it.
     mutable std::optional<RefusedForm> refused{};
 
@@ -51,6 +53,12 @@ struct View {
     }
 
     [[nodiscard]] bool may(Role role) const { return account && account->role >= role; }
+
+    [[nodiscard]] bool hides_cards() const { return masks_cards && !may(Role::settle); }
+
+    [[nodiscard]] std::string card(const std::string& number) const {
+        return hides_cards() ? masked_card(number) : number;
+    }
 
     /// The same address with one field of its query changed.
     [[nodiscard]] std::string here_with(const std::string& name, const std::string& value) const {

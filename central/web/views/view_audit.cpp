@@ -47,7 +47,7 @@ Html audit_remark(const AuditEntry& entry) {
     if (!audit_subject(entry).empty()) {
         std::ignore = take_until(rest, ';');
     }
-    return rest.empty() ? Html() : note(rest);
+    return rest.empty() ? Html() : note(trimmed(rest));
 }
 
 }  // namespace
@@ -59,12 +59,21 @@ std::string audit_subject(const AuditEntry& entry) {
                : "";
 }
 
+std::string audit_line(const View& view, const AuditEntry& entry) {
+    const Html result = entry.outcome == "done"
+                            ? Html()
+                            : " (" + view.translate.term("outcome.", entry.outcome) + ")";
+    return (audit_sentence(view, entry, entry.who) + result + " " + audit_remark(entry))
+        .plain_text();
+}
+
 Page record_page(
     const View& view,
-    const std::vector<AuditEntry>& entries,
+    const access::AuditLog& log,
     const std::map<std::int64_t, pours::ChargeValues>& refunds,
     const Labels& labels
 ) {
+    const auto& entries = log.entries;
     Table table(view, {"column.time", "column.action", "column.address", "column.outcome"});
     for (const AuditEntry& entry :
          std::span(entries).first(std::min(entries.size(), rows_per_page))) {
@@ -85,16 +94,25 @@ Page record_page(
         table.add(
             {time_of(when_of(entry.at)),
              sentence + audit_remark(entry),
-             entry.address,
+             entry.address.empty() ? view.translate("audit.terminal") : Html(entry.address),
              entry.outcome == "done" || entry.outcome == "previewed" || entry.outcome == "unchanged"
                  ? view.translate("outcome." + entry.outcome)
                  : warning(entry.outcome)}
         );
     }
-    Html list = table.whole("list.none");
+    Html list = log.unread.empty()
+                    ? Html()
+                    : paragraph(warning(view.translate("audit.unread", {joined(log.unread)})));
+    if (!view.query.has("previews")) {
+        list += note(link_to("/record?previews=1", view.translate("audit.previews")));
+    }
+    list += table.whole("list.none");
     if (entries.size() > rows_per_page) {
         list += paragraph(link_to(
-            view.here_with("before", std::to_string(entries[rows_per_page - 1].id)),
+            view.here_with(
+                "from",
+                std::to_string(view.query.number("from").value_or(0) + std::int64_t{rows_per_page})
+            ),
             view.translate("list.next")
         ));
     }

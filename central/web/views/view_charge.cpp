@@ -38,7 +38,7 @@ Html compared_charges(
 Html pour_facts(const View& view, const pours::SettledPour& pour, const Labels& labels) {
     const auto& translate = view.translate;
     const bool known = pour.time_quality == "exact" || pour.time_quality == "corrected";
-    return fact(translate("column.card"), pour.card_uid.empty() ? "–" : pour.card_uid) +
+    return fact(translate("column.card"), pour.card_uid.empty() ? "–" : view.card(pour.card_uid)) +
            fact(translate("column.tap"), pour.tap_id ? Html(*pour.tap_id) : Html("–")) +
            fact(
                translate("column.poured_at"),

@@ -41,7 +41,11 @@ Versions versions_of(const DashboardData& dashboard, const std::string& device) 
     std::set<std::string> heads;
     for (const rollout::JournalStatus& status : dashboard.rollout->overview.journals) {
         if (status.journal.device == device) {
-            heads.insert(status.journal.head.empty() ? versions.journal : status.journal.head);
+            heads.insert(
+                status.journal.head.empty()
+                    ? versions.journal
+                    : dashboard.rollout->overview.plan.title_of(status.journal.head)
+            );
         }
     }
     return {versions.agent, heads.empty() ? versions.journal : joined(heads)};
@@ -136,7 +140,7 @@ Html last_pours(const View& view, const DeviceDetails& details) {
              pour.receipt.empty() ? Html(pour.id) : link_to(charge_address(pour.receipt), pour.id)}
         );
     }
-    return pours.whole("pours.none");
+    return html("<div class='rows'>{}</div>", {pours.whole("pours.none")});
 }
 
 }  // namespace
@@ -334,14 +338,9 @@ Page enrol_page(const View& view, const Html& bar_field) {
         )};
 }
 
-Page token_page(
-    const View& view,
-    const std::string& name,
-    const Enrolment& enrolment,
-    bool taken,
-    const std::vector<fleet::SharedTap>& shared_taps
-) {
-    const std::string& token = enrolment.token;
+Page token_page(const View& view, const std::string& name, const actions::DeviceToken& made) {
+    const auto& [token, command, invitation, shared_taps] = made;
+    const bool taken = invitation.replaces_device;
     const auto& translate = view.translate;
     return {
         translate("enrol.token", {name}),
@@ -356,7 +355,7 @@ Page token_page(
              qr_code(token, translate("enrol.token", {name})),
              token,
              translate("enrol.how"),
-             enrolment.command,
+             command,
              device_link(name)}
         )};
 }

@@ -35,17 +35,7 @@ Html online_share(const View& view, const BarState& state) {
 
 Html fleet_tiles(const View& view, const DashboardData& dashboard, const Findings& findings) {
     const auto& translate = view.translate;
-    BarState all;
-    for (const BarState& state : findings.bars) {
-        all.online += state.online;
-        all.offline += state.offline;
-        all.off_until_opening += state.off_until_opening;
-        all.unsent += state.unsent;
-    }
-    std::int64_t quarantined = 0;
-    for (const QuarantineKind& kind : dashboard.quarantine) {
-        quarantined += kind.pours;
-    }
+    const auto [all, quarantined, today, yesterday] = totals_of(dashboard, findings);
     const Headline online{
         "online",
         "/devices",
@@ -65,26 +55,17 @@ Html fleet_tiles(const View& view, const DashboardData& dashboard, const Finding
 
 Html today_tiles(const View& view, const DashboardData& dashboard) {
     const auto& translate = view.translate;
-    Today today;
-    for (const auto& [name, one] : dashboard.today) {
-        today.volume_ml += one.volume_ml;
-        today.cents += one.cents;
-    }
-    Takings yesterday;
-    for (const auto& [name, one] : dashboard.takings) {
-        yesterday.charged_ml += one.charged_ml;
-        yesterday.charged_cents += one.charged_cents;
-    }
+    const auto [all, quarantined, today, yesterday] = totals_of(dashboard, {});
     const Headline volume{
         "volume",
         "/pours?day=today",
         translate.litres(today.volume_ml),
-        translate("headline.yesterday", {translate.litres(yesterday.charged_ml)})};
+        translate("headline.yesterday", {translate.litres(yesterday.volume_ml)})};
     const Headline money{
         "money",
         "/takings",
         view.money(today.cents),
-        translate("headline.yesterday", {view.money(yesterday.charged_cents)})};
+        translate("headline.yesterday", {view.money(yesterday.cents)})};
     const bool unread = dashboard.unread.contains("yesterday");
     return headline_tile(view, volume, unread) +
            (view.charges ? headline_tile(view, money, unread) : Html());

@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "central/web/views/labels.hpp"
 #include "central/web/views/views.hpp"
 
 namespace tapline::page {
@@ -49,7 +50,6 @@ Html kegs_table(const View& view, const DashboardData& dashboard) {
     );
     for (std::size_t i = slice.begin; i < slice.end; ++i) {
         const Keg& keg = dashboard.kegs[i];
-        // The form that resolves a pour asks for the id.
         table.add(
             {keg.tap,
              keg.beer,
@@ -57,7 +57,7 @@ Html kegs_table(const View& view, const DashboardData& dashboard) {
              keg_gauge(view, keg),
              keg_estimate(view, keg),
              translate.litres(keg.day_ml),
-             html("<code>{}</code>", {keg.id})}
+             html("<code>{}</code>", {abbreviated_key(keg.id)})}
         );
     }
     const Html about = note(translate("kegs.about", {translate.number(*dashboard.kegs_on_tap)}));

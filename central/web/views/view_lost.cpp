@@ -21,9 +21,12 @@ Html lost_table(
     for (const settle::LostEntry& entry : entries) {
         const bool is_guest = entry.kind == settle::LostKind::guest;
         const std::string& key = entry.named_key.empty() ? entry.current_key : entry.named_key;
-        const Html what = translate(
-            lost_text_key(entry, ""), {is_guest ? joined(entry.cards) : joined(entry.tap_ids)}
-        );
+        std::vector<std::string> cards;
+        for (const std::string& card : entry.cards) {
+            cards.push_back(view.card(card));
+        }
+        const Html what =
+            translate(lost_text_key(entry, ""), {is_guest ? joined(cards) : joined(entry.tap_ids)});
         // Without names, the form needs the guest's whole key.
         const std::string name = name_of(labels.guests, key);
         Html current = "–";

@@ -1,12 +1,10 @@
 #include <algorithm>
 
-#include <fmt/format.h>
-
+#include "central/ingest/actions/quarantine_actions.hpp"
 #include "central/ingest/settle/core/decide.hpp"
 #include "central/web/views/view_lost.hpp"
 #include "central/web/views/views.hpp"
 #include "common/one_line.hpp"
-#include "common/row_hash.hpp"
 
 namespace tapline::page {
 
@@ -66,8 +64,8 @@ Html decision_forms(
                                ? translate("decide." + command)
                                : translate("decide_all." + command, {translate.number(pours)});
         Html button = title;
-        if (command == "resolve") {
-            button = translate("preview.show");
+        if (command != "retry") {
+            button = translate(command == "resolve" ? "preview.show" : "correct.show");
         } else if (pours > max_decided_at_once) {
             button = translate("decide." + command) + " " +
                      translate("decide.count", {max_decided_at_once});
@@ -109,8 +107,8 @@ Html candidates_section(const View& view, const PourStory& story) {
     Html list;
     for (const settle::Candidate& candidate : story.candidates) {
         const Html text = candidate_text(view, candidate, story.labels);
-        list +=
-            chooses ? radio_button("candidate", candidate_key(candidate), text) : paragraph(text);
+        list += chooses ? radio_button("candidate", actions::candidate_key(candidate), text)
+                        : paragraph(text);
     }
     if (chooses) {
         const Html fields = html(
@@ -129,6 +127,28 @@ Html candidates_section(const View& view, const PourStory& story) {
 Html name_and_id(const Labels& labels, const std::string& guest_id) {
     const std::string name = name_of(labels.guests, guest_id);
     return name.empty() ? Html(guest_id) : html("<b>{}</b><br> {}", {name, guest_id});
+}
+
+bool is_uncharged(const settle::Preview& preview) {
+    return preview.result.outcome == "written_off" || preview.result.outcome == "dismissed";
+}
+
+Html write_off_effect(const View& view, const settle::MoveResult& result, const Labels& labels) {
+    return result.keg_id.empty()
+               ? view.translate("write_off.no_keg")
+               : view.translate(
+                     "effect.drawn",
+                     {keg_label(result.keg_id, name_of(labels.beers, result.keg_id)),
+                      view.translate.number(result.volume_ml)}
+                 );
+}
+
+Html amount_fact(const View& view, const std::vector<std::int64_t>& cents) {
+    if (cents.empty() || !view.charges) {
+        return {};
+    }
+    const Html least = cents.size() > 1 ? view.money(cents.front()) + " – " : Html();
+    return fact(view.translate("preview.amount"), least + view.money(cents.back()));
 }
 
 bool is_write_off(const settle::PastDecision& decision) {
@@ -168,7 +188,7 @@ Html waiting_table(const View& view, const std::vector<PourLine>& pours) {
              time_of(pour.poured),
              device_link(pour.device),
              pour.tap,
-             pour.card,
+             view.card(pour.card),
              pour.volume_ml,
              code_text(view, "why", pour.code)}
         );
@@ -184,17 +204,6 @@ Html waiting_table(const View& view, const std::vector<PourLine>& pours) {
 }
 
 }  // namespace
-
-std::string candidate_key(const settle::Candidate& candidate) {
-    const std::string values = fmt::format(
-        "{}\n{}\n{}\n{}",
-        candidate.guest_id,
-        candidate.visit_id.value_or(""),
-        candidate.keg_id,
-        candidate.price_cents_per_liter
-    );
-    return to_hex(sha256(values)).substr(0, 16);
-}
 
 Page quarantine_page(
     const View& view,
@@ -239,14 +248,15 @@ Page quarantine_page(
 }
 
 Page pour_page(const View& view, const PourStory& story, bool production) {
-    const auto& [item, line, decisions, charges, candidates, shared_taps, labels, lost] = story;
+    const auto& [item, line, decisions, charges, candidates, shared_taps, labels, lost, amounts_cents] =
+        story;
     const auto& translate = view.translate;
     const bool waits = item.state == "waiting";
     const std::string state =
         std::ranges::any_of(decisions, is_write_off) ? "written_off" : item.state;
     Html facts = fact(translate("column.state"), translate.term("outcome.", state));
     for (const auto& [id, charge] : charges) {
-        facts += fact(translate("charged.guest"), name_and_id(labels, charge.guest)) +
+        facts += fact(translate("charged.guest"), name_and_id(labels, view.card(charge.guest))) +
                  fact(translate("charged.ml"), translate.number(charge.volume_ml)) +
                  fact(translate("charged.money"), view.money(charge.cents));
         if (!charge.receipt.empty()) {
@@ -258,14 +268,16 @@ Page pour_page(const View& view, const PourStory& story, bool production) {
     }
     facts += fact(
         translate(waits ? "column.why" : "column.had_waited"),
-        why_it_waits(view, item.code) +
-            (candidates.empty() ? verbatim(without_row_values(item.detail)) : Html())
+        why_it_waits(view, item.code) + (candidates.empty() && !view.hides_cards()
+                                             ? verbatim(without_row_values(item.detail))
+                                             : Html())
     );
     if (waits) {
         facts += fact(
             translate("column.fix"),
             code_text(view, "fix", item.code) + shared_tap_warnings(view, shared_taps)
         );
+        facts += amount_fact(view, amounts_cents);
         facts += fact(translate("column.poured_at"), time_of(line.poured));
         facts += fact(translate("column.since"), time_ago(view, line.arrived));
     }
@@ -277,14 +289,19 @@ Page pour_page(const View& view, const PourStory& story, bool production) {
             by_word ? translate("quarantine.written", {translate(key)}) : translate(key), value
         );
     };
-    facts += written("column.tap", line.tap) + written("column.card", line.card) +
+    facts += written("column.tap", line.tap) + written("column.card", view.card(line.card)) +
              written("column.ml", line.volume_ml);
+    // The row and the cause's detail may have the card in any spelling.
+    const Html raw = view.hides_cards() ? Html()
+                                        : html(
+                                              "<details><summary>{}</summary>{}</details>",
+                                              {translate("quarantine.raw"), verbatim(item.raw)}
+                                          );
     Html body = html(
-        "<section>{}<dl>{}</dl><details><summary>{}</summary>{}</details></section>",
+        "<section>{}<dl>{}</dl>{}</section>",
         {by_word && charges.empty() ? paragraph(warning(translate("quarantine.replaced"))) : Html(),
          facts,
-         translate("quarantine.raw"),
-         verbatim(item.raw)}
+         raw}
     );
     if (waits) {
         body += lost_forms_section(view, lost, labels, item.id);
@@ -354,9 +371,11 @@ Page preview_page(
             );
         } else {
             // The detail names the card or tap that was typed.
-            const Html why = result.code.empty() ? Html()
-                                                 : why_it_waits(view, result.code) +
-                                                       verbatim(without_row_values(result.detail));
+            const Html why =
+                result.outcome == "written_off" ? write_off_effect(view, result, labels)
+                : result.code.empty()
+                    ? Html()
+                    : why_it_waits(view, result.code) + verbatim(without_row_values(result.detail));
             table.add(
                 {link, "", "", "", "", warning(translate("preview." + result.outcome)) + " " + why}
             );
@@ -366,7 +385,10 @@ Page preview_page(
                          ? warning(translate("preview.none"))
                          : translate("preview.sum", {translate.number(charged), view.money(cents)});
     return {
-        translate("preview.title"),
+        translate(
+            charged == 0 && !previews.empty() && is_uncharged(previews.front()) ? "preview.final"
+                                                                                : "preview.title"
+        ),
         html(
             "<section><p><b>{}</b></p>{}{}{}{}</section>",
             {translate("preview.not_yet"),
@@ -398,12 +420,7 @@ Page decided_page(
             );
         }
         if (result.outcome == "written_off") {
-            remark = result.keg_id.empty()
-                         ? translate("write_off.no_keg")
-                         : translate(
-                               "effect.drawn",
-                               {keg_label(result.keg_id, ""), translate.number(result.volume_ml)}
-                           );
+            remark = write_off_effect(view, result, {});
         }
         table.add({pour_link(result.id), translate.term("outcome.", result.outcome), remark});
     }

@@ -32,7 +32,9 @@ Html revision_counts_table(const View& view, const rollout::Overview& overview) 
     const std::size_t shown = std::min(overview.counts.size(), rows_per_page);
     for (const auto& [revision, devices] : std::span(overview.counts).first(shown)) {
         table.add(
-            {link_to("/rollout?revision=" + url_encoded(revision), revision),
+            {link_to(
+                 "/rollout?revision=" + url_encoded(revision), overview.plan.title_of(revision)
+             ),
              view.translate.number(devices)}
         );
     }
@@ -89,11 +91,11 @@ Html rollout_journals_table(const View& view, const rollout::Overview& overview)
         table.add(
             {device_link(journal.device),
              bar_name(view, journal.bar),
-             reported_revision(journal),
+             overview.plan.title_of(reported_revision(journal)),
              journal_status(view, *selected[i])}
         );
     }
-    return table.whole("list.none") + slice.links;
+    return html("<div class='rows'>{}</div>", {table.whole("list.none")}) + slice.links;
 }
 
 Html rollout_progress(const View& view, const rollout::Overview& overview) {
@@ -127,8 +129,11 @@ Html rollout_progress(const View& view, const rollout::Overview& overview) {
 
 Html rollout_summary(const View& view, const rollout::Overview& overview) {
     const std::string progress = std::string("progress.") + rollout::to_string(overview.progress);
-    return paragraph(view.translate(progress, {overview.target})) +
-           revision_counts_table(view, overview) + reasons_table(view, overview);
+    return paragraph(view.translate(progress, {overview.plan.title_of(overview.target)})) +
+           html(
+               "<div class='plain'>{}{}</div>",
+               {revision_counts_table(view, overview), reasons_table(view, overview)}
+           );
 }
 
 Html device_revision_facts(
@@ -141,7 +146,7 @@ Html device_revision_facts(
                 view.translate("column.revision"),
                 html(
                     "{}<br> {}",
-                    {link_to("/rollout", reported_revision(status.journal)),
+                    {link_to("/rollout", overview.plan.title_of(reported_revision(status.journal))),
                      journal_status(view, status)}
                 )
             );

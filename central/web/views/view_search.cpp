@@ -47,8 +47,15 @@ Html day_suggestions(const View& view) {
 }
 
 Html search_form(const View& view, const Labels& labels) {
-    const Html main_fields = search_field(view, "column.card", "card", "spellcheck='false'") +
-                             search_field(view, "search.day", "day", "list='days'");
+    const Html main_fields =
+        (view.hides_cards() ? Html()
+                            : search_field(
+                                  view,
+                                  labels.shows_names ? "search.who" : "column.card",
+                                  "card",
+                                  "spellcheck='false'"
+                              )) +
+        search_field(view, "search.day", "day", "list='days'");
     const Html more_fields =
         search_field(view, labels.shows_names ? "search.guest" : "preview.guest", "guest", "") +
         search_field(view, "search.id", "id", "autocapitalize='none'") +
@@ -111,7 +118,7 @@ Html found_pours_table(const View& view, const SearchResult& result) {
         const Html tap = pour.tap_id ? Html(*pour.tap_id) : Html("–");
         table.add(
             {link_to(charge_address(pours::to_string(pour.receipt)), time_of(poured)),
-             pour.card_uid,
+             view.card(pour.card_uid),
              guest_link(view, pour.charge.guest_id, pour.guest_name),
              pour.beer_name.empty() ? tap : tap + " · " + pour.beer_name,
              view.translate.number(pour.charge.volume_ml),

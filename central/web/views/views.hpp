@@ -1,6 +1,7 @@
 // Each page, from what was read. Pure.
 #pragma once
 
+#include "central/ingest/actions/device_actions.hpp"
 #include "central/ingest/settle/quarantine/lost_entries.hpp"
 #include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "central/web/views/labels.hpp"
@@ -64,18 +65,8 @@ inline constexpr std::int64_t token_minutes = 60;
 [[nodiscard]] Page device_page(const View& view, const DeviceDetails& details);
 [[nodiscard]] Page enrol_page(const View& view, const Html& bar_field = {});
 
-struct Enrolment {
-    std::string token;
-    std::string command;  ///< to run on the Pi
-};
-
-/// taken: a device works under this name now.
 [[nodiscard]] Page token_page(
-    const View& view,
-    const std::string& name,
-    const Enrolment& enrolment,
-    bool taken,
-    const std::vector<fleet::SharedTap>& shared_taps
+    const View& view, const std::string& name, const actions::DeviceToken& made
 );
 
 // view_rollout.cpp
@@ -106,11 +97,9 @@ struct PourStory {
     std::vector<fleet::SharedTap>
         shared_taps{};  ///< the devices that have a tap which isn't its own
     Labels labels{};
-    std::vector<settle::LostEntry> lost{};  ///< its guest and keg, if a gap has lost them
+    std::vector<settle::LostEntry> lost{};      ///< its guest and keg, if a gap has lost them
+    std::vector<std::int64_t> amounts_cents{};  ///< what it may cost, ascending
 };
-
-/// Names a candidate in a form. Its number wouldn't do, because the list may change meanwhile.
-[[nodiscard]] std::string candidate_key(const settle::Candidate& candidate);
 
 [[nodiscard]] Page pour_page(const View& view, const PourStory& story, bool production);
 /// For a preview in which the pours would go on waiting with this code.

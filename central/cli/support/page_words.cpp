@@ -1,0 +1,36 @@
+#include "central/cli/support/page_words.hpp"
+
+#include "central/ingest/settle/core/decide.hpp"
+#include "common/strings.hpp"
+#include "common/system/terminal.hpp"
+
+namespace tapline::cli {
+
+const page::View& english_view() {
+    static const page::View view{page::translations_for("en")};
+    return view;
+}
+
+std::string page_word(const std::string& prefix, const std::string& code) {
+    return terminal_columns() ? english_view().translate.term(prefix, code).plain_text() : code;
+}
+
+std::string code_of_word(const std::string& prefix, const std::string& word) {
+    for (const auto& [key, text] : english_view().translate.texts()) {
+        if (key.starts_with(prefix) && lower_case(text) == lower_case(word)) {
+            return key.substr(prefix.size());
+        }
+    }
+    return word;
+}
+
+std::string revision_name(const rollout::Plan& plan, const std::string& id) {
+    return terminal_columns() ? plan.title_of(id) : id;
+}
+
+std::string amount_text(std::int64_t cents) {
+    const std::string& currency = local_style().currency;
+    return settle::money_text(cents) + (currency.empty() ? "" : " " + currency);
+}
+
+}  // namespace tapline::cli
