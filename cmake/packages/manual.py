@@ -156,11 +156,17 @@ def man_page(root, verbs, version):
 
 
 def value_kind(entry):
-    """What completes its value: a,b,c or PATH; TEXT for what only the user knows; nothing for a flag."""
+    """What completes its value: a,b,c, PATH, DEVICE, BAR or REVISION; TEXT for what only the user knows; nothing for a flag."""
     if choices := CHOICES.search(entry.value):
         return choices[1]
     if re.match(r"$|\(|Excludes:|Needs:", entry.value):
         return ""
+    if re.match(r"(the|these) (devices?|controllers)$", entry.text):
+        return "DEVICE"
+    if entry.names[-1] == "--bar" or entry.text.startswith("the bar's name"):
+        return "BAR"
+    if entry.names[-1] == "revision" or re.match(r"REV\b", entry.value):
+        return "REVISION"
     # Many paths are plain TEXT in help: there only the name or the text tells.
     path = r"\b(FILE|DIR|PATH|PROGRAM)\b|(\bfile|-journal|-config|-sql|-json|\bdir|directory) TEXT"
     named = re.search(path, f"{entry.names[-1]} {entry.value}")
@@ -168,6 +174,15 @@ def value_kind(entry):
 
 
 COMPLETION = r"""# bash completion of PROGRAM, made from its --help
+# Offers one member of a command's JSON. The names are quoted, and never expanded.
+_FUNCTION_names()
+{
+    local name
+    while IFS= read -r name; do
+        [[ $name != "$cur"* ]] || COMPREPLY+=("$(printf %q "$name")")
+    done < <(timeout 2 PROGRAM "${@:2}" --json 2>/dev/null | grep -o "\"$1\":\"[^\"\\]*\"" | cut -d '"' -f 4)
+}
+
 _FUNCTION()
 {
     # What may follow each verb: =KIND its own place, --option=KIND one with a value.
@@ -195,6 +210,9 @@ GRAMMAR
     case $kind in
         PATH) compopt -o default ;; # readline itself knows quotes, blanks and ~
         TEXT) ;;
+        DEVICE) _FUNCTION_names name controllers list ;;
+        BAR) _FUNCTION_names name bars list ;;
+        REVISION) _FUNCTION_names id history ;;
         "") mapfile -t COMPREPLY < <(compgen -W "$known" -- "$cur") ;;
         *) mapfile -t COMPREPLY < <(compgen -W "${kind//,/ }" -- "$cur") ;;
     esac
