@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/cli/support/page_words.hpp"
 #include "central/ingest/settle/core/decide.hpp"
 #include "common/counted.hpp"
 #include "common/json_mapping.hpp"
@@ -431,7 +432,10 @@ std::string reconcile_flags_text(const pours::UnseenFlags& flags) {
     for (const pours::FlagCount& count : flags.by_flag) {
         if (count.pours > 0) {
             text += fmt::format(
-                "  {:>6}  {}: {}\n", count.pours, count.name, pours::flag_meaning(count.flag)
+                "  {:>6}  {}: {}\n",
+                count.pours,
+                page_word("flag.", count.name),
+                pours::flag_meaning(count.flag)
             );
         }
     }

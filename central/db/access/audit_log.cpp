@@ -53,7 +53,8 @@ FROM tapline.controller_event e JOIN (VALUES
     ('clock_seen', '/device/clock-seen', ''), ('journal_moved', 'devices move', 'journal'), ('fork_decided', 'devices forks', 'decision')
 ) AS a (event, action, label) ON a.event = e.action)sql"},
     {"tapline.rollout_event", R"sql(
-SELECT e.at, e.who, a.action, CASE WHEN e.action NOT IN ('paused', 'resumed') THEN 'revision: ' || e.revision END, e.detail
+SELECT e.at, e.who, a.action, CASE WHEN e.action <> 'paused' THEN concat_ws('; ', nullif(e.detail, ''), 'revision: ' || e.revision) END,
+    CASE WHEN e.action = 'paused' THEN e.detail END
 FROM tapline.rollout_event e JOIN (VALUES
     ('paused', '/rollout/pause'), ('resumed', '/rollout/resume'), ('started', 'rollout start'),
     ('extended', 'rollout extend'), ('rollback', 'rollout rollback')
