@@ -162,7 +162,7 @@ class Takings(ChangeCase):
     def csv(self, *options):
         done = run_command("tapline-central", ["takings", "--csv", *options],
                            env={"DATABASE_URL": self.stage.database_url})
-        return list(csv.reader(done.stdout.splitlines()))[1:]
+        return [row[:6] for row in csv.reader(done.stdout.splitlines())][1:]
 
     @only_long(SHORT)
     def test_older_revisions_have_takings_and_their_archives_are_reported_as_missing(self):

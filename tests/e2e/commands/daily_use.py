@@ -8,6 +8,7 @@ import pty
 import re
 import shlex
 import subprocess
+import termios
 import unittest
 
 from lab.books_case import BooksCase
@@ -31,8 +32,9 @@ class DailyUse(BooksCase):
         self.assertEqual(done.returncode, code, f"{line}: {done.stdout}{done.stderr}")
         return done.stdout + done.stderr
 
-    def at_terminal(self, line, answer="", code=0):
+    def at_terminal(self, line, answer="", code=0, columns=0):
         keyboard, terminal = (self.enterContext(open(end, "r+b", buffering=0)) for end in pty.openpty())
+        termios.tcsetwinsize(terminal, (24, columns))
         keyboard.write(answer.encode() + b"\n")
         done = subprocess.run([program("tapline-central"), *shlex.split(line)], stdin=terminal, stdout=terminal,
                               stderr=terminal, timeout=60, check=False,
@@ -88,6 +90,42 @@ class DailyUse(BooksCase):
         self.stage.central.stop()
         for line, code in (("status", 5), ("devices", 0)):
             self.assertIn("central service has stopped", self.type(line, code))
+
+    def test_lists_and_errors_fit_a_terminal_and_a_short_id_is_accepted(self):
+        self.pour(self.cards[0])
+        self.pour("0BADCA4D")
+        self.drain()
+        pour_id = self.one("SELECT pour_id::text FROM tapline.receipt")
+        self.assertIn(pour_id, self.type("pours list"))
+        short_id = self.at_terminal("pours list", columns=80).strip().splitlines()[1].split()[0]
+        self.assertEqual(short_id, pour_id[-10:])
+        self.type(f"pours amend {short_id} --volume 50 --reason 'half of it was foam, says the guest at the second table'")
+        for line, code in (("pours list", 0), ("quarantine list", 0), ("people log", 0), ("devices", 0),
+                           (f"pours show {short_id}", 0), ("pours show nothing", 2)):
+            screen = re.sub(r"\x1b.*?m", "", self.at_terminal(line, code=code, columns=80)).strip().splitlines()
+            self.assertEqual([row for row in screen if len(row) > 80], [], line)
+            if line in ("pours list", "people log"):
+                self.assertEqual(len(screen), 2, line)
+
+    def test_a_mistyped_bar_or_command_leads_to_the_right_one(self):
+        self.type("bars set Harbour")
+        self.assertIn("There is a bar 'Harbour'", self.at_terminal("bars set Harbor", "n", code=3))
+        self.assertNotIn("Harbor", self.type("bars list"))
+        self.assertIn("There is a bar 'Harbour'", self.type("bars set Harbor"))
+        self.assertIn("devices bar BAR DEVICE", self.type("devices move town-5 Harbour", code=2))
+        self.assertIn("mean `tapline-central devices retire`?", self.type("devices remove town-5", code=2))
+        self.type("tls init --name central.example --dir elsewhere")
+        with open("daily.toml", "a", encoding="utf-8") as settings:
+            settings.write('[tls]\ndir = "elsewhere"\n')
+        self.assertIn("central.example", self.type("tls show"))
+
+    def test_a_revision_is_known_by_its_title_and_its_exact_inverse_is_no_finding(self):
+        self.type("init migrations")
+        self.type("revision -m 'add a nickname' --upgrade-sql -", stdin=NICKNAME)
+        self.assertRegex(self.type("history"), r"(?s)add a nickname.*t0001")
+        self.assertIn("0 findings", self.type("lint"))
+        self.type("upgrade 'add a nickname'")
+        self.assertIn('"add a nickname"', self.type("status", code=1))
 
     def test_days_and_names_mean_the_same_everywhere(self):
         self.pour(self.cards[0])

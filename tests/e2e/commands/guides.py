@@ -25,6 +25,10 @@ sudo() { "$@"; }
 git() { command git -C migrations "$@"; }
 systemctl() { rm club-2.offline; until tapline-agent status | grep -q 'state *idle'; do sleep 0.5; done; }
 """
+DAILY = ("status", "devices", "devices show club-2", "pours list --limit 5", "pours list --unseen", "pours show 5f0a41",
+         "pours seen", "pours void 5f0a41 --dry-run", "pours show nothing", "quarantine list", "quarantine show 1",
+         "takings --day yesterday", "bars list", "backup list", "hold status", "reconcile")
+AFTER_DEPLOYING = ("status", "devices", "rollout status", "rollout log --limit 5", "people log", "backup list")
 IN_THE_DEMO = (
     ("/var/lib/tap/local_journal.db -o", "taps/club-2.db -o"),
     ("/media/usb/", ""),
@@ -40,9 +44,9 @@ def in_the_demo(text):
 
 
 class Guides(unittest.TestCase):
-    def type(self, command):
+    def type(self, command, columns=110):
         env = clean_environment({"TAPLINE_CONFIG": "taps/club-2.toml"})
-        code, printed = confirm_at_terminal(SHELL + in_the_demo(command), self.directory, env, 600)
+        code, printed = confirm_at_terminal(SHELL + in_the_demo(command), self.directory, env, 600, columns)
         print(f"$ {command}\n{printed}", flush=True)
         return code, printed
 
@@ -59,7 +63,20 @@ class Guides(unittest.TestCase):
             assert_shows(GUEST.sub("GUEST", in_the_demo(shown)), GUEST.sub("GUEST", printed))
         return printed
 
+    def assert_fit_80_columns(self, *commands):
+        for command in commands:
+            with self.subTest(command):
+                self.assert_fits(command)
+
+    def assert_fits(self, command):
+        screen = re.sub(r"\x1b.*?m", "", self.type(command, 80)[1])
+        too_long = [line for line in screen.splitlines() if len(line) > 80 and "tapline-" not in line]
+        self.assertEqual(too_long, [], command)
+        prose = re.sub(r"\[[a-z_]+\]|`[^`]*`|(tapline-|Accepted).*|/\S+|\b[tj]?\d{4}_\w+", "", screen)
+        self.assertNotRegex(prose, r"\dT\d\d:\d\d:|\b[a-z]+_[a-z]+\b|  enrolled ", command)
+
     def follow_daily_guides(self):
+        self.assert_fit_80_columns(*(f"tapline-central {command}" for command in DAILY), "tapline-agent status")
         self.follow("morning", codes=(0, 5))
         self.follow("refund")
         self.follow("quarantine")
@@ -81,6 +98,7 @@ class Guides(unittest.TestCase):
         printed = self.follow("add-a-column", last=1)
         excerpt = re.search(r"\$ tapline-central deploy\n(.*?)```", Path(ROOT, "README.md").read_text("utf-8"), re.S)[1]
         assert_shows(in_the_demo(excerpt), printed)
+        self.assert_fit_80_columns(*(f"tapline-central {command}" for command in AFTER_DEPLOYING))
         self.follow("undo", first=2, codes=(6,))
         if LONG:  # The devices wait for 20 pours, and retry once a minute.
             self.must("touch no-glass && tapline-central deploy --undo --taps-updated")

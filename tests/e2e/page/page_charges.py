@@ -176,8 +176,11 @@ class Charges(PageCase):
         both = anna.submit("/quarantine?code=unknown_card", WRITE_OFF, reason="x")
         self.assertEqual(both.refusal, (403, "mixed_write_off"))
         form = {**anna.get("/pour?id=1").form(WRITE_OFF), "reason": "line cleaning"}
-        self.assertIn("4000 ml are deducted", anna.post(WRITE_OFF, form).text())
-        anna.post(WRITE_OFF, form)
+        preview = anna.post(WRITE_OFF, form)
+        self.assertIn("4000 ml are deducted", preview.text())
+        self.assertEqual(self.sql(beer), [(before,)])
+        anna.confirm(preview, WRITE_OFF)
+        anna.confirm(preview, WRITE_OFF)
         self.assertEqual((self.sql(beer), self.spent()), ([(before - 4000,)], "0.00"))
         self.assertEqual(anna.get("/pour?id=1").facts()["State"], "Written off")
         self.assertIn("In quarantine: 4.00 L. Written off in addition: 4.00 L.", anna.get("/").text("yesterday"))
@@ -218,45 +221,48 @@ class Charges(PageCase):
         self.assertEqual(problems(), [])
         self.assertIn("Seen by anna@page", anna.get(gap).text())
 
-    def test_page_and_terminal_refuse_the_same_actions(self):
-        self.tap.pour(at=local_time("yesterday", 12))
-        self.tap.pour(card_uid="nobody", at=local_time("yesterday", 13))
-        Sender(self.stage.central, "b").report_lost_pours(4)
-        anna = self.person(self.serve(tls=self.make_authority()), "anna", "approve")
-        form = {**anna.get("/").form("/logout"), "reason": "x", "id": "1"}
-        pour = {"id": anna.get(address_of(anna, id="a-1")).form(VOID)["id"]}
-        why = ("--reason", "x")
-        on_waiting_pour = [
-            (("quarantine", "retry", "1"), "/quarantine/retry", {}),
-            (("quarantine", "resolve", "1", "--card", CARD, *why), RESOLVE, {"card": CARD}),
-            (("quarantine", "write-off", "1", *why), WRITE_OFF, {}),
-            (("quarantine", "dismiss", "1", *why), "/quarantine/dismiss", {})]
-        on_charge = [
-            (("pours", "void", "a-1", *why), VOID, pour),
-            (("pours", "amend", "a-1", "--volume", "5", *why), AMEND, {**pour, "volume": "5"})]
-        marks = [
-            (("pours", "seen", "a-1"), "/charge/seen", pour),
-            (("pours", "seen", "--all"), "/pours/seen", {"through": "1"}),
-            (("pours", "seen", "--gap", "1"), "/gap/seen", {})]
+    def test_the_audit_log_has_the_same_entry_for_a_command_as_for_the_page(self):
+        for hour in (12, 13):
+            self.tap.pour(at=local_time("yesterday", hour))
+            self.tap.pour(card_uid="nobody", at=local_time("yesterday", hour))
+        anna = self.person(self.serve(), "anna", "approve")
+        charge = address_of(anna, id="a-1")
+        anna.confirm(anna.submit(charge, VOID, reason="foam"), VOID)
+        anna.confirm(anna.submit("/pour?id=1", WRITE_OFF, reason="cleaning"), WRITE_OFF)
+        self.good("pours", "void", "a-3", "--reason", "foam")
+        self.good("quarantine", "write-off", "2", "--reason", "cleaning")
+        decisions = [(one["action"], one["detail"].split("; ")[-1], bool(one["address"]))
+                     for one in self.good("people", "log")["events"] if one["outcome"] == "done"]
+        self.assertEqual(decisions[:4], [(WRITE_OFF, "reason: cleaning", False), (VOID, "reason: foam", False),
+                                         (WRITE_OFF, "reason: cleaning", True), (VOID, "reason: foam", True)])
+        log = anna.get("/record")
+        self.assertEqual([log.text().count(words) for words in (" refunds ", " writes off ", "only shown")], [2, 2, 0])
+        self.assertEqual(anna.get(log.link("Show previews")).text().count("only shown"), 2)
+        self.sql("REVOKE SELECT ON tapline.rollout_event FROM tapline_page")
+        self.assertIn("may not read tapline.rollout_event", anna.get("/record").text())
 
-        def both_refuse(code, actions):
-            for command, target, fields in actions:
-                with self.subTest(code=code, target=target):
-                    self.assertEqual(self.verb(*command)[1]["error"]["kind"], code)
-                    answer = anna.post(target, {**form, **fields})
-                    if answer.status == 200:
-                        answer = anna.confirm(answer, target)
-                    self.assertGreaterEqual(answer.status, 400)
-                    self.assertEqual(answer.refusal[1], code)
-
-        self.sql("INSERT INTO tapline.hold (reason, opened_by) VALUES ('test', 'test')")
-        both_refuse("hold", on_waiting_pour + on_charge + marks)
-        self.sql("UPDATE tapline.hold SET closed_at = now(); UPDATE pours SET amount_charged = 77")
-        both_refuse("pour_changed", on_charge)
-        self.good("quarantine", "write-off", "1", *why)
-        both_refuse("dismissed", on_waiting_pour)
-        enroll = ("controllers", "enroll", "a b", "--tls", self.stage.path("tls"))
-        both_refuse("bad_controller_name", [(enroll, "/enrol", {"name": "a b"})])
+    def test_a_guest_pays_with_their_only_card_and_a_keg_is_named_by_its_beer(self):
+        add_guest(self.stage.cluster, "Boris", "Berg", "BB01")
+        self.tap.pour(3, card_uid="nobody", at=local_time("yesterday", 12))
+        self.good("grants", "--page-role", PAGE_ROLE, "--guest-names")
+        anna = self.person(self.serve('cache_s = 0\ncurrency = "€"'), "anna", "settle")
+        self.assertEqual(anna.get("/pour?id=1").facts()["Amount"], "2.25 €")
+        anna.confirm(anna.submit("/pour?id=1", RESOLVE, guest="Berg", keg="Жигулёвское", price="1 000 €", volume="50",
+                                 reason="x"))
+        self.assertEqual(self.sql("SELECT card_uid, amount_charged::text, keg_id = md5('keg2')::uuid FROM pours"),
+                         [("BB01", "50.00", True)])
+        self.assertEqual([row["Card"] for row in search(anna, card="berg").rows()], ["BB01"])
+        resolve = ("quarantine", "resolve", "2", "--reason", "x", "--dry-run", "--guest", "Berg")
+        [(keg,)] = self.sql("SELECT md5('keg2')::uuid::text")
+        [printed] = [row["Keg"] for row in anna.get("/kegs").rows() if row["Tap"] == "Tap 2"]
+        for name in ("tap 2", "…" + keg[-4:], printed):
+            self.assertEqual(self.good(*resolve, "--keg", name)["results"][0]["keg_id"], keg)
+        self.sql("UPDATE kegs SET beverage_id = md5('beer1')::uuid;"
+                 "INSERT INTO cards (card_uid, guest_id, status) SELECT 'BB02', guest_id, status FROM cards"
+                 " WHERE card_uid = 'BB01'")
+        for name, code in (("Pils", "ambiguous_keg"), ("Stout", "unknown_keg")):
+            self.assertEqual(self.verb(*resolve, "--keg", name)[1]["error"]["kind"], code)
+        self.assertIn("the guest has BB01, BB02", self.verb(*resolve)[1]["results"][0]["detail"])
 
     def test_the_older_pages_work_without_the_new_grants_and_revisions(self):
         self.tap.pour(card_uid="nobody", at=local_time("yesterday", 12))

@@ -15,10 +15,11 @@ QUESTION = re.compile(r"Type (\S+) to continue: |\[y/N\] ")
 ROWS, COLUMNS = 50, 110
 
 
-def confirm_at_terminal(command: str, cwd: str, env: Mapping[str, str], limit_s: float) -> tuple[int, str]:
+def confirm_at_terminal(command: str, cwd: str, env: Mapping[str, str], limit_s: float,
+                        columns: int = COLUMNS) -> tuple[int, str]:
     """Returns the exit code and what the terminal showed."""
     master, slave = pty.openpty()
-    fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", ROWS, COLUMNS, 0, 0))
+    fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", ROWS, columns, 0, 0))
     process = subprocess.Popen(["/bin/sh", "-ec", command], cwd=cwd, env=env,
                                stdin=slave, stdout=slave, stderr=slave, start_new_session=True)
     os.close(slave)
