@@ -99,7 +99,7 @@ class DailyUse(BooksCase):
         self.assertIn(pour_id, self.type("pours list"))
         short_id = self.at_terminal("pours list", columns=80).strip().splitlines()[1].split()[0]
         self.assertEqual(short_id, pour_id[-10:])
-        self.type(f"pours amend {short_id} --volume 50 --reason 'half of it was foam, says the guest at the second table'")
+        self.type(f"pours amend {short_id} --volume 50 --reason 'half of it was foam, says the guest at the far table'")
         for line, code in (("pours list", 0), ("quarantine list", 0), ("people log", 0), ("devices", 0),
                            (f"pours show {short_id}", 0), ("pours show nothing", 2)):
             screen = re.sub(r"\x1b.*?m", "", self.at_terminal(line, code=code, columns=80)).strip().splitlines()

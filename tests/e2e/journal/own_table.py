@@ -18,7 +18,8 @@ from lab.programs import ROOT, clean_environment, program
 from lab.waiting import wait_until
 
 # Retyped from the facts of two public projects: one keeps litres and naive UTC, the other pulses and Unix time.
-POUR_EVENTS = "CREATE TABLE pour_events (id INTEGER PRIMARY KEY, keg_id INTEGER, volume_dispensed FLOAT, timestamp DATETIME)"
+POUR_EVENTS = "CREATE TABLE pour_events (id INTEGER PRIMARY KEY, keg_id INTEGER, volume_dispensed FLOAT," \
+              " timestamp DATETIME)"
 FLOWMETER = "CREATE TABLE flowmeter (tap_id INTEGER, flow_time INTEGER, num_pulses INTEGER)"
 
 
@@ -31,8 +32,8 @@ class OwnTable(unittest.TestCase):
 
     def connect(self, table, values, *options, code=0, **env):
         values = [word for value in values for word in ("--value", value)]
-        done = run_command("tapline-agent", ["journal", "connect", self.file, "--table", table, *values, *options, "--json"],
-                           env=env)
+        done = run_command("tapline-agent", ["journal", "connect", self.file, "--table", table, *values, *options,
+                                             "--json"], env=env)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stdout + done.stderr
 
@@ -53,7 +54,8 @@ class OwnTable(unittest.TestCase):
         self.assertEqual(self.stage.cluster.rows("SELECT code FROM tapline.quarantine"), [])
 
     def problem_codes(self, agent):
-        done = run_command("tapline-agent", ["status", "--journal", self.file, "--status-file", agent.status_file, "--json"])
+        done = run_command("tapline-agent",
+                           ["status", "--journal", self.file, "--status-file", agent.status_file, "--json"])
         return [problem["code"] for problem in json.loads(done.stdout)["problems"]]
 
     def pour_through_rebuilds(self, table, pour):
@@ -78,18 +80,20 @@ class OwnTable(unittest.TestCase):
     def test_litres_and_naive_times_arrive_once_through_rebuilds_and_a_kill(self):
         def pour(age="0 days"):
             self.volumes.append(300 + len(self.volumes))
-            sql(self.file, "INSERT INTO pour_events (keg_id, volume_dispensed, timestamp) VALUES (1, ?, datetime('now', ?))",
+            sql(self.file,
+                "INSERT INTO pour_events (keg_id, volume_dispensed, timestamp) VALUES (1, ?, datetime('now', ?))",
                 (self.volumes[-1] / 1000 + 0.0002, age))
 
         sql(self.file, POUR_EVENTS)
         pour("-3 days")
         values = [self.card, "tap_id=keg_id", "volume_ml=volume_dispensed * 1000", "end_ts=timestamp"]
         self.assertIn("unpaid_unknown", self.connect("pour_events", values, code=2))
-        self.connect("pour_events", values, "--unpaid", "all", code=-signal.SIGKILL, TAPLINE_TEST_STOP_AT="source.caught_up")
+        self.connect("pour_events", values, "--unpaid", "all", code=-signal.SIGKILL,
+                     TAPLINE_TEST_STOP_AT="source.caught_up")
         self.assertEqual(json.loads(self.connect("pour_events", values, "--unpaid", "all"))["copied"], 1)
         self.pour_through_rebuilds("pour_events", pour)
-        self.assertEqual(self.stage.cluster.rows("SELECT volume_ml FROM pours WHERE poured_at < now() - interval '71 hours'"),
-                         [(300,)])
+        old = "SELECT volume_ml FROM pours WHERE poured_at < now() - interval '71 hours'"
+        self.assertEqual(self.stage.cluster.rows(old), [(300,)])
 
     def test_pulses_and_unix_times_arrive_once_when_the_table_has_got_a_key(self):
         def pour():
@@ -110,7 +114,8 @@ class OwnTable(unittest.TestCase):
         page = pathlib.Path(ROOT, "docs/reference/own-table.md").read_text()
         table, command = re.findall(r"```(?:sql|sh)\n(?:sudo )?(.*?)```", page, re.S)
         sql(self.file, table.replace("dispenses", "pours"))
-        sql(self.file, "INSERT INTO pours VALUES (1, 1, 0.1, '2026-01-01', 1), (2, 1, 0.2, '2026-01-01', 0), (3, 1, 0, NULL, 0)")
+        sql(self.file,
+            "INSERT INTO pours VALUES (1, 1, 0.1, '2026-01-01', 1), (2, 1, 0.2, '2026-01-01', 0), (3, 1, 0, NULL, 0)")
         self.assertIn("Rename that table", self.connect("pours", ["tap_id=faucet", "volume_ml=litres"], code=5))
         sql(self.file, "ALTER TABLE pours RENAME TO dispenses")
         self.assertIn("journal connect", run_command("tapline-agent", ["journal", "adopt", self.file]).stderr)

@@ -18,8 +18,8 @@ INSERT = "INSERT INTO pours (client_tx_id, card_uid, tap_id, volume_ml, duration
 
 class EmptyDatabase(ExistingBar):
     def command(self, *options):
-        return ("setup", "--name", "127.0.0.1", "--listen", f"127.0.0.1:{self.port}", "--contact", "on call", "--one-person",
-                *options)
+        return ("setup", "--name", "127.0.0.1", "--listen", f"127.0.0.1:{self.port}", "--contact", "on call",
+                "--one-person", *options)
 
     def problems(self, *options):
         return [problem["kind"] for problem in self.central(*self.command(*options), code=3)["error"]["problems"]]
@@ -27,13 +27,14 @@ class EmptyDatabase(ExistingBar):
     def shell(self, script, stdin=""):
         path = os.path.dirname(program("tapline-central")) + ":/usr/bin:/bin"
         script = f'central() {{ tapline-central "$@" --config {self.config}; }}; {script}'
-        done = subprocess.run(["sh", "-ec", script], cwd=self.home, input=stdin, capture_output=True, text=True, timeout=300,
-                              env=clean_environment({"PATH": path, "DATABASE_URL": self.url}), check=False)
+        done = subprocess.run(["sh", "-ec", script], cwd=self.home, input=stdin, capture_output=True, text=True,
+                              env=clean_environment({"PATH": path, "DATABASE_URL": self.url}), timeout=300, check=False)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout
 
     def serve_with_a_tap(self, result):
-        central = Central(self.home, self.url, port=self.port, tls=str(self.config.parent / "tls"), config=str(self.config))
+        central = Central(self.home, self.url, port=self.port, tls=str(self.config.parent / "tls"),
+                          config=str(self.config))
         self.addCleanup(central.stop)
         central.start().wait_ready()
         state = f"{self.home}/state"
@@ -47,7 +48,8 @@ class EmptyDatabase(ExistingBar):
 
     def pour(self, card, tap, volume_ml):
         sql(self.journal, INSERT, (str(uuid.uuid4()), card, tap, volume_ml))
-        wait_until(lambda: not sql(self.journal, "SELECT 1 FROM pours WHERE status IN ('new', 'held')"), 60, "it is sent")
+        wait_until(lambda: not sql(self.journal, "SELECT 1 FROM pours WHERE status IN ('new', 'held')"), 60,
+                   "it is sent")
 
     def test_it_needs_the_mode_and_a_word_on_the_copy_and_never_changes_the_mode(self):
         self.assertEqual(self.problems("--nightly-backup"), ["no_mode", "no_copy"])
@@ -77,7 +79,8 @@ class EmptyDatabase(ExistingBar):
                                  stdin=PASSWORD + "\n", timeout_s=120).stdout)
         self.assertEqual((result["charges"], result["page"]), (False, f"http://127.0.0.1:{page_port}"))
         self.serve_with_a_tap(result)
-        for card, tap, volume_ml in ((None, 0, 499.5), ("8c5efc0c", 0, 500), (None, 2, 250), (None, 2, 900), (None, 2, -1)):
+        for card, tap, volume_ml in ((None, 0, 499.5), ("8c5efc0c", 0, 500), (None, 2, 250), (None, 2, 900),
+                                     (None, 2, -1)):
             self.pour(card, tap, volume_ml)
         spilled = self.cluster.one("SELECT client_tx_id FROM pour_log WHERE volume_ml = 900")
         self.central("pours", "void", spilled, "--reason", "line cleaning", "--yes")
@@ -88,7 +91,8 @@ class EmptyDatabase(ExistingBar):
         self.central("backup", "take")
         status = self.central("status")
         self.assertEqual((status["problems"], status["charges"]), ([], False))
-        self.assertEqual([(row["tap"], row["pours"], row["volume_ml"]) for row in status["taps"]], [(0, 2, 1000), (2, 2, 500)])
+        self.assertEqual([(row["tap"], row["pours"], row["volume_ml"]) for row in status["taps"]],
+                         [(0, 2, 1000), (2, 2, 500)])
         self.assertNotIn("0.00", self.shell("central status; central takings; central reconcile --journal all"))
         self.assertIn("1500", self.shell("central takings --csv").replace(".", ""))
         visitor = Visitor(page_port)
@@ -100,8 +104,9 @@ class EmptyDatabase(ExistingBar):
             self.assertNotRegex(page.text("found") if target == "/pours" else page.text(),
                                 r"(?i)\bkegs?\b|\b0\.00\b(?! L)|\btakings\b", target)
 
-        self.shell("""git init -q .; central init migrations; central revision --add-column glass:text; git add migrations
-            git -c user.name=owner -c user.email=owner@example.org commit -qm glass; central deploy --confirm bar-PROD-OK""")
+        self.shell("""git init -q .; central init migrations; central revision --add-column glass:text
+            git add migrations; git -c user.name=owner -c user.email=owner@example.org commit -qm glass
+            central deploy --confirm bar-PROD-OK""")
         sql(self.journal, "INSERT INTO pours (client_tx_id, tap_id, volume_ml, glass) VALUES ('a', 0, 568, 'pint')")
         wait_until(lambda: self.cluster.rows("SELECT 1 FROM pour_log WHERE glass = 'pint'"), 60, "the value arrives")
         self.assertEqual(run_command("tapline-agent", ["journal", "check", str(self.journal)]).returncode, 0)
