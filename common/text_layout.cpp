@@ -9,8 +9,17 @@ namespace tapline {
 
 namespace {
 
-constexpr std::array<std::string_view, 7> command_starts{
-    "sudo ", "tapline-central ", "tapline-agent ", "git ", "systemctl ", "DATABASE_URL=", "# "};
+constexpr std::array<std::string_view, 10> command_starts{
+    "psql ",
+    "apt ",
+    "chmod ",
+    "sudo ",
+    "tapline-central ",
+    "tapline-agent ",
+    "git ",
+    "systemctl ",
+    "DATABASE_URL=",
+    "# "};
 
 /// A line of a settings file is copied too.
 bool is_command(std::string_view text) {

@@ -1,6 +1,7 @@
 #include "common/text_table.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/error.hpp"
 #include "common/system/terminal.hpp"
@@ -52,10 +53,19 @@ std::string TextTable::text(std::optional<std::size_t> terminal_width) const {
         }
         return lines;
     }
+    // UTC is also the zone of a bar that hasn't named one, so its readers are told.
+    std::vector<std::string> titles;
+    titles.reserve(columns_.size());
+    for (const Column& column : columns_) {
+        titles.push_back(std::string(column.title) + " (UTC)");
+    }
     TextTable local = *this;
     for (auto& cells : local.rows_) {
-        for (std::string& cell : cells) {
-            cell = with_local_times(cell, false);
+        for (std::size_t i = 0; i < cells.size(); ++i) {
+            const std::string raw = std::exchange(cells[i], with_local_times(cells[i], false));
+            if (raw != cells[i] && local_style().zone == "UTC") {
+                local.columns_.at(i).title = titles.at(i);
+            }
         }
     }
     const auto widths = local.fitted_widths(*terminal_width);
@@ -71,7 +81,7 @@ std::string TextTable::text(std::optional<std::size_t> terminal_width) const {
         }
         return line.substr(0, line.find_last_not_of(' ') + 1) + '\n';
     };
-    std::string lines = fitted_line([this](std::size_t i) { return columns_[i].title; });
+    std::string lines = fitted_line([&local](std::size_t i) { return local.columns_[i].title; });
     for (const auto& cells : local.rows_) {
         lines += fitted_line([&cells](std::size_t i) { return cells[i]; });
     }

@@ -153,7 +153,7 @@ void check_migration(
         "migration",
         cut ? "a migration in steps is under way or was interrupted" : "none is under way",
         fmt::format(
-            "If this persists, stop the agent, run tapline-agent journal upgrade {}, then "
+            "If this persists, stop the agent, run `tapline-agent journal upgrade {}`, then "
             "start the agent.",
             in_shell_quotes(file)
         )

@@ -179,7 +179,7 @@ _FUNCTION_names()
 {
     local name
     while IFS= read -r name; do
-        [[ $name != "$cur"* ]] || COMPREPLY+=("$(printf %q "$name")")
+        [[ $name != "${cur//\\/}"* || $name == t0[0-9][0-9][0-9]_* ]] || COMPREPLY+=("$(printf %q "$name")")
     done < <(timeout 2 PROGRAM "${@:2}" --json 2>/dev/null | grep -o "\"$1\":\"[^\"\\]*\"" | cut -d '"' -f 4)
 }
 

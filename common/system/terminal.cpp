@@ -99,7 +99,12 @@ std::string with_local_times(std::string_view text, bool adds_age) {
         const auto local = time_us ? local_minute(utc_s) : std::nullopt;
         const std::int64_t now_s = system_clock().now_utc().time_since_epoch().count() / 1'000;
         return !local     ? std::string(stamp)
-               : adds_age ? fmt::format("{} ({})", *local, age_text(now_s - utc_s))
+               : adds_age ? fmt::format(
+                                "{}{} ({})",
+                                *local,
+                                local_style().zone == "UTC" ? " UTC" : "",
+                                age_text(now_s - utc_s)
+                            )
                           : *local;
     });
 }

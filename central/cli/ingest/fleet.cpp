@@ -361,8 +361,11 @@ void list_fleet(const Context& context, const std::optional<std::string>& only_b
     );
 }
 
-void compat_of(Context& context, const CompatOptions& options) {
+void compat_of(Context& context, CompatOptions options) {
     pg::Session session(context.connect_options());
+    if (const auto overview = rollout::read_overview(session)) {
+        options.revision = overview->plan.id_of(options.revision);
+    }
     auto known = fleet::journal_terms(session).known;
     const auto published = compat::published_revisions(session);
     known.insert(known.end(), published.begin(), published.end());

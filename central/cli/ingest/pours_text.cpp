@@ -219,9 +219,10 @@ std::string page_text(pg::Session& session, const pours::SearchPage& page) {
         return "No settled pour matches.\n";
     }
     const auto width = terminal_columns();
+    const bool is_utc = local_time(session, 0).ends_with("UTC");
     TextTable table(
         {{"ID", std::max<std::size_t>(page.pours.front().pour_id.size(), 2), TextTable::left, 2},
-         {"TIME", 28},
+         {width && is_utc ? "TIME (UTC)" : "TIME", 28},
          {"TAP", 3, TextTable::right, 2},
          {.title = "CARD", .width = 14, .drop_order = 1},
          {"ML", 5, TextTable::right},

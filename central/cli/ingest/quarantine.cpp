@@ -61,6 +61,12 @@ settle::OperatorWord word_of(const Context& context, const QuarantineOptions& op
     return word;
 }
 
+/// `status` prints a code with spaces.
+std::string code_of(QuarantineOptions options) {
+    std::ranges::replace(options.code, ' ', '_');
+    return options.code;
+}
+
 pg::Session connect(const Context& context) {
     pg::Session session(context.connect_options());
     settle::require_quarantine(session);
@@ -77,7 +83,7 @@ pg::Session connect_for_display(const Context& context) {
 void list_waiting(const Context& context, const QuarantineOptions& options) {
     pg::Session session = connect_for_display(context);
     settle::QuarantineFilter filter;
-    filter.code = options.code;
+    filter.code = code_of(options);
     filter.journal_id = fleet::complete_journal_id(session, options.journal_id);
     filter.dismissed = options.dismissed;
     filter.newest_first = !context.json;  // scripts rely on the order by id
@@ -95,7 +101,7 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
         return;
     }
     if (items.empty()) {
-        std::cout << "No pours are waiting.\n";
+        std::cout << (filter.code.empty() ? "No pours are waiting.\n" : "None has this code.\n");
         return;
     }
     std::cout << printer.list_text(items);
@@ -171,7 +177,7 @@ void retry(Context& context, const QuarantineOptions& options) {
     }
     std::vector<settle::MoveResult> results;
     settle::QuarantineFilter filter;
-    filter.code = options.code;
+    filter.code = code_of(options);
     filter.limit = retry_page;
     settle::retry_all(session, filter, word, [&results](const settle::MoveResult& result) {
         results.push_back(result);

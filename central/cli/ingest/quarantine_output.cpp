@@ -36,8 +36,8 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
     {"card_without_guest", "name the payer with `resolve --guest GUEST`, or `write-off` the pour"},
     {"card_", "name the card with `resolve --card UID`"},
     {"unknown_card",
-     "add this card and `retry`, name the payer with `resolve --card UID` or `resolve --guest "
-     "GUEST`, or `write-off` the pour"},
+     "add this card and `retry`, name the payer's card with `resolve --card UID`, or `write-off` "
+     "the pour"},
     {"unknown_guest", "enter the guest again, and name them with `resolve --all --guest GUEST`"},
     {"unknown_keg", "enter the keg again, and name it with `resolve --all --keg KEY`"},
     {"unknown_visit",

@@ -30,7 +30,8 @@ std::string revision_name(const rollout::Plan& plan, const std::string& id) {
 
 std::string amount_text(std::int64_t cents) {
     const std::string& currency = local_style().currency;
-    return settle::money_text(cents) + (currency.empty() ? "" : " " + currency);
+    return settle::money_text(cents) +
+           (currency.empty() || !terminal_columns() ? "" : " " + currency);
 }
 
 }  // namespace tapline::cli

@@ -20,7 +20,7 @@ namespace tapline::cli {
 
 [[nodiscard]] std::string revision_name(const rollout::Plan& plan, const std::string& id);
 
-/// With the currency of the settings.
+/// At a terminal, it has the currency of the settings.
 [[nodiscard]] std::string amount_text(std::int64_t cents);
 
 }  // namespace tapline::cli

@@ -16,6 +16,7 @@
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
+#include "common/system/output.hpp"
 #include "common/system/terminal.hpp"
 #include "common/text_table.hpp"
 
@@ -121,38 +122,21 @@ void list_people(const Context& context, pg::Session& session, const PeopleFlags
 void print_audit_log(const Context& context, pg::Session& session, const PeopleFlags& flags) {
     const auto [entries, unread] =
         access::read_audit_log(session, {0, flags.limit, flags.shows_previews || context.json});
-    const auto width = terminal_columns();
-    TextTable fields(
-        {{"TIME", 25, TextTable::left, 2},
-         {"WHO", 16},
-         {"FROM", 15},
-         {"ACTION", 20},
-         {"RESULT", 16},
-         {"DETAIL"}}
-    );
-    TextTable sentences({{"TIME"}, {"ACTION"}});
+    const TextTable table({{.gap = 2}, {"", 16}, {"", 15}, {"", 20}, {"", 16}, {}});
+    std::string text;
     for (const access::AuditEntry& one : entries) {
-        fields.add(
-            one.at,
-            printable(one.who),
-            one.address,
-            one.action,
-            one.outcome,
-            printable(one.detail, 2'000)
-        );
-        sentences.add(
-            health::when_of(one.at).iso_utc(), printable(page::audit_line(english_view(), one))
-        );
+        const std::string line =
+            terminal_columns()
+                ? health::when_of(one.at).iso_utc() + "  " + page::audit_line(english_view(), one) +
+                      '\n'
+                : table.row(one.at, one.who, one.address, one.action, one.outcome, one.detail);
+        text += terminal_text(terminal_columns() ? with_local_times(line, false) : line);
     }
     if (!unread.empty()) {
         std::cerr << "Decisions may be missing, because this role may not read " << joined(unread)
                   << ".\n";
     }
-    print(
-        context,
-        {{"events", entries}},
-        entries.empty() ? "nothing is recorded\n" : (width ? sentences : fields).text(width)
-    );
+    print(context, {{"events", entries}}, text.empty() ? "nothing is recorded\n" : text);
 }
 
 }  // namespace

@@ -22,7 +22,8 @@ struct DecisionHistory {
     const char* outcome = "done";
 };
 
-// A void or an amendment also marks its pour as seen, which isn't a decision of its own.
+// A void or an amendment also marks its pour as seen, which isn't a decision of its own. The
+// marks of one command share their transaction.
 constexpr DecisionHistory decision_histories[] = {
     {"tapline.correction", R"sql(
 SELECT created_at, who, CASE kind WHEN 'void' THEN '/charge/void' ELSE '/charge/amend' END,
@@ -42,7 +43,7 @@ SELECT max(seen_at), who, CASE count(DISTINCT pour) WHEN 1 THEN '/charge/seen' E
 FROM tapline.flag_seen s, concat_ws('.', journal_id, epoch, seq) AS pour
 WHERE NOT EXISTS (SELECT FROM tapline.correction k WHERE (k.journal_id, k.epoch, k.seq, k.who) = (s.journal_id, s.epoch, s.seq, s.who)
     AND s.seen_at BETWEEN k.created_at AND k.created_at + interval '1 minute')
-GROUP BY who, date_trunc('second', seen_at))sql"},
+GROUP BY who, s.xmin::text, date_trunc('minute', seen_at))sql"},
     {"tapline.gap", R"sql(
 SELECT seen_at, seen_by, '/gap/seen', 'id: ' || gap_id, NULL FROM tapline.gap WHERE seen_at IS NOT NULL)sql"},
     {"tapline.controller_event", R"sql(

@@ -126,6 +126,17 @@ void mark_clock_seen(pg::Session& session, const std::string& name, const std::s
     if (session.query("SELECT FROM tapline.controller WHERE name = $1", printable(name)).empty()) {
         throw_unknown("unknown_controller", name);
     }
+    // The mark would also hide a later fault.
+    if (std::ranges::count(
+            fleet::find_wrong_clocks(session), name, &fleet::WrongClock::controller
+        ) == 0) {
+        throw Error(
+            ErrorKind::refused,
+            "clock_is_right",
+            "central knows of no wrong clock on " + name,
+            "nothing needs to be marked"
+        );
+    }
     session.query(mark_clock_sql, name, who);
 }
 

@@ -64,7 +64,8 @@ struct RemovalEffect {
     pg::Session& session, const std::string& name, const std::string& journal_id
 );
 
-/// The device's wrong clock is no longer a problem. Throws Error{usage, "unknown_controller"}.
+/// The device's wrong clock is no longer a problem. Throws Error{usage, "unknown_controller"} or
+/// Error{refused, "clock_is_right"}.
 void mark_clock_seen(pg::Session& session, const std::string& name, const std::string& who);
 
 struct BarMove {

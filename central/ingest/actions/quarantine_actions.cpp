@@ -48,9 +48,13 @@ std::vector<std::string> complete(pg::Session& session, std::int64_t id, Decisio
     return {};
 }
 
-void offer_cards(settle::MoveResult& result, const std::vector<std::string>& cards) {
-    if (!cards.empty() && lacks_card(result)) {
-        result.detail += "; the guest has " + printable(first_few(cards, max_offered_cards));
+void offer_cards(
+    settle::MoveResult& result, const Decision& decision, const std::vector<std::string>& cards
+) {
+    if (!decision.instead.given.guest_id.empty() && lacks_card(result)) {
+        result.detail += cards.empty() ? "; the guest alone isn't enough, so name a known card too"
+                                       : "; name a card too: the guest has " +
+                                             printable(first_few(cards, max_offered_cards));
     }
 }
 
@@ -110,7 +114,7 @@ settle::Preview preview(pg::Session& session, std::int64_t id, Decision decision
         decision.verdict == Verdict::resolve
             ? settle::preview_resolving(session, id, decision.instead, decision.word)
             : leave_uncharged(session, id, decision, true);
-    offer_cards(effect.result, cards);
+    offer_cards(effect.result, decision, cards);
     if (effect.result.outcome == "settled") {
         effect.result.pour_id.clear();  // That row was rolled back.
     }
@@ -141,7 +145,7 @@ settle::MoveResult decide(
     if (auto done = settle::resolve_if(session, id, decision.instead, decision.word, is_as_shown)) {
         result = std::move(done->result);
     }
-    offer_cards(result, cards);
+    offer_cards(result, decision, cards);
     return result;
 }
 
@@ -235,10 +239,17 @@ settle::Assignment find_candidate(
             return candidate.assignment();
         }
     }
-    const bool is_key = std::holds_alternative<std::string>(key_or_number);
+    if (std::holds_alternative<std::string>(key_or_number)) {
+        throw Error(
+            ErrorKind::refused,
+            "stale_preview",
+            "the pour's candidates have changed",
+            "open it again"
+        );
+    }
     throw Error(
-        is_key ? ErrorKind::refused : ErrorKind::usage,
-        is_key ? "stale_preview" : "unknown_candidate",
+        ErrorKind::usage,
+        "unknown_candidate",
         fmt::format("pour {} has {}", id, counted(candidates.size(), "candidate")),
         "`tapline-central quarantine show` lists them; or use --guest, --keg and --price"
     );

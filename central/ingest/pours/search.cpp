@@ -40,7 +40,7 @@ constexpr std::int64_t max_clock_lead_us = 86'400'000'000;
 constexpr std::size_t short_key_chars = 10;
 constexpr const char* keys_by_end_sql =
     "SELECT r.pour_id::text FROM tapline.receipt r WHERE right(r.pour_id::text, length($1::text)) "
-    "= $1::text";
+    "= $1::text AND length(r.pour_id::text) = 36";
 
 // The planner underrates block range indexes, and a short query doesn't repay JIT or workers.
 constexpr std::string_view search_settings_sql =
@@ -266,7 +266,7 @@ class Search {
             key_equals("b.id", column_type(session_, bar_, "b.id"), "$1::text")
         );
         Texts keys = read_keys(sql, id);
-        if (keys.empty() && id.size() == short_key_chars && key_type_ == "uuid") {
+        if (keys.empty() && id.size() == short_key_chars) {
             keys = read_keys(keys_by_end_sql, lower_case(id));
         }
         if (key_type_ != "uuid" || is_uuid(lower_case(id))) {

@@ -438,13 +438,12 @@ std::string resolve_rollback(const Plan& plan, const std::string& typed) {
     std::vector<std::string> ids;
     ids.reserve(plan.chain.size());
     for (const PublishedRevision& published : plan.chain) {
-        if (plan.title_of(published.id) == typed) {
-            return published.id;
-        }
         ids.push_back(published.id);
     }
     const std::size_t current = plan.ordinal_of(rollout.target).value_or(0);
-    return plan.id_at(revision::resolve_user_target(ids, current, typed.empty() ? "-1" : typed));
+    return plan.id_at(
+        revision::resolve_user_target(ids, current, typed.empty() ? "-1" : plan.id_of(typed))
+    );
 }
 
 void roll_back(

@@ -28,6 +28,13 @@ std::string Plan::title_of(const std::string& id) const {
                : id;
 }
 
+std::string Plan::id_of(const std::string& title) const {
+    const auto found = std::ranges::find_if(chain, [&](const PublishedRevision& each) {
+        return title_of(each.id) == title;
+    });
+    return found == chain.end() ? title : found->id;
+}
+
 std::string Plan::id_at(std::size_t ordinal) const {
     return ordinal == 0 ? std::string() : chain.at(ordinal - 1).id;
 }

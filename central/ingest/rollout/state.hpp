@@ -59,6 +59,8 @@ struct Plan {
     [[nodiscard]] std::string id_at(std::size_t ordinal) const;
     /// For people. It is the id unless that is random, and no other revision has the same message.
     [[nodiscard]] std::string title_of(const std::string& id) const;
+    /// The reverse. Another text is returned as it is.
+    [[nodiscard]] std::string id_of(const std::string& title) const;
     /// The ordinal that applied contracts require.
     [[nodiscard]] std::size_t minimum() const;
 };

@@ -60,11 +60,10 @@ std::string audit_subject(const AuditEntry& entry) {
 }
 
 std::string audit_line(const View& view, const AuditEntry& entry) {
-    const Html result = entry.outcome == "done"
-                            ? Html()
-                            : " (" + view.translate.term("outcome.", entry.outcome) + ")";
-    return (audit_sentence(view, entry, entry.who) + result + " " + audit_remark(entry))
-        .plain_text();
+    const std::string pour = entry.action.starts_with("/charge/") ? audit_subject(entry) : "";
+    return (audit_sentence(view, entry, entry.who) + " " + audit_remark(entry)).plain_text() +
+           (pour.empty() ? "" : " (" + pour + ")") +
+           (entry.outcome == "done" ? "" : " [not done: " + entry.outcome + "]");
 }
 
 Page record_page(

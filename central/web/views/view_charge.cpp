@@ -188,7 +188,7 @@ Html charge_ids(const View& view, const pours::SettledPour& pour) {
         "<details><summary>{}</summary><dl>{}</dl></details>",
         {view.translate("charge.ids"),
          line("search.id", pour.pour_id) + line("charge.tap_id", pour.client_tx_id) +
-             line("preview.guest", pour.charge.guest_id) +
+             line("preview.guest", view.card(pour.charge.guest_id)) +
              line("charge.keg_id", pour.charge.keg_id)}
     );
 }

@@ -97,6 +97,7 @@ class DailyUse(BooksCase):
         self.drain()
         pour_id = self.one("SELECT pour_id::text FROM tapline.receipt")
         self.assertIn(pour_id, self.type("pours list"))
+        self.assertIn("0BADCA4D", self.type("quarantine list --code 'unknown card'"))
         short_id = self.at_terminal("pours list", columns=80).strip().splitlines()[1].split()[0]
         self.assertEqual(short_id, pour_id[-10:])
         self.type(f"pours amend {short_id} --volume 50 --reason 'half of it was foam, says the guest at the far table'")
@@ -104,7 +105,7 @@ class DailyUse(BooksCase):
                            (f"pours show {short_id}", 0), ("pours show nothing", 2)):
             screen = re.sub(r"\x1b.*?m", "", self.at_terminal(line, code=code, columns=80)).strip().splitlines()
             self.assertEqual([row for row in screen if len(row) > 80], [], line)
-            if line in ("pours list", "people log"):
+            if line == "pours list":
                 self.assertEqual(len(screen), 2, line)
 
     def test_a_mistyped_bar_or_command_leads_to_the_right_one(self):

@@ -8,6 +8,7 @@ import uuid
 from lab.chain import CARD, Sender, add_guest, furnish
 from lab.page_case import PageCase, local_time
 from lab.stopped_rollout import plant_stopped_rollout
+from lab.wire_calls import hello
 
 WHY = ("--reason", "checked")
 GUEST = "SELECT guest_id::text FROM guests WHERE last_name = 'Chain'"
@@ -52,6 +53,8 @@ class Bar(PageCase):
             self.sql("UPDATE tapline.quarantine SET code = %s, first_charge = %s, resend_flags = 0"
                      " WHERE quarantine_id = %s", (code, json.dumps(first), pour))
         Sender(self.stage.central, "b").report_lost_pours(4)
+        wrong = Sender(self.stage.central, "c")
+        wrong.send("/v1/hello", hello(wrong.journal, clock={"utc_ms": 4_000_000_000_000, "boot_id": "c"}))
         self.anna = self.person(self.serve(tls=self.make_authority()), "anna", "approve")
         self.token = self.anna.get("/").form("/logout")
         self.enrol_from_image("new-1", "new-2")
@@ -117,9 +120,9 @@ class Bar(PageCase):
         act("refused", self.on_money() + self.on_devices("nobody", "pi-1") + self.enrolling("a/b") + rollout)
         self.sql("UPDATE tapline.hold SET closed_at = now()")
         plant_stopped_rollout(self.stage)
-        act("allowed", self.on_money() + self.enrolling("a") + self.on_devices("a", "new-1") + rollout
+        act("allowed", self.on_money() + self.enrolling("a") + self.on_devices("c", "new-1") + rollout
             + [("devices approve --all", "/approve", {"name": "new-2"})])
-        act("refused again", self.on_money()[:6])
+        act("refused again", self.on_money()[:6] + self.on_devices("a", "")[:1])
         self.sql("UPDATE pours SET amount_charged = 77 WHERE client_tx_id = 'a-2'")
         act("refused again", [("pours void a-2", "/charge/void", {"id": self.receipt(2)})])
         return steps

@@ -197,6 +197,20 @@ class OwnTables(unittest.TestCase):
         self.assertEqual(page.rows("kegs")[0]["Beer"], "Pils")
         self.assertEqual(page.rows("yesterday")[0]["Amount"], str(self.cluster.rows(SOLD)[0][2]))
 
+    def test_a_card_that_is_its_own_payer_is_masked_and_a_short_key_is_found(self):
+        self.connect_by_the_page()
+        port, config = free_port(), os.path.join(self.directory, "masked.toml")
+        with open(config, "w", encoding="utf-8") as file:
+            file.write(f'[page]\nlisten = "127.0.0.1:{port}"\nmask_cards = true\n')
+        central = Central(self.directory, self.url, config=config).start().wait_ready()
+        self.addCleanup(central.stop)
+        Sender(central, "a").pour(card_uid="8C5EFC0C")
+        for target in ("/pours", "/pours.csv", "/charge?id=a-1"):
+            body = Visitor(port).get(target).body
+            self.assertEqual(("…FC0C" in body, "8C5E" in body), (True, False), target)
+        self.cluster.rows("UPDATE tapline.receipt SET pour_id = '00000000-0000-4000-8000-00a1b2c3d4e5'")
+        self.shell("tapline-central pours list --id a1b2c3d4e5 | grep -q 00a1b2c3d4e5")
+
     def test_each_mistake_in_the_rules_is_named_and_nothing_is_kept(self):
         self.connect_by_the_page()
         path = os.path.join(self.directory, "card_bar.sql")

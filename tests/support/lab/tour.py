@@ -139,6 +139,7 @@ class Tour(PageCase):
     def pours(self):
         self.run_central("status", "devices", "devices show pi")
         self.run_central("quarantine list", "quarantine show 1", "quarantine retry --all",
+                         "quarantine resolve 1 --reason unchanged",
                          f"quarantine resolve 1 --guest {self.guests[1]} --reason asked",
                          "quarantine write-off 2 --reason spilt", "quarantine dismiss 3 --reason test",
                          "pours void pour-0 --reason flat --yes", "pours amend pour-1 --volume 50 --reason foam --yes",

@@ -37,6 +37,7 @@ TEST_CASE("Lines are wrapped between words, but never within a command", "[text_
     CHECK(fit_lines("run `git commit -m x`, then go", 12) == "run\n`git commit -m x`,\nthen go");
     CHECK(fit_lines("then run: sudo apt install x", 16) == "then run:\nsudo apt install x");
     CHECK(fit_lines("then add --expect 0-12", 18) == "then add\n--expect 0-12");
+    CHECK(fit_lines("  psql -c 'ALTER TABLE x'", 10) == "  psql -c 'ALTER TABLE x'");
     CHECK(fit_lines("  sudo apt install x\n", 10) == "  sudo apt install x\n");
     CHECK(fit_lines("\033[1;31mred\033[0m and so", 10) == "\033[1;31mred\033[0m and so");
 }
