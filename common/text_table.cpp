@@ -40,7 +40,10 @@ std::vector<std::size_t> TextTable::fitted_widths(std::size_t terminal_width) co
         }
     }
     if (widths.back() > 0) {
-        widths.back() += terminal_width - std::min(terminal_width, total());
+        const std::size_t others = total() - widths.back();
+        widths.back() = std::max(
+            columns_.back().title.size() + 1, terminal_width - std::min(terminal_width, others)
+        );
     }
     return widths;
 }
