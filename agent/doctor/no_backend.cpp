@@ -4,6 +4,7 @@
 
 #include "agent/doctor/local_endpoint.hpp"
 #include "agent/doctor/tap_program.hpp"
+#include "agent/doctor/unit_state.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/reading.hpp"
 #include "agent/journal/schema/ledger.hpp"
@@ -23,7 +24,9 @@ bool has_no_backend(const Look& look, const std::string& journal) {
         const journal::AsOwner as_owner(file);
         auto reading = journal::open_for_reading(file);
         const auto steps = journal::read_ledger(reading.database);
-        return !steps.empty() && steps.front().found == "empty";
+        // The tap's program may only be stopped.
+        return !steps.empty() && steps.front().found == "empty" &&
+               read_unit(look, tap_unit)["LoadState"] != "loaded";
     } catch (const Error&) {
         return false;  // The checks of the journal report it.
     }
