@@ -33,7 +33,7 @@ WITH last_pour AS MATERIALIZED (
     FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
     CROSS JOIN LATERAL (SELECT keg_id, least(corrected_at, settled_at) AS at FROM tapline.receipt
         WHERE journal_id = j.journal_id ORDER BY epoch DESC, seq DESC LIMIT 1) r
-    WHERE j.retired_at IS NULL AND @in_service(c) AND j.reported_at > now() - interval '24 hours'),
+    WHERE j.retired_at IS NULL AND @in_service(c) AND j.reported_at > now() - interval '24 hours' AND r.keg_id::text <> ''),
 pair AS (
     SELECT *, lag(controller) OVER keg AS other, lag(at) OVER keg AS other_at, lag(reported_at) OVER keg AS other_reported_at
     FROM last_pour WINDOW keg AS (PARTITION BY keg_id ORDER BY at, controller))

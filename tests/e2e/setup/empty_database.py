@@ -8,6 +8,7 @@ import unittest
 import uuid
 
 from lab import must, run_command, sql, wait_until
+from lab.chain import Sender
 from lab.existing_bar import CONFIRM, ExistingBar
 from lab.page_case import PASSWORD, Visitor
 from lab.programs import Agent, Central, adopt, clean_environment, program
@@ -69,6 +70,15 @@ class EmptyDatabase(ExistingBar):
                 self.assertEqual(self.central(*self.command(mode, *CONFIRM))["charges"], mode == "--charge")
                 self.assertEqual(self.central("environment")["environment"], "production")
                 self.central("check")
+
+    def test_taps_without_kegs_do_not_share_one(self):
+        self.central(*self.command("--record-only"))
+        central = Central(self.home, self.url).start().wait_ready()
+        self.addCleanup(central.stop)
+        for tap, name in enumerate(("north", "south")):
+            Sender(central, name).pour(tap_id=tap)
+        self.cluster.rows("UPDATE tapline.journal SET reported_at = now()")
+        self.assertNotIn("shared_tap", [problem["kind"] for problem in self.central("status", code=1)["problems"]])
 
     def test_a_bar_that_only_records_has_status_page_corrections_backups_and_deployments(self):
         page_port = free_port()
