@@ -199,9 +199,7 @@ Result roll_out_in_stages(Deployment& deployment, const Step& step) {
         auto stage =
             is_harmless
                 ? rollout::Stage{.all_devices = true}
-                : next_stage(
-                      deployment.stages, read_candidates(watch.session, files.count), devices
-                  );
+                : next_stage(deployment.stages, read_candidates(watch.session, files), devices);
         if (!stage && !options.widen) {
             return Stop{
                 "devices",

@@ -145,12 +145,18 @@ State read_state(
     return state;
 }
 
-std::vector<Candidate> read_candidates(pg::Session& session, std::size_t count) {
+std::vector<Candidate> read_candidates(pg::Session& session, const rollout::Publication& files) {
+    const auto ids = revision::ids_of(files.revisions);
     const rollout::Plan plan = rollout::read_plan(session);
     std::vector<Candidate> behind;
     for (const rollout::JournalState& journal : rollout::read_journals(session)) {
-        const auto ordinal = rollout::applied_ordinal(plan, journal);
-        if (ordinal >= count || journal.is_replaced) {
+        auto ordinal = rollout::applied_ordinal(plan, journal);
+        // After a restore, a journal may have revisions whose publication was lost.
+        if (const auto file = std::ranges::find(ids, journal.head);
+            file != ids.end() && !plan.ordinal_of(journal.head)) {
+            ordinal = static_cast<std::size_t>(file - ids.begin()) + 1;
+        }
+        if (ordinal >= files.count || journal.is_replaced) {
             continue;
         }
         if (behind.empty() || behind.back().device != journal.device) {

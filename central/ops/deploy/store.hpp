@@ -31,8 +31,10 @@ namespace tapline::deploy {
     pg::Session& session, const rollout::Publication& files, const revision::LineageSet& set
 );
 
-/// For next_stage(): the devices with fewer than `count` journal revisions.
-[[nodiscard]] std::vector<Candidate> read_candidates(pg::Session& session, std::size_t count);
+/// For next_stage(): the devices with fewer journal revisions than are to be published.
+[[nodiscard]] std::vector<Candidate> read_candidates(
+    pg::Session& session, const rollout::Publication& files
+);
 
 /// Those of the rollout's named devices that have settled no pour which began after they migrated.
 [[nodiscard]] std::vector<std::string> devices_without_pours(

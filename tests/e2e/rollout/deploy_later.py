@@ -108,6 +108,15 @@ class SecondYear(PouringCase):
         self.assertEqual((self.deploy(flags), self.have("glass")), ("done", [False] * 3))
         self.shell("tapline-central audit verify")
 
+    def test_journals_that_are_ahead_of_a_restored_database_are_deployed_to(self):
+        self.commit("init migrations")
+        self.commit("revision --add-column glass:text")
+        self.deploy("--widen")
+        # These rows are all that an older backup lacks of the rollout.
+        self.rows("DELETE FROM tapline.rollout; DELETE FROM tapline.user_revision")
+        self.deploy("--timeout 30s")
+        self.assertEqual(self.rows("SELECT all_devices FROM tapline.rollout"), [(True,)])
+
     def test_a_replaced_card_blocks_only_a_contract(self):
         self.stage.agents[1].stop()
         shutil.rmtree(self.stage.path("bar-2.state"))
