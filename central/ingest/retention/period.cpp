@@ -133,8 +133,8 @@ void require_reviewed(pg::Session& session, const std::string& ends_at) {
                 "assignment_uncertain",
                 counted(count, "pour")
             ),
-            "run `tapline-central pours list --unseen`, and correct each one or mark it with "
-            "`pours seen`"
+            "run `tapline-central pours list --unseen`, correct the wrong ones, and then run "
+            "`tapline-central pours seen --flag history_lost,assignment_uncertain`"
         );
     }
 }

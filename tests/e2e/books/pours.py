@@ -149,8 +149,9 @@ class Pours(unittest.TestCase):
 
         end = f"--before {self.cluster.one('SELECT now()').isoformat()}"
         commands = [f"period close {end}", f"archive {end} --output {self.directory}/archive.jsonl"]
-        for code, mark in (("unseen_gap", "--gap 1"), ("unseen_flags", "--all")):
+        for code, mark in (("unseen_gap", "--gap 1"), ("unseen_flags", "--flag history_lost,assignment_uncertain")):
             self.assertEqual([self.error(f"{command} --reason x", 3) for command in commands], [code] * 2)
+            self.assertIn(f"pours seen {mark}`", self.central(f"{commands[0]} --reason x --json", 3)["error"]["hint"])
             self.central(f"pours seen {mark}")
         for command in commands:
             self.assertEqual(self.central(f"{command} --dry-run --json")["period"]["receipts"], 1)
