@@ -336,7 +336,7 @@ void add_reconcile_verb(Command& app, Context& context) {
     );
     verb->add_option("--guest", options->guest, "a guest's key or name, or all")
         ->type_name("GUEST");
-    verb->add_option("--keg", options->keg, "a keg's key, or all")->type_name("KEY");
+    verb->add_option("--keg", options->keg, "a keg's key, or all")->type_name("KEG");
     verb->add_option("--journal", options->journal, "the details of one journal, or of all")
         ->type_name("UUID");
     verb->add_flag("--z-reports", options->z_reports, "only the pours that Z reports lack");
