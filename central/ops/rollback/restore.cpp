@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "central/db/access/environment.hpp"
+#include "central/db/pg/drop_database.hpp"
 #include "central/db/pg/exclusions.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/pg/settings.hpp"
@@ -419,14 +420,9 @@ std::string copy_name(const Change& change) {
 }
 
 void drop_copy(pg::Session& session, const std::string& copy) {
-    const pg::Result drop = session.query(
-        "SELECT format('DROP DATABASE %I WITH (FORCE)', datname) FROM pg_database WHERE datname = "
-        "$1",
-        copy
+    pg::drop_database(
+        session, std::string(session.query("SELECT quote_ident($1)", copy)[0].text(0))
     );
-    if (!drop.empty()) {
-        session.run(drop[0].text(0));
-    }
 }
 
 void preview_restore(

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/drop_database.hpp"
 #include "central/db/pg/idle_connections.hpp"
 #include "central/db/pg/settings.hpp"
 #include "central/db/pg/url.hpp"
@@ -47,17 +48,13 @@ void inherit_variables(pg::Session& source, pg::ConnectOptions& scratch) {
     revision::inherit_database_owner(source, scratch);
 }
 
-void drop(pg::Session& session, const std::string& name) {
-    session.run(fmt::format("DROP DATABASE IF EXISTS {} WITH (FORCE)", name));
-}
-
 void sweep_left_databases(pg::Session& session, const ScratchKind& kind) {
     const pg::Result old =
         session.query(leftovers_sql, static_cast<std::int64_t>(kind.lifetime.count()), kind.prefix);
     for (const pg::Row row : old) {
         const std::string name(row.text(0));
         try {
-            drop(session, name);
+            pg::drop_database(session, name);
         } catch (const Error& error) {
             fmt::print(
                 stderr,
@@ -108,7 +105,7 @@ ScratchDatabase::ScratchDatabase(const pg::ConnectOptions& home, Placement place
         inherit_variables(live, connect_);
     } catch (const Error&) {
         pg::Session server(server_);
-        drop(server, name_);
+        pg::drop_database(server, name_);
         throw;
     }
     connect_.role = role.empty() ? connect_.role : role;
@@ -171,7 +168,7 @@ ScratchDatabase::~ScratchDatabase() {
     try {
         pg::close_idle_connections(connect_);
         pg::Session session(server_);
-        drop(session, name_);
+        pg::drop_database(session, name_);
     } catch (const Error& error) {
         fmt::print(
             stderr,

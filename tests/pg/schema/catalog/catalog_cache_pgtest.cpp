@@ -2,6 +2,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
+#include "central/db/pg/drop_database.hpp"
 #include "central/schema/catalog/cache.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/scratch.hpp"
@@ -19,6 +20,19 @@ TEST_CASE("Rows, statistics and other databases leave the fingerprint as it is")
     session.run("INSERT INTO t VALUES (1); ANALYZE t");
     const TestDatabase other(TestDatabase::Schema::empty);
     CHECK(catalog::read_fingerprint(session) == before);
+}
+
+TEST_CASE("A mere owner drops a database while a session that it may not end is leaving") {
+    const TestDatabase home(TestDatabase::Schema::empty);
+    const TestDatabase copy(TestDatabase::Schema::empty);
+    pg::Session session = home.connect();
+    session.run(
+        fmt::format("CREATE ROLE {0}; ALTER DATABASE {0} OWNER TO {0}; SET ROLE {0}", copy.name())
+    );
+    pg::Session superuser = copy.connect();
+    superuser.run("SET idle_session_timeout = '2s'");
+    pg::drop_database(session, copy.name());
+    CHECK(session.query("SELECT FROM pg_database WHERE datname = $1", copy.name()).empty());
 }
 
 TEST_CASE("A schema with an invalid index has no fingerprint") {
