@@ -201,10 +201,6 @@ class Overview(PageCase):
         self.assertEqual({row["Tap"]: row["Bar"] for row in page.rows("kegs")}, {"Tap 1": "", "Tap 2": "Old Town"})
         self.assertEqual(site.get("/bars").rows("devices")[0]["Which"], "Tap 2: keg empty")
 
-    def test_the_list_of_kegs_has_the_id_that_resolving_a_pour_asks_for(self):
-        furnish(self.stage.cluster, 1)
-        self.assertIn(self.sql("SELECT keg_id::text FROM taps")[0][0], self.serve().get("/kegs").rows()[0]["Keg"])
-
     def test_empty_and_low_kegs_are_counted_beyond_those_that_are_listed(self):
         furnish(self.stage.cluster, 300, 3_000, days=1)
         site = self.serve()

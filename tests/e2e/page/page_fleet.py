@@ -74,6 +74,7 @@ class Fleet(PageCase):
         anna.confirm(anna.submit("/charge?id=north-1", "/charge/void", reason="foam"), "/charge/void")
         self.assertIn("anna refunds 9.00 <€> to", anna.get("/record").text())
         tap.pour(card_uid="0BADCA4D")
+        self.sql("INSERT INTO cards (card_uid, guest_id, status) SELECT 'SECOND', guest_id, status FROM cards")
         preview = anna.submit("/pour?id=1", "/quarantine/resolve", guest=rows[0]["guest"], reason="hers")
         self.assertIn("Enter one of the guest's cards", preview.text())
         self.assertEqual(preview.form("/quarantine/resolve")["reason"], "hers")

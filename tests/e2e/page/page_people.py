@@ -64,7 +64,7 @@ class People(PageCase):
             refused(anna.post(action, form), "anna", "role_too_low", action)
         for reason in (" ", "x" * 1001):
             refused(anna.post(RESOLVE, {**form, "reason": reason}), "anna", "bad_reason")
-        refused(anna.post(RESOLVE, {**form, "keg": "7"}), "anna", "bad_keg")
+        self.assertEqual(anna.post(RESOLVE, {**form, "keg": "7"}).refusal, (400, "unknown_keg"))
         refused(site.post(RESOLVE, form, {"X-Forwarded-User": "anna"}), "", "proxy_not_trusted")
         self.assertEqual(anna.get("/record").refusal, (403, "role_too_low"))
         self.good("people", "role", "anna", "see")

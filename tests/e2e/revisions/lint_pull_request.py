@@ -122,7 +122,10 @@ class PullRequest(unittest.TestCase):
     def test_the_recipe_of_the_manual(self):
         lint, verify = re.findall(r"- run: (.*)", pathlib.Path(ROOT, "docs/reference/lint.md").read_text())
         self.revision("r002", "r001", "ALTER TABLE t ADD c int;", "ALTER TABLE t DROP c;")
-        self.assertIn("::warning file=migrations/r002.sql,line=8,title=data_loss::", self.shell(f"{lint}\n{verify}"))
+        self.assertIn("0 findings", self.shell(f"{lint}\n{verify}"))
+        self.revision("r002", "r001", "-- tapline: allow data_loss: none\nALTER TABLE t ADD c int;",
+                      "ALTER TABLE t DROP c;")
+        self.assertRegex(self.shell(lint), "::warning file=migrations/r002.sql,line=6,title=data_loss::")
         path = self.revision("r003", "r002", 'DROP VIEW "5%\nx";')
         path.rename(path.with_name("r003_a,b.sql"))
         for command in (lint, "cd migrations && tapline-central lint . --format github"):
