@@ -1,0 +1,325 @@
+"""The ordinary events of a bar's life. Each has a condition, and takes what it needs from its own number."""
+
+import json
+import random
+import shutil
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from .journals import sql
+from .life_bar import CONFIRM, Output, Pi, Server
+from .life_model import GUESTS, Model, Pour
+from .life_operator import Operator
+from .live_tap import columns_of
+from .waiting import TimedOut, wait_until
+
+DEPLOY = f"tapline-central deploy --timeout 15s {CONFIRM}"
+WAITING = 6  # the exit code of `deploy`
+POURS_AS_PROOF = 21
+SENT_WITHIN_S = 30
+RECORDS_WITHIN_S = 90
+
+
+@dataclass
+class Project:
+    """What the developer has written, by the names of the added columns."""
+    commit: str
+    columns: set[str] = field(default_factory=set)
+
+
+class Life:
+    def __init__(self, server: Server) -> None:
+        self.server, self.model = server, Model(server)
+        self.operator = Operator(server, {
+            "Update the program on every tap": self.update_all_programs,
+            r"Pour a beer|\b20\b[^.]*pours": lambda: self.pour_everywhere(POURS_AS_PROOF)})
+        self.dice = random.Random(0)
+        self.columns: set[str] = set()  # in the files
+        self.deployed = Project("")
+        self.before_deployment: Project | None = None
+        self.is_deploying = False
+        self.names = 0
+        self.retired: list[str] = []
+        self.closed_pours: set[str] = set()
+
+    def open_bar(self) -> None:
+        self.server.set_up()
+        self.model.open_bar()
+        for _ in range(3):
+            self.add_pi()
+        self.deployed = Project(self.head())
+        self.pour_everywhere(1)
+        self.take_backup()
+
+    def head(self) -> str:
+        return self.server.must("git rev-parse HEAD").strip()
+
+    def pis(self, running: bool = True) -> list[Pi]:
+        return [pi for pi in self.server.pis.values() if pi.agent.running == running]
+
+    def new_name(self, stem: str) -> str:
+        self.names += 1
+        return f"{stem}_{self.names}"
+
+    def commit(self, command: str) -> None:
+        self.operator.insist(f"tapline-central {command}")
+        self.server.must("git add -A && git commit -qm revisions")
+
+    def pour_at(self, pi: Pi) -> None:
+        card, volume_ml = self.dice.choice(sorted(self.model.cards)), self.dice.randrange(100, 600)
+        # A card that was just put in needs a moment to get the columns that the program writes.
+        pour_id, values = wait_until(lambda: pi.record(card, volume_ml), RECORDS_WITHIN_S, f"{pi.name} records", 2)
+        self.model.pours[pour_id] = Pour(self.model.cards[card], volume_ml, values)
+
+    def pour_everywhere(self, count: int) -> None:
+        for pi in self.pis() * count:
+            self.pour_at(pi)
+
+    def update_all_programs(self) -> None:
+        for pi in self.server.pis.values():
+            pi.written_columns &= self.columns
+
+    def waits_for_a_pi(self, output: Output) -> bool:
+        return output.code == WAITING and any(pi.name in output.text for pi in self.pis(running=False))
+
+    # The events follow.
+
+    def pour(self) -> None:
+        self.pour_everywhere(self.dice.randrange(1, 4))
+
+    def top_up(self) -> None:
+        self.model.top_up(self.dice.randrange(GUESTS), self.dice.randrange(100, 9000))
+
+    def give_card(self) -> None:
+        self.model.give_card(self.dice.randrange(GUESTS))
+
+    def change_keg(self) -> None:
+        self.model.put_keg_on(self.dice.choice(self.pis()).tap)
+
+    def refund(self) -> None:
+        pour_id = self.dice.choice(self.refundable())
+        self.operator.insist(f"tapline-central pours void {pour_id} --reason foam")
+        self.model.pours[pour_id].is_refunded = True
+
+    def add_column(self) -> None:
+        name = self.new_name("glass")
+        self.commit(f"revision --add-column {name}:text")
+        self.columns.add(name)
+
+    def retire_column(self) -> None:
+        name = self.dice.choice(sorted(self.columns & self.deployed.columns))
+        self.commit(f"revision --drop-column {name}")
+        self.columns.remove(name)
+
+    def write_revision(self, columns: str = "id int PRIMARY KEY") -> None:
+        table = self.new_name("notes")
+        file = self.server.home / "revision.sql"
+        file.write_text(f"-- tapline: upgrade\nCREATE TABLE {table} ({columns});\n"
+                        f"-- tapline: downgrade\nDROP TABLE {table};\n")
+        self.commit(f"revision --lineage app -m {table} --upgrade-sql {file}")
+
+    def write_wrong_revision(self) -> None:
+        good = self.head()
+        self.write_revision("id no_such_type")
+        output = self.server.run(DEPLOY)
+        assert output.code != 0 and "no_such_type" in output.text, "the reason isn't given"
+        self.server.must(f"git reset -q --hard {good}")
+        self.deploy()
+
+    def merge_branches(self) -> None:
+        branch = self.new_name("branch")
+        self.server.must(f"git checkout -qb {branch}")
+        self.add_column()
+        self.server.must("git checkout -q main")
+        self.add_column()
+        self.server.must(f"git merge -q --no-edit {branch}")
+        self.commit("merge heads")
+
+    def update_program_early(self) -> None:
+        """The new program adds its column to the journal itself."""
+        pi, name = self.dice.choice(self.pis()), self.dice.choice(sorted(self.columns - self.deployed.columns))
+        if name not in columns_of(pi.journal):
+            sql(pi.journal, f"ALTER TABLE pours ADD COLUMN {name} TEXT")
+        pi.written_columns.add(name)
+        self.pour_at(pi)
+        self.deploy()
+
+    def deploy(self) -> None:
+        # A deployment that was resumed may count as several, so only a plain one is undone.
+        has_changes = not self.is_deploying and self.head() != self.deployed.commit
+        self.is_deploying = self.operator.insist(DEPLOY, self.waits_for_a_pi).code != 0
+        self.before_deployment = self.deployed if has_changes and not self.is_deploying else None
+        if not self.is_deploying:
+            self.deployed = Project(self.head(), set(self.columns))
+
+    def interrupt_deployment(self) -> None:
+        self.server.run(DEPLOY, interrupt_after_s=self.dice.uniform(0.5, 8))
+        self.is_deploying = True
+        self.deploy()
+
+    def undo(self) -> None:
+        assert self.before_deployment is not None
+        self.deployed, self.before_deployment = self.before_deployment, None
+        self.columns = set(self.deployed.columns)
+        self.operator.insist(f"{DEPLOY} --undo")
+        self.server.must(f"git reset -q --hard {self.deployed.commit}")
+
+    def update_program(self) -> None:
+        self.dice.choice(self.pis()).written_columns = self.columns & self.deployed.columns
+
+    def switch_off(self) -> None:
+        self.dice.choice(self.pis()).agent.sigkill()
+
+    def switch_on(self) -> None:
+        self.dice.choice(self.pis(running=False)).agent.start()
+
+    def add_pi(self) -> None:
+        pi = Pi(self.server, len(list(self.server.home.glob("pi-*.log"))) + 1)
+        self.server.pis[pi.tap] = pi
+        self.model.put_keg_on(pi.tap)
+        pi.put_in_new_card()
+
+    def give_up_card(self, pi: Pi) -> None:
+        """Its pours are at central by now, but a restore could no longer get them back."""
+        pi.agent.sigkill()
+        for pour_id in pi.recorded():
+            self.model.pours[pour_id].may_be_lost = True
+
+    def retire_pi(self) -> None:
+        pi = self.server.pis.pop(self.dice.choice(self.pis()).tap)
+        self.give_up_card(pi)
+        self.retired.append(pi.name)
+        self.operator.insist(f"tapline-central devices retire {pi.name} --reason sold")
+
+    def copy_card(self) -> None:
+        pi = self.dice.choice(self.pis())
+        pi.agent.stop()
+        shutil.rmtree(pi.spare_card, ignore_errors=True)
+        shutil.copytree(pi.card, pi.spare_card)
+        pi.agent.start()
+
+    def use_older_card(self) -> None:
+        pi = self.dice.choice([pi for pi in self.pis() if pi.spare_card.exists()])
+        self.give_up_card(pi)
+        shutil.rmtree(pi.card)
+        pi.spare_card.rename(pi.card)
+        pi.agent.start()
+        self.pour_at(pi)
+
+    def use_new_card(self) -> None:
+        pi = self.dice.choice(self.pis())
+        self.give_up_card(pi)
+        shutil.rmtree(pi.spare_card, ignore_errors=True)  # Its key is replaced.
+        pi.put_in_new_card()
+        self.pour_at(pi)
+
+    def take_backup(self) -> None:
+        self.operator.insist("tapline-central backup take")
+
+    def stop_central(self) -> None:
+        self.server.central.stop()
+        self.pour_everywhere(1)
+        assert self.server.run("tapline-central status").code != 0, "status overlooks that central has stopped"
+        self.server.central.start().wait_ready()
+
+    def restore(self) -> None:
+        """Follows docs/runbooks/restore.md."""
+        server = self.server
+        server.central.stop()
+        server.admin("DROP DATABASE bar WITH (FORCE)")
+        self.operator.insist("tapline-central backup restore newest --into bar")
+        for statement in self.model.backend_writes:
+            server.cluster.rows(statement)
+        server.central.start().wait_ready()
+        for name in self.retired:
+            server.run(f"tapline-central devices retire {name} --reason sold")
+        self.pour_everywhere(1)
+        self.wait_for_pis()
+        self.operator.insist("tapline-central status --all")
+        self.operator.insist(DEPLOY)
+        self.before_deployment = None
+        for pour_id in sorted(self.settled()):
+            if self.model.pours[pour_id].is_refunded:
+                server.run(f"tapline-central pours void {pour_id} --reason again")
+        self.take_backup()
+
+    def renew_ca(self) -> None:
+        for step in ("", "--finish", "--remove-old"):
+            self.operator.insist(f"tapline-central tls rotate {step}")
+            self.server.restart_central()
+        for pi in self.pis():
+            shutil.rmtree(pi.spare_card, ignore_errors=True)  # The manual says that it is cut off.
+        self.take_backup()
+
+    def close_period(self) -> None:
+        [(now,)] = self.server.cluster.rows("SELECT now()::text")
+        self.operator.insist(f"tapline-central period close --before '{now}' --reason 'year end'")
+        self.closed_pours = set(self.model.pours)
+        self.operator.insist(f"tapline-central archive --output {self.server.home}/{self.new_name('archive')}.jsonl")
+
+    def refundable(self) -> list[str]:
+        settled = self.settled() - self.closed_pours
+        return [pour_id for pour_id in self.model.pours if pour_id in settled]
+
+    def settled(self) -> set[str]:
+        return {str(row["client_tx_id"]) for row in self.model.stored_pours()}
+
+    def wait_for_pis(self) -> None:
+        try:
+            wait_until(lambda: not any(pi.unsent() for pi in self.pis()), SENT_WITHIN_S, "every Pi has sent", 0.3)
+        except TimedOut:
+            assert self.server.run("tapline-central status").code != 0, "pours wait on a Pi, but all is well"
+
+    def judge(self) -> None:
+        self.wait_for_pis()
+        self.operator.insist("tapline-central status --all", lambda _: self.only_absent_pis_are_problems())
+        self.wait_for_pis()
+        waiting = {pour for pi in self.pis(running=False) for pour in pi.unsent()}
+        columns = self.columns & self.deployed.columns
+        differences = self.model.differences(waiting, columns)
+        assert not differences, f"status accepts this: {differences[:10]}"
+
+    def only_absent_pis_are_problems(self) -> bool:
+        absent = {pi.name for pi in self.pis(running=False)}
+        problems = json.loads(self.server.run("tapline-central status --json").text)["problems"] if absent else []
+        return bool(absent) and all(one["controller"] in absent or one["severity"] == "notice" for one in problems)
+
+
+def has_news(life: Life) -> bool:
+    return life.is_deploying or life.head() != life.deployed.commit
+
+
+def can_undo(life: Life) -> bool:
+    before = life.before_deployment
+    return before is not None and before.columns <= life.columns and not has_news(life) and not life.pis(False)
+
+
+CONDITIONS: dict[str, Callable[[Life], object]] = {
+    "pour": lambda life: True,
+    "top_up": lambda life: life.model.charges,
+    "give_card": lambda life: life.model.charges,
+    "change_keg": lambda life: life.model.charges,
+    "refund": Life.refundable,
+    "add_column": lambda life: True,
+    "retire_column": lambda life: life.columns & life.deployed.columns,
+    "write_revision": lambda life: True,
+    "write_wrong_revision": lambda life: not life.is_deploying,
+    "merge_branches": lambda life: True,
+    "update_program_early": lambda life: life.columns - life.deployed.columns,
+    "restore": lambda life: not life.pis(running=False) and not has_news(life),
+    "renew_ca": lambda life: not life.pis(running=False),
+    "close_period": lambda life: not life.pis(running=False),
+    "deploy": has_news,
+    "interrupt_deployment": has_news,
+    "undo": can_undo,
+    "update_program": lambda life: life.deployed.columns,
+    "switch_off": lambda life: len(life.pis()) > 2,
+    "switch_on": lambda life: life.pis(running=False),
+    "add_pi": lambda life: len(life.server.pis) < 4,
+    "retire_pi": lambda life: len(life.pis()) > 2,
+    "copy_card": lambda life: True,
+    "use_older_card": lambda life: any(pi.spare_card.exists() for pi in life.pis()),
+    "use_new_card": lambda life: True,
+    "take_backup": lambda life: True,
+    "stop_central": lambda life: True,
+}

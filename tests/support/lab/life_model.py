@@ -1,0 +1,100 @@
+"""What the lifecycle campaign's database must hold, computed without tapline's code or tables."""
+
+import uuid
+from dataclasses import dataclass, field
+
+from .life_bar import Server
+
+GUESTS = 4
+OPENING_CENTS = 5_000_000
+CENTS_PER_ML = 1
+
+
+def key(kind: int, number: int) -> str:
+    return str(uuid.UUID(int=kind << 32 | number, version=4))
+
+
+@dataclass
+class Pour:
+    guest: int
+    volume_ml: int
+    values: dict[str, str]
+    is_refunded: bool = False
+    may_be_lost: bool = False  # its only card was taken away
+
+
+@dataclass
+class Model:
+    server: Server
+    pours: dict[str, Pour] = field(default_factory=dict)
+    topped_up_cents: dict[int, int] = field(default_factory=lambda: dict.fromkeys(range(GUESTS), OPENING_CENTS))
+    cards: dict[str, int] = field(default_factory=dict)
+    # Each can be repeated, as staff do after a restore.
+    backend_writes: list[str] = field(default_factory=list)
+
+    @property
+    def charges(self) -> bool:
+        return self.server.kind != "recording"
+
+    @property
+    def table(self) -> str:
+        return "pours" if self.charges else "pour_log"
+
+    def write(self, statement: str) -> None:
+        if self.charges:
+            self.backend_writes.append(statement)
+            self.server.cluster.rows(statement)
+
+    def open_bar(self) -> None:
+        self.write(f"INSERT INTO beverages (beverage_id, name, sell_price_per_liter) VALUES ('{key(0, 0)}', 'Pils',"
+                   f" {CENTS_PER_ML * 10}) ON CONFLICT DO NOTHING")
+        for guest in range(GUESTS):
+            self.write("INSERT INTO guests (guest_id, last_name, first_name, phone_number, date_of_birth, id_document,"
+                       f" balance, is_active) VALUES ('{key(1, guest)}', 'Guest', '{guest}', '+{guest}', '1990-01-01',"
+                       f" '{guest}', {OPENING_CENTS // 100}, true) ON CONFLICT DO NOTHING")
+            self.give_card(guest)
+
+    def give_card(self, guest: int) -> None:
+        card = f"04a2b6{len(self.cards):02x}"
+        self.cards[card] = guest
+        self.write(f"INSERT INTO cards (card_uid, guest_id, status) VALUES ('{card}', '{key(1, guest)}', 'active')"
+                   " ON CONFLICT DO NOTHING")
+
+    def put_keg_on(self, tap: int) -> None:
+        keg = key(2, len(self.backend_writes))
+        self.write("WITH keg AS (INSERT INTO kegs (keg_id, beverage_id, initial_volume_ml, current_volume_ml,"
+                   f" purchase_price, status, tapped_at) VALUES ('{keg}', '{key(0, 0)}', 9000000, 9000000, 80,"
+                   " 'in_use', now()) ON CONFLICT DO NOTHING RETURNING keg_id)"
+                   f" INSERT INTO taps (tap_id, keg_id, display_name, status) SELECT {tap}, keg_id, 'Tap {tap}',"
+                   " 'active' FROM keg ON CONFLICT (tap_id) DO UPDATE SET keg_id = excluded.keg_id")
+
+    def top_up(self, guest: int, cents: int) -> None:
+        self.topped_up_cents[guest] += cents
+        self.write("WITH paid AS (INSERT INTO transactions (transaction_id, guest_id, amount, type) VALUES"
+                   f" ('{key(3, len(self.backend_writes))}', '{key(1, guest)}', {cents} / 100.0, 'top-up')"
+                   " ON CONFLICT DO NOTHING RETURNING guest_id, amount) UPDATE guests g"
+                   " SET balance = balance + paid.amount FROM paid WHERE g.guest_id = paid.guest_id")
+
+    def stored_pours(self) -> list[dict[str, object]]:
+        return [row for row, in self.server.cluster.rows(f"SELECT to_jsonb(p) FROM {self.table} p")]
+
+    def differences(self, waiting: set[str], columns: set[str]) -> list[str]:
+        """`waiting` are the pours on Pis that are off, and `columns` the added ones that are deployed."""
+        rows = self.stored_pours()
+        stored = {str(row["client_tx_id"]): row for row in rows}
+        found = ["a pour is there twice"] * (len(rows) != len(stored))
+        found += [f"nobody poured {pour_id}" for pour_id in stored.keys() - self.pours.keys()]
+        cents = dict(self.topped_up_cents)
+        for pour_id, pour in self.pours.items():
+            if pour_id not in stored:
+                found += [f"{pour_id} is missing"] * (pour_id not in waiting and not pour.may_be_lost)
+                continue
+            volume_ml = 0 if pour.is_refunded else pour.volume_ml
+            cents[pour.guest] -= volume_ml * CENTS_PER_ML
+            expected = {"volume_ml": volume_ml, **{name: pour.values.get(name) for name in columns}}
+            found += [f"{pour_id} has {name} = {stored[pour_id].get(name)!r} instead of {value!r}"
+                      for name, value in expected.items() if stored[pour_id].get(name) != value]
+        if self.charges:
+            balances = dict(self.server.cluster.rows("SELECT first_name::int, (balance * 100)::bigint FROM guests"))
+            found += [f"the balances are {balances} instead of {cents}"] * (balances != cents)
+        return found
