@@ -93,7 +93,7 @@ std::string schema_summary(pg::Session& session, const std::string& directory) {
         for (std::string& id : heads) {
             const std::string title =
                 is_known ? revision::title_of(id, each.lineage.at(id).message) : id;
-            id = title == id ? id : '"' + title + '"';
+            id = title == id ? id : fmt::format("\"{}\"", title);
         }
         parts.push_back(
             joined(heads) + (is_known && pending > 0 ? fmt::format(" ({} pending)", pending) : "")
