@@ -4,6 +4,7 @@
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/lineages/embedded_files.hpp"
 #include "central/schema/revision/own_tables.hpp"
+#include "common/revision/directory.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::setup {

@@ -8,6 +8,7 @@
 #include "central/ops/health/columns.hpp"
 #include "central/web/data/changes.hpp"
 #include "central/web/data/read.hpp"
+#include "common/error.hpp"
 
 namespace tapline::page {
 
