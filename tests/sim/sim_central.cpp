@@ -19,6 +19,8 @@ namespace {
 settle::SettleOptions options_of(const std::string& url) {
     settle::SettleOptions options;
     options.database_url = url;
+    // Nobody can release a lock while the simulation's only thread waits for it.
+    options.slow_lock_timeout = options.group_lock_timeout;
     return options;
 }
 
@@ -38,9 +40,11 @@ wire::Problem gone() {
 
 SimBackend::Work::Work(const settle::SettleOptions& options)
     : session(pg::ConnectOptions{.url = options.database_url, .application_name = "simulation"}),
-      slow_work(options),
-      slow("simulation slow", options.database_url, slow_work),
-      fast(options, penalties, slow) {}
+      slow(options),
+      fast(options, penalties, [this](settle::JobPtr job) {
+          job->reservation.reset();
+          slow_queue.push_back(std::move(job));
+      }) {}
 
 SimBackend::SimBackend(const std::string& url, Clock& clock, asio::any_io_executor home)
     : clock_(clock),
@@ -107,7 +111,14 @@ void SimBackend::settle_group(settle::Jobs jobs) {
     }
     ++groups_;
     before_database_();
-    if (!work_->fast.run(work_->session, std::move(jobs))) {
+    bool has_session = work_->fast.run(work_->session, std::move(jobs));
+    while (has_session && !work_->slow_queue.empty()) {
+        has_session = work_->slow.run(work_->session, work_->slow.take(work_->slow_queue));
+    }
+    if (!has_session) {
+        for (const auto& job : work_->slow_queue) {
+            job->done(gone());
+        }
         work_ = std::make_unique<Work>(options_);
     }
 }

@@ -102,29 +102,14 @@ class SimBackend final : public gateway::Backend {
     [[nodiscard]] std::size_t longest_queue() const noexcept { return longest_queue_; }
 
   private:
-    /// The slow lane without its idle work, which runs in real time and so wouldn't repeat.
-    class SlowBatches final : public settle::LaneWork {
-      public:
-        explicit SlowBatches(const settle::SettleOptions& options) : work_(options) {}
-
-        settle::Jobs take(std::deque<settle::JobPtr>& queue) override { return work_.take(queue); }
-
-        bool run(pg::Session& session, settle::Jobs jobs) override {
-            return work_.run(session, std::move(jobs));
-        }
-
-      private:
-        settle::SlowWork work_;
-    };
-
     /// Everything that has a session.
     struct Work {
         explicit Work(const settle::SettleOptions& options);
 
         pg::Session session;
         settle::Penalties penalties;
-        SlowBatches slow_work;
-        settle::Lane slow;
+        std::deque<settle::JobPtr> slow_queue;
+        settle::SlowWork slow;
         settle::FastWork fast;
     };
 

@@ -17,6 +17,7 @@
 #include "tests/sim/storm_bar.hpp"
 #include "tests/sim/storm_central.hpp"
 #include "tests/sim/storm_device.hpp"
+#include "tests/sim/virtual_process.hpp"
 
 namespace tapline::test {
 
@@ -132,6 +133,7 @@ class Storm {
     Ledger ledger_;
     StormCentral central_;
     StormBar bar_;
+    VirtualProcess process_{clock_, seed_};  ///< after the database, which starts in real time
     ChargeOracle oracle_;
     StormNet net_;
     StormMachine machine_;

@@ -7,6 +7,7 @@
 #include "central/ingest/hold/hold.hpp"
 #include "central/ingest/settle/recovery/gaps.hpp"
 #include "tests/sim/database_clock.hpp"
+#include "tests/sim/virtual_process.hpp"
 
 namespace asio = boost::asio;
 
@@ -125,6 +126,9 @@ void StormCentral::restore(bool record_gap) {
 
 void StormCentral::crash_postgres() {
     session_.reset();
+    const RealTime real_time;
+    // Heartbeats commit asynchronously. Which of them a crash loses would depend on real time.
+    administrator().run("CHECKPOINT");
     PgCluster::shared().crash_and_restart();
 }
 

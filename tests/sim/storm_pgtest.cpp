@@ -75,8 +75,8 @@ TEST_CASE("Storm.ASeedRepeatsItself") {
     const auto run = [](std::uint64_t seed) {
         StormOptions options;
         options.revision = BarRevision::r0016;
-        options.devices = 4;
-        options.pours = 120;
+        options.devices = is_long_run() ? 200 : 4;
+        options.pours = 30 * options.devices;
         options.length = std::chrono::minutes(30);
         Storm storm(seed, options);
         storm.run();

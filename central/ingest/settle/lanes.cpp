@@ -158,7 +158,7 @@ bool FastWork::run(pg::Session& session, Jobs jobs) {
         std::stable_partition(jobs.begin(), jobs.end(), [this](const JobPtr& job) {
             return !penalties_.has(job->batch.batch.journal_id);
         });
-    std::for_each(penalised, jobs.end(), [this](JobPtr& job) { slow_.push(std::move(job)); });
+    std::for_each(penalised, jobs.end(), [this](JobPtr& job) { to_slow_lane_(std::move(job)); });
     jobs.erase(penalised, jobs.end());
     if (jobs.empty()) {
         return true;
@@ -203,7 +203,7 @@ bool FastWork::run_each(pg::Session& session, Jobs jobs) {
         }
         penalties_.add(job->batch.batch.journal_id);
         job->row_by_row = *fault == Fault::row;
-        slow_.push(std::move(job));
+        to_slow_lane_(std::move(job));
     }
     return true;
 }

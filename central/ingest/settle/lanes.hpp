@@ -2,7 +2,9 @@
 // Private to central/ingest/settle.
 #pragma once
 
+#include <functional>
 #include <map>
+#include <utility>
 
 #include "central/ingest/settle/core/ladder.hpp"
 #include "central/ingest/settle/group.hpp"
@@ -30,11 +32,13 @@ class Sampler {
 /// groups at once (overlap.hpp).
 class FastWork final : public LaneWork {
   public:
-    /// All of them outlive the fast lane.
-    FastWork(const SettleOptions& options, Penalties& penalties, Lane& slow)
+    using PushJob = std::function<void(JobPtr)>;
+
+    /// The options and the penalties outlive the fast lane.
+    FastWork(const SettleOptions& options, Penalties& penalties, PushJob to_slow_lane)
         : options_(options),
           penalties_(penalties),
-          slow_(slow),
+          to_slow_lane_(std::move(to_slow_lane)),
           grouping_(options.max_group_rows) {}
 
     Jobs take(std::deque<JobPtr>& queue) override;
@@ -46,7 +50,7 @@ class FastWork final : public LaneWork {
 
     const SettleOptions& options_;
     Penalties& penalties_;
-    Lane& slow_;
+    PushJob to_slow_lane_;
     Grouping grouping_;
     TurnQueue turns_;
     Sampler sampler_;

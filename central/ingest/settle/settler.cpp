@@ -58,7 +58,7 @@ class Settler::Impl {
         : options_(std::move(options)),
           slow_work_(options_),
           slow_("slow", options_.database_url, slow_work_),
-          fast_work_(options_, penalties_, slow_),
+          fast_work_(options_, penalties_, [this](JobPtr job) { slow_.push(std::move(job)); }),
           fast_("fast", options_.database_url, fast_work_, options_.sessions) {}
 
     void submit(std::string controller, wire::Batch batch, std::shared_ptr<Reply> reply) {
