@@ -20,6 +20,8 @@
 #include "agent/cli/run_verb.hpp"
 #include "agent/cli/setup_command.hpp"
 #include "agent/cli/support/journal_output.hpp"
+#include "agent/endpoint/settings.hpp"
+#include "agent/service/settings.hpp"
 #include "common/command_line.hpp"
 #include "common/system/output.hpp"
 
@@ -37,6 +39,9 @@ int main(int argc, char** argv) {
     tapline::CommandLine line(
         "tapline-agent", "Sends the pours of this machine's journals to central."
     );
+    line.settings_help([] {
+        return tapline::service::settings_help() + "\n" + tapline::endpoint::settings_help();
+    });
     tapline::Command& app = line.program();
     tapline::cli::add_setup_command(app, exit_code);
     tapline::cli::add_run_verb(app, exit_code);

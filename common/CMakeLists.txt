@@ -6,7 +6,8 @@ else()
     tapline_library(tapline_test_hooks SOURCES system/test_hook_disabled.cpp)
 endif()
 tapline_library(tapline_common
-    SOURCES check.cpp config.cpp error.cpp hex.cpp json_text.cpp log.cpp pour.cpp problem_catalog.cpp row_hash.cpp sha256.cpp
+    SOURCES check.cpp config.cpp config_help.cpp error.cpp hex.cpp json_text.cpp log.cpp pour.cpp problem_catalog.cpp
+        row_hash.cpp sha256.cpp
         strings.cpp text.cpp net/backoff.cpp net/http_stream.cpp net/net_impl.cpp net/net_tls_impl.cpp net/pki.cpp
         system/child.cpp system/clock.cpp system/notify.cpp system/output.cpp system/secret_file.cpp system/shell.cpp
         system/files.cpp text_table.cpp wire/export_file.cpp wire/user_revisions.cpp wire/wire_answer.cpp

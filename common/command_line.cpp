@@ -16,6 +16,7 @@
 #include "common/log.hpp"
 #include "common/quantity.hpp"
 #include "common/strings.hpp"
+#include "common/system/terminal.hpp"
 #include "common/system/test_hook.hpp"
 #include "common/version.hpp"
 
@@ -275,6 +276,11 @@ bool CommandLine::run(int argc, char** argv) {
     const bool shows_all = wants_help && std::erase(words, "--all") > 0;
     if (!words.empty() && words.front() == "version") {
         words.front() = "--version";
+    }
+    if (wants_help && words.back() == "settings" && words.size() == 2 &&
+        settings_help_ != nullptr) {
+        std::cout << fit_to_terminal(settings_help_());
+        return true;
     }
     const Command* command = &program_;
     auto rest = words.begin() + (wants_help ? 1 : 0);

@@ -180,6 +180,9 @@ class CommandLine {
     /// Replaces the program's own help, which then takes `help --all`.
     void overview(const std::string& text) { overview_ = text; }
 
+    /// Makes the text of `help settings`.
+    void settings_help(std::string (*text)()) { settings_help_ = text; }
+
     /// Runs the command that the arguments name, or prints the help or the version. Returns false
     /// if they name none, after listing the commands. Throws Error{usage, "usage"} for wrong
     /// arguments, and whatever the command throws.
@@ -192,6 +195,7 @@ class CommandLine {
     [[nodiscard]] const Command& parsed_command() const;
     void print_help(const Command& command, bool shows_all) const;
 
+    std::string (*settings_help_)() = nullptr;
     std::unique_ptr<CLI::App> app_;
     Command program_;
     std::string overview_;

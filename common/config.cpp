@@ -39,13 +39,13 @@ toml::table parse_toml(std::string_view text, const std::string& name) {
     return toml::parse(text, name);
 }
 
-using Setting = std::variant<std::string, std::int64_t, bool, std::vector<std::string>>;
+using TomlValue = std::variant<std::string, std::int64_t, bool, std::vector<std::string>>;
 
 /// One key of the file; without a value: why it can't have this one, and what to write.
 struct Found {
     std::string path;
     int line = 0;
-    std::optional<Setting> value;
+    std::optional<TomlValue> value;
     std::string wrong;
     std::string hint;
 };

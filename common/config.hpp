@@ -21,6 +21,13 @@ namespace tapline {
 using Environment = std::function<std::optional<std::string>(const std::string& name)>;
 [[nodiscard]] Environment process_environment();
 
+/// A key with what `help settings` says about it.
+struct Setting {
+    std::string key;
+    std::string meaning;
+    std::string default_text{};  ///< only if the variable's own value doesn't show the default
+};
+
 /// One TOML file whose every key must be asked for. Wrong type, unknown key, bad syntax:
 /// Error{usage, "config"} with file, line and what was expected.
 class ConfigFile {
@@ -43,6 +50,17 @@ class ConfigFile {
     [[nodiscard]] std::optional<bool> boolean(const std::string& key);
     /// A string or an array of strings.
     [[nodiscard]] std::vector<std::string> texts(const std::string& key);
+
+    /// These leave `value` alone if the key is absent, and so describe it as the default.
+    void load(const Setting& setting, std::string& value);
+    void load(const Setting& setting, bool& value);
+    void load(const Setting& setting, std::vector<std::string>& value);
+    void load(Setting setting, std::int64_t& value, std::int64_t min, std::int64_t max);
+    /// For a key that is read in another way.
+    void describe(Setting setting);
+    /// Two lines for each key, in the order of reading. Every key that was asked for must have been
+    /// described.
+    [[nodiscard]] std::string help_text() const;
 
     /// Whether it stands in the file, whatever its value; doesn't mark it as known.
     [[nodiscard]] bool has(const std::string& key) const { return entries_.contains(key); }
@@ -76,6 +94,7 @@ class ConfigFile {
     std::vector<Error>* troubles_ = nullptr;
     std::map<std::string, Entry> entries_;
     std::set<std::string> asked_;
+    std::vector<Setting> described_;
 };
 
 }  // namespace tapline

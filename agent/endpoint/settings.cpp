@@ -39,7 +39,50 @@ void set_listen_address(Settings& settings, const std::string& listen) {
     settings.listen_port = static_cast<std::uint16_t>(std::stoi(address->port));
 }
 
+struct FileSettings {
+    std::string backend;
+    std::vector<std::string> journals;
+    std::string listen{default_listen};
+    bool refresh_screens = false;
+    bool backend_fallback = true;
+};
+
+FileSettings read_file_settings(ConfigFile& file) {
+    FileSettings read;
+    file.load(
+        {"backend",
+         "The backend's URL, which follows the tap's settings. With https, the system must trust "
+         "its certificate."},
+        read.backend
+    );
+    file.load(
+        {"journals",
+         "The journals of the taps that use the endpoint. They must all have one owner."},
+        read.journals
+    );
+    file.load(
+        {"listen", "A loopback address. Under systemd, tapline-endpoint.socket decides it."},
+        read.listen
+    );
+    file.load(
+        {"refresh_screens", "Makes the backend update the staff's screens after each pour."},
+        read.refresh_screens
+    );
+    file.load(
+        {"backend_fallback", "Lets the backend charge a pour while central is away."},
+        read.backend_fallback
+    );
+    file.finish();
+    return read;
+}
+
 }  // namespace
+
+std::string settings_help() {
+    ConfigFile empty = ConfigFile::parse("", "");
+    static_cast<void>(read_file_settings(empty));
+    return fmt::format("{}\n{}", default_config_path, empty.help_text());
+}
 
 BackendUrl parse_backend_url(const std::string& url) {
     if (!url.starts_with("http://") && !url.starts_with("https://")) {
@@ -68,16 +111,13 @@ Settings load_settings(const Flags& flags) {
     const auto flag_or = [](const auto& flag, const auto& fallback) {
         return flag.empty() ? fallback : flag;
     };
-    const auto backend = flag_or(flags.backend, file.text("backend").value_or(""));
-    const auto journals = flag_or(flags.journals, file.texts("journals"));
-    const auto listen =
-        flag_or(flags.listen, file.text("listen").value_or(std::string(default_listen)));
+    const FileSettings read = read_file_settings(file);
+    const auto backend = flag_or(flags.backend, read.backend);
+    const auto journals = flag_or(flags.journals, read.journals);
+    const auto listen = flag_or(flags.listen, read.listen);
     Settings settings;
-    settings.refresh_screens =
-        file.boolean("refresh_screens").value_or(false) || flags.refresh_screens;
-    settings.backend_fallback =
-        file.boolean("backend_fallback").value_or(true) && !flags.no_backend_fallback;
-    file.finish();
+    settings.refresh_screens = read.refresh_screens || flags.refresh_screens;
+    settings.backend_fallback = read.backend_fallback && !flags.no_backend_fallback;
     if (backend.empty() || journals.empty() || has_item(journals, "")) {
         throw Error(
             ErrorKind::usage,

@@ -47,5 +47,6 @@ struct Settings {
 /// Throws Error{usage} with the code config, endpoint_not_configured, backend_url or
 /// endpoint_listen.
 [[nodiscard]] Settings load_settings(const Flags& flags);
+[[nodiscard]] std::string settings_help();
 
 }  // namespace tapline::endpoint

@@ -41,19 +41,24 @@ class Source {
         : file_(file), environment_(environment) {}
 
     std::optional<std::string> text(
-        const std::string& key, const std::optional<std::string>& flag
+        const Setting& setting, const std::optional<std::string>& flag
     ) {
-        const auto from_file = file_.text(key);
+        file_.describe(setting);
+        const auto from_file = file_.text(setting.key);
         if (flag) {
             return flag;
         }
-        const auto variable = environment_(variable_of(key));
+        const auto variable = environment_(variable_of(setting.key));
         return variable ? variable : from_file;
     }
 
     std::optional<std::int64_t> integer(
-        const std::string& key, const std::optional<std::int64_t>& flag, std::int64_t max
+        const Setting& setting, const std::optional<std::int64_t>& flag, std::int64_t max
     ) {
+        const std::string& key = setting.key;
+        file_.describe(
+            {key, fmt::format("{} (0 to {})", setting.meaning, max), setting.default_text}
+        );
         const auto from_file = file_.integer(key, 0, max);
         if (flag) {
             check_range(key, *flag, max);
@@ -75,7 +80,9 @@ class Source {
         return value;
     }
 
-    std::optional<bool> boolean(const std::string& key) {
+    std::optional<bool> boolean(const Setting& setting) {
+        const std::string& key = setting.key;
+        file_.describe(setting);
         const auto from_file = file_.boolean(key);
         const auto variable = environment_(variable_of(key));
         if (!variable) {
@@ -90,7 +97,9 @@ class Source {
         return *variable == "true";
     }
 
-    std::vector<std::string> paths(const std::string& key, const std::vector<std::string>& flag) {
+    std::vector<std::string> paths(const Setting& setting, const std::vector<std::string>& flag) {
+        const std::string& key = setting.key;
+        file_.describe(setting);
         auto from_file = file_.texts(key);
         if (!flag.empty()) {
             return flag;
@@ -235,52 +244,150 @@ std::string central_in_use(const std::string& state_dir, const std::string& conf
     }
 }
 
+void read_numbers(
+    Source& source, const Flags& flags, const Troubles& troubles, Settings& settings
+) {
+    using std::chrono::days;
+    // Returns whether it is set. The default is `value` as it comes.
+    const auto load = [&]<typename Duration>(
+                          Setting setting,
+                          Duration& value,
+                          const std::optional<std::int64_t>& flag,
+                          std::int64_t max
+                      ) {
+        if (setting.default_text.empty()) {
+            setting.default_text = std::to_string(value.count());
+        }
+        const auto count = troubles.without([&] { return source.integer(setting, flag, max); });
+        value = count ? Duration(*count) : value;
+        return count.has_value();
+    };
+    auto keep = std::chrono::floor<days>(settings.keep_pours);
+    load(
+        {"keep_days", "For how many days of running a sent pour stays on the card."},
+        keep,
+        flags.keep_days,
+        max_keep_days
+    );
+    settings.keep_pours = keep;
+    load(
+        {"heartbeat_s",
+         "How often an idle agent contacts central, for a metered link.",
+         "as central says"},
+        settings.idle_heartbeat,
+        std::nullopt,
+        max_heartbeat_s
+    );
+    load(
+        {"revision_probation_s", "How long the agent makes trial writes after a journal revision."},
+        settings.revision_probation,
+        std::nullopt,
+        max_probation_s
+    );
+    BackoffLimits& backoff = settings.backoff;
+    load(
+        {"retry_base_ms", "The first pause after a failed request."},
+        backoff.base,
+        flags.retry_base_ms,
+        max_retry_ms
+    );
+    load({"retry_cap_ms", "The longest pause."}, backoff.cap, flags.retry_cap_ms, max_retry_ms);
+    auto spread = std::chrono::floor<std::chrono::seconds>(backoff.first_spread);
+    backoff.by_fleet = !load(
+        {"first_retry_spread_s",
+         "The time over which a fleet spreads its return after an outage.",
+         "as central says"},
+        spread,
+        flags.first_retry_spread_s,
+        max_spread_s
+    );
+    backoff.first_spread = spread;
+}
+
 /// Reads each setting, so that the file's keys are all known.
 Settings read(Source& source, ConfigFile& file, const Flags& flags, const Troubles& troubles) {
     Settings settings;
-    settings.journals = source.paths("journal", flags.journals);
-    settings.central = source.text("central", flags.central).value_or("");
-    settings.name = source.text("name", flags.name).value_or(host_name());
-    const auto gate = source.text("tap_gate", flags.tap_gate).value_or("custody");
+    const auto text = [&](const std::string& key,
+                          const std::string& meaning,
+                          const auto& flag,
+                          const std::string& usual) {
+        return source.text({key, meaning, '"' + usual + '"'}, flag).value_or(usual);
+    };
+    settings.journals = source.paths(
+        {"journal", "The journal's file, or a list of them. `setup` writes it."}, flags.journals
+    );
+    settings.central =
+        source.text({"central", "Central's URL.", "where this device is enrolled"}, flags.central)
+            .value_or("");
+    settings.name = source
+                        .text(
+                            {"name",
+                             "The device's name. Over https, the certificate's name counts.",
+                             "the host's name"},
+                            flags.name
+                        )
+                        .value_or(host_name());
+    const auto gate = text(
+        "tap_gate",
+        "With \"ack\", the tap waits until central has each pour, instead of the agent.",
+        flags.tap_gate,
+        "custody"
+    );
     settings.custody = troubles.without([&] { return custody_of(gate); }).value_or(true);
-    const auto level = source.text("log_level", flags.log_level).value_or("info");
+    const auto level = text(
+        "log_level",
+        "How much the agent logs. (debug, info, warn, error)",
+        flags.log_level,
+        settings.log_level
+    );
     settings.log_level = troubles.without([&] { return checked_level(level); });
-    settings.status_file = source.text("status_file", flags.status_file).value_or("");
+    settings.status_file = source
+                               .text(
+                                   {"status_file",
+                                    "Where the running agent tells `status` its state.",
+                                    "in its runtime directory"},
+                                   flags.status_file
+                               )
+                               .value_or("");
+    const Setting state_dir{
+        "state_dir",
+        "Where the device's key and certificate are kept.",
+        fmt::format("\"{}\"", default_state_dir)};
     settings.state_dir =
-        source.text("state_dir", flags.state_dir)
+        source.text(state_dir, flags.state_dir)
             .value_or(source.variable("STATE_DIRECTORY").value_or(default_state_dir));
     settings.central = central_in_use(settings.state_dir, settings.central);
-    const auto integer = [&](const char* key, const auto& flag, std::int64_t max) {
-        return troubles.without([&] { return source.integer(key, flag, max); });
-    };
-    if (const auto base = integer("retry_base_ms", flags.retry_base_ms, max_retry_ms)) {
-        settings.backoff.base = std::chrono::milliseconds(*base);
-    }
-    if (const auto cap = integer("retry_cap_ms", flags.retry_cap_ms, max_retry_ms)) {
-        settings.backoff.cap = std::chrono::milliseconds(*cap);
-    }
-    const auto spread = integer("first_retry_spread_s", flags.first_retry_spread_s, max_spread_s);
-    if (spread) {
-        settings.backoff.first_spread = std::chrono::seconds(*spread);
-        settings.backoff.by_fleet = false;
-    }
-    if (const auto days = integer("keep_days", flags.keep_days, max_keep_days)) {
-        settings.keep_pours = std::chrono::hours(24 * *days);
-    }
+    read_numbers(source, flags, troubles, settings);
+    const Setting remote{
+        "remote_revisions", "Whether central may migrate this device's journals.", "true"};
     settings.remote_revisions =
-        troubles.without([&] { return source.boolean("remote_revisions"); }).value_or(true);
-    if (const auto seconds = integer("revision_probation_s", std::nullopt, max_probation_s)) {
-        settings.revision_probation = std::chrono::seconds(*seconds);
-    }
-    settings.idle_heartbeat =
-        std::chrono::seconds(integer("heartbeat_s", std::nullopt, max_heartbeat_s).value_or(0));
-    const auto proxy = source.text("proxy", std::nullopt);
+        troubles.without([&] { return source.boolean(remote); }).value_or(true);
+    const auto proxy = source.text(
+        {"proxy",
+         "An HTTP proxy for reaching central; \"\" means none.",
+         "https_proxy, or else all_proxy"},
+        std::nullopt
+    );
     const Environment variables = [&](const std::string& name) { return source.variable(name); };
     settings.proxy = troubles.without([&] { return sync::read_proxy_settings(proxy, variables); });
-    const auto statements = file.texts("writer_statements");
+    std::vector<std::string> statements;
+    file.load(
+        {"writer_statements",
+         "The SQL that the tap's program runs on `pours`, which every migration rehearses."},
+        statements
+    );
     settings.writer_statements = troubles.without([&] { return checked_statements(statements); });
     file.finish();
     return settings;
+}
+
+/// Returns the empty file that it has used.
+ConfigFile read_only_flags(const Flags& flags) {
+    auto no_file = ConfigFile::parse("", "");
+    const Environment no_variables = [](const std::string&) { return std::nullopt; };
+    Source source(no_file, no_variables);
+    std::ignore = read(source, no_file, flags, Troubles(nullptr));
+    return no_file;
 }
 
 }  // namespace
@@ -289,11 +396,12 @@ std::optional<std::string> config_named(const Flags& flags, const Environment& e
     return flags.config ? flags.config : environment("TAPLINE_CONFIG");
 }
 
+std::string settings_help() {
+    return fmt::format("{}\n{}", default_config, read_only_flags({}).help_text());
+}
+
 void check_flags(const Flags& flags) {
-    auto no_file = ConfigFile::parse("", "");
-    const Environment no_variables = [](const std::string&) { return std::nullopt; };
-    Source source(no_file, no_variables);
-    std::ignore = read(source, no_file, flags, Troubles(nullptr));
+    std::ignore = read_only_flags(flags);
     if (flags.name) {
         check_name(*flags.name);
     }

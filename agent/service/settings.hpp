@@ -50,10 +50,9 @@ struct Settings {
     bool is_partial = false;  ///< invalid lines were left out, so journals aren't upgraded
 };
 
-/// Keys of the file: journal (a text or a list), central (default: where it is enrolled), name,
-/// tap_gate, log_level, status_file, state_dir, retry_base_ms, retry_cap_ms, first_retry_spread_s,
-/// keep_days, remote_revisions, revision_probation_s, heartbeat_s, proxy, writer_statements (a
-/// list). Variables: TAPLINE_ and the key in capitals; TAPLINE_JOURNAL holds several paths with ':'
+[[nodiscard]] std::string settings_help();
+
+/// Variables: TAPLINE_ and the key in capitals; TAPLINE_JOURNAL holds several paths with ':'
 /// between them, TAPLINE_CONFIG names another file. Throws Error{usage} that names the key, where
 /// it stands, and what was expected; usage/"writer_sql" for SQL that can't be registered. complete:
 /// what `run` can't go without must be there.

@@ -72,6 +72,7 @@ Commands to change the schema:
   change       review, approve and undo the migrations of production
 
 `help COMMAND` explains a command, and `help --all` lists all of them.
+`help settings` explains central.toml.
 )";
 
 constexpr const char* examples =
@@ -251,6 +252,7 @@ int run_program(int argc, char** argv) {
     group_verbs(app);
     app.footer(examples);
     line.overview(daily_help);
+    line.settings_help(settings_help);
     try {
         const std::vector<std::string_view> arguments(argv, argv + argc);
         context.json = has_item(arguments, "--json");

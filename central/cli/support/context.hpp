@@ -73,6 +73,7 @@ struct Settings {
 
 /// Throws as ConfigFile does; Error{usage, "config"} for a value that isn't one of the words.
 [[nodiscard]] Settings read_settings(const std::string& path, bool required);
+[[nodiscard]] std::string settings_help();
 
 struct Context {
     std::string database_url_flag;

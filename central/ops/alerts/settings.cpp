@@ -16,21 +16,38 @@ Settings read_settings(ConfigFile& file, const std::vector<webhook::Receiver>& f
     } catch (const Error& error) {
         file.refuse(error.what(), error.hint());
     }
-    settings.ping_url = trimmed(file.text("alerts.ping_url").value_or(""));
+    std::string ping_url;
+    file.load(
+        {"alerts.ping_url",
+         "Is requested while central works, so that an outside service notices a dead machine."},
+        ping_url
+    );
+    settings.ping_url = trimmed(ping_url);
     if (!settings.ping_url.empty() && !webhook::is_http_url(settings.ping_url)) {
         file.refuse(
             "alerts.ping_url isn't a URL", "write the whole URL, with https:// and without spaces"
         );
     }
-    if (!file.boolean("alerts.enabled").value_or(true)) {
+    bool is_enabled = true;
+    file.load({"alerts.enabled", "Whether this central sends alerts and pings."}, is_enabled);
+    if (!is_enabled) {
         settings.ping_url.clear();
         settings.receivers.clear();
     } else if (settings.receivers.empty()) {
         settings.receivers = fallback;
     }
-    settings.check_s = file.integer("alerts.check_s", 1, 300).value_or(settings.check_s);
-    settings.delay_s = file.integer("alerts.delay_s", 0, 3'600).value_or(settings.delay_s);
-    settings.ignore = file.texts("alerts.ignore");
+    file.load(
+        {"alerts.check_s", "How often central looks for problems."}, settings.check_s, 1, 300
+    );
+    file.load(
+        {"alerts.delay_s", "How long a problem must last before it is announced."},
+        settings.delay_s,
+        0,
+        3'600
+    );
+    file.load(
+        {"alerts.ignore", "The kinds or codes of problems that you accept."}, settings.ignore
+    );
     for (const std::string& code : settings.ignore) {
         if (health::find_kind(code) == nullptr && find_problem_type(code) == nullptr) {
             file.refuse(

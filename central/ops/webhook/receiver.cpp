@@ -130,7 +130,16 @@ const char* format_name(Format format) {
 std::vector<Receiver> read_receivers(ConfigFile& file, const std::string& table) {
     std::vector<Receiver> receivers;
     for (const Format format : {Format::json, Format::slack, Format::telegram, Format::ntfy}) {
-        for (const std::string& url : file.texts(setting_key(table, format))) {
+        constexpr const char* services[] = {
+            "any receiver of JSON", "Slack or Discord", "Telegram", "ntfy"};
+        const std::string meaning = fmt::format(
+            "The URLs of {}, for {}.",
+            services[static_cast<int>(format)],
+            table == "alerts" ? "alerts" : "notices of changes"
+        );
+        std::vector<std::string> urls;
+        file.load({setting_key(table, format), meaning}, urls);
+        for (const std::string& url : urls) {
             Receiver receiver{format, std::string(trimmed(url))};
             if (!has_item(receivers, receiver)) {
                 receivers.push_back(std::move(receiver));
