@@ -1,6 +1,8 @@
 #include "central/cli/doctor.hpp"
 
 #include <memory>
+#include <utility>
+#include <vector>
 
 #include <nlohmann/json.hpp>
 
@@ -55,7 +57,12 @@ central_doctor::Report check_central_settings(Context& context, const std::strin
 }
 
 void print_doctor_report(const Context& context, const central_doctor::Report& report) {
-    std::string text = checks::report_text(report.checks(), true);
+    // A subject here is a key, such as a gap's number, and would make a poor heading.
+    std::vector<checks::Check> listed = report.checks();
+    for (checks::Check& check : listed) {
+        check.subject.clear();
+    }
+    std::string text = checks::report_text(std::move(listed), true);
     text += "`tapline-central status` also checks kegs, takings and changes.\n";
     print(
         context,
