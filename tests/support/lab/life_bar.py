@@ -10,24 +10,36 @@ import uuid
 from contextlib import closing, suppress
 from dataclasses import dataclass
 from pathlib import Path
+from urllib.parse import unquote
 
+from .alembic_project import ENV_PY, HEAD
 from .cluster import Cluster
+from .existing_bar import BASELINE
 from .journals import sql
 from .live_tap import insert_sql
-from .programs import Central, Program, clean_environment, program
+from .programs import ROOT, Central, Program, clean_environment, program
 from .waiting import PATIENCE, free_port, work_directory
 
-KINDS = ("managed", "owner", "recording")
+OLD_RELEASE = "ec4d1831"
+UPGRADING = f"managed@{OLD_RELEASE}"  # A managed bar that opens with the programs of that release.
+KINDS = ("managed", "alembic", "owner", "recording", UPGRADING)
 CONFIRM = "--confirm bar-PROD-OK"
 COMMAND_LIMIT_S = 300
-SERVER_SETTINGS = """alerts.ignore = ["no_copy_command", "no_recovery_key"]
+SERVER_SETTINGS = """alerts.ignore = ["clock_synchronized"]  # The test's machine may have no time server.
+alerts.check_s = 2
+tls.dir = "{tls}"
 [fleet]
 heartbeat_s = 5
 [backup]
-dir = "{home}/backups"
+dir = "{state}/backups"
+copy_command = "cp {{file}} {safe}/copy/"
 [change]
-dir = "{home}/changes"
+dir = "{state}/changes"
 """
+
+
+def is_integer(column: str) -> bool:
+    return column.startswith("foam")
 
 
 @dataclass
@@ -37,29 +49,78 @@ class Output:
 
 
 class Server:
+    """`root` is its disk. The project and the folder `safe` are elsewhere, so they survive its loss."""
+
     def __init__(self, kind: str) -> None:
         self.kind, self.port = kind, free_port()
         self.home = Path(work_directory(on_disk=True))
-        self.project, self.config = self.home / "project", self.home / "etc/central.toml"
+        self.project, self.safe, self.root = self.home / "project", self.home / "safe", self.home / "server"
+        self.config = self.root / "etc/tapline/central.toml"
+        self.programs = os.path.dirname(program("tapline-central"))
         self.cluster = Cluster()
-        self.url = self.cluster.url("bar").replace(f"//{Cluster.USER}@", "//owner@")
-        self.central = Central(str(self.home), self.url, port=self.port, tls=str(self.home / "etc/tls"),
+        self.central = Central(str(self.home), port=self.port, tls=str(self.config.parent / "tls"),
                                config=str(self.config))
         self.pis: dict[int, Pi] = {}
+        self.can_upgrade = kind == UPGRADING
+
+    @property
+    def url(self) -> str:
+        return unquote(self.cluster.url("bar")).replace(f"//{Cluster.USER}@", "//owner@")
+
+    @property
+    def is_old(self) -> bool:
+        """Also true if TAPLINE_BIN names the programs of the old release."""
+        return os.path.basename(self.programs).startswith(OLD_RELEASE)
 
     def set_up(self) -> None:
+        if self.can_upgrade:
+            self.programs = subprocess.run([f"{ROOT}/tests/support/old_release", OLD_RELEASE], check=True, text=True,
+                                           stdout=subprocess.PIPE).stdout.strip()
         self.cluster.start()
         rights = "CREATEDB" if self.kind == "owner" else "SUPERUSER"
         self.admin(f"ALTER ROLE ALL RESET tapline.environment; CREATE ROLE owner LOGIN {rights}")
         self.admin("CREATE DATABASE bar OWNER owner")
-        self.project.mkdir()
-        self.config.parent.mkdir()
-        self.config.write_text(SERVER_SETTINGS.format(home=self.home))
-        mode = "--record-only" if self.kind == "recording" else "--charge"
-        self.must(f"tapline-central setup {mode} --name 127.0.0.1 --listen 127.0.0.1:{self.port} --contact owner"
-                  f" --one-person --no-start --device pi-1 {CONFIRM}")
+        for folder in (self.project, self.config.parent, self.safe / "copy"):
+            folder.mkdir(parents=True)
+        self.config.write_text(SERVER_SETTINGS.format(
+            state=self.root / "var/lib/tapline-central", safe=self.safe, tls=self.central.tls))
+        self.must(f"tapline-central setup {self.create_tables()} --name 127.0.0.1 --listen 127.0.0.1:{self.port}"
+                  f" --contact owner --one-person --no-start --device pi-1 --recovery-key {self.safe}/key {CONFIRM}")
         self.must("git init -qb main && tapline-central init migrations && git add -A && git commit -qm start")
-        self.central.start().wait_ready()
+        self.start_central()
+
+    def create_tables(self) -> str:
+        """Returns the flag with which `setup` does it, if it does."""
+        if self.kind == "alembic":
+            self.must("alembic init db && echo __pycache__ > .gitignore")
+            (self.project / "db/env.py").write_text(ENV_PY)
+            self.write_alembic_revision("0001_m1_baseline", BASELINE, "")
+            self.must("alembic upgrade head")
+        elif self.is_old:
+            self.cluster.rows("SET ROLE owner;" + BASELINE)
+        else:
+            return "--record-only" if self.kind == "recording" else "--charge"
+        return ""
+
+    def alembic_head(self) -> str:
+        return self.must("alembic heads").partition(" ")[0] if self.kind == "alembic" else ""
+
+    def write_alembic_revision(self, name: str, upgrade_sql: str, downgrade_sql: str) -> None:
+        head = HEAD.format(id=name, down=self.alembic_head() or None, message=name, labels=None, depends=None, day=1)
+        (self.project / f"db/versions/{name}.py").write_text(
+            f"{head}def upgrade():\n    op.execute({upgrade_sql!r})\n"
+            f"def downgrade():\n    op.execute({downgrade_sql!r})\n")
+
+    def lose_disk(self) -> None:
+        """Leaves a new machine with the package and an empty PostgreSQL."""
+        self.central.sigkill()
+        shutil.rmtree(self.root)
+        self.config.parent.mkdir(parents=True)
+        shutil.copy(Path(ROOT, "systemd/central.toml"), self.config)
+        lost, self.cluster = self.cluster, Cluster()
+        lost.stop()
+        self.cluster.start()
+        self.admin("ALTER ROLE ALL RESET tapline.environment")
 
     def close(self) -> None:
         for service in (*(pi.agent for pi in self.pis.values()), self.central):
@@ -75,7 +136,7 @@ class Server:
         environment = clean_environment({
             "DATABASE_URL": self.url, "TAPLINE_CENTRAL_CONFIG": str(self.config), "GIT_CONFIG_GLOBAL": os.devnull,
             "GIT_AUTHOR_NAME": "owner", "GIT_COMMITTER_NAME": "owner", "EMAIL": "owner@example.org",
-            "PATH": os.path.dirname(program("tapline-central")) + ":/usr/bin:/bin"})
+            "PATH": f"{self.programs}:/usr/bin:/bin"})
         began = time.monotonic()
         with subprocess.Popen(["sh", "-ec", line], cwd=self.project, env=environment, stdin=subprocess.PIPE, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True) as process:
@@ -93,9 +154,10 @@ class Server:
         assert output.code == 0, f"{line} failed:\n{output.text}"
         return output.text
 
-    def restart_central(self) -> None:
+    def start_central(self) -> None:
         self.central.stop()
-        self.central.start().wait_ready()
+        self.central.command[0] = f"{self.programs}/tapline-central"
+        self.central.start(DATABASE_URL=self.url).wait_ready()
 
 
 class Pi:
@@ -105,9 +167,9 @@ class Pi:
         self.spare_card = server.home / f"{self.name}.spare"
         self.journal = str(self.card / "journal.db")
         self.options = f"--config {self.card}/agent.toml --state-dir {self.card}/state"
+        self.agent_options = f"{self.options} --name {self.name} --journal {self.journal} --status-file {self.card}/status"
         self.agent = Program(self.name, str(server.home), [
-            program("tapline-agent"), "run", *self.options.split(), "--name", self.name, "--journal", self.journal,
-            "--status-file", f"{self.card}/status", "--first-retry-spread-s", "0"])
+            f"{server.programs}/tapline-agent", "run", *self.agent_options.split(), "--first-retry-spread-s", "0"])
         self.written_columns: set[str] = set()  # the added columns that its program writes
 
     def put_in_new_card(self) -> None:
@@ -121,10 +183,16 @@ class Pi:
         self.server.must(f"tapline-agent enroll {url} {self.options}", token + "\n")
         self.agent.start()
 
-    def record(self, card: str, volume_ml: int) -> tuple[str, dict[str, str]] | None:
+    def report(self) -> None:
+        """What its timer does. The card is the root, so that the Pi doesn't see its neighbours' programs."""
+        self.server.must(f"tapline-agent report {self.agent_options} --root {self.card}")
+
+    def record(self, card: str, volume_ml: int, odd_column: str) -> tuple[str, dict[str, object]] | None:
         """Returns the pour's id and its added values, or None if the journal refuses the program's INSERT."""
         pour_id = str(uuid.uuid4())
-        added = {column: f"{column} of {pour_id[:4]}" for column in self.written_columns}
+        added: dict[str, object] = {
+            column: 12.5 if column == odd_column else volume_ml // 10 if is_integer(column) else f"{column} {volume_ml}"
+            for column in self.written_columns}
         row = {"client_tx_id": pour_id, "card_uid": card, "tap_id": self.tap, "duration_ms": 50,
                "volume_ml": volume_ml, **added}
         try:

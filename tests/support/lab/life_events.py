@@ -1,16 +1,20 @@
 """The ordinary events of a bar's life. Each has a condition, and takes what it needs from its own number."""
 
 import json
+import os
 import random
 import shutil
 from collections.abc import Callable
+from contextlib import closing
 from dataclasses import dataclass, field
 
+from .backend import STATUS, Backend, Endpoint
 from .journals import sql
-from .life_bar import CONFIRM, Output, Pi, Server
+from .life_bar import CONFIRM, Output, Pi, Server, is_integer
 from .life_model import GUESTS, Model, Pour
 from .life_operator import Operator
 from .live_tap import columns_of
+from .programs import program
 from .waiting import TimedOut, wait_until
 
 DEPLOY = f"tapline-central deploy --timeout 15s {CONFIRM}"
@@ -24,6 +28,7 @@ RECORDS_WITHIN_S = 90
 class Project:
     """What the developer has written, by the names of the added columns."""
     commit: str
+    alembic_head: str = ""
     columns: set[str] = field(default_factory=set)
 
 
@@ -32,6 +37,7 @@ class Life:
         self.server, self.model = server, Model(server)
         self.operator = Operator(server, {
             "Update the program on every tap": self.update_all_programs,
+            "systemctl restart tapline-report": self.report_everywhere,
             r"Pour a beer|\b20\b[^.]*pours": lambda: self.pour_everywhere(POURS_AS_PROOF)})
         self.dice = random.Random(0)
         self.columns: set[str] = set()  # in the files
@@ -41,13 +47,14 @@ class Life:
         self.names = 0
         self.retired: list[str] = []
         self.closed_pours: set[str] = set()
+        self.has_odd_value = False
 
     def open_bar(self) -> None:
         self.server.set_up()
         self.model.open_bar()
         for _ in range(3):
             self.add_pi()
-        self.deployed = Project(self.head())
+        self.deployed = Project(self.head(), self.server.alembic_head())
         self.pour_everywhere(1)
         self.take_backup()
 
@@ -63,12 +70,25 @@ class Life:
 
     def commit(self, command: str) -> None:
         self.operator.insist(f"tapline-central {command}")
-        self.server.must("git add -A && git commit -qm revisions")
+        self.commit_files()
 
-    def pour_at(self, pi: Pi) -> None:
+    def commit_files(self) -> None:
+        self.server.must("git add -A && { git diff --cached --quiet || git commit -qm revisions; }")
+
+    def start_backend(self) -> None:
+        if self.server.kind == "alembic":
+            self.server.must("alembic upgrade head")
+
+    def report_everywhere(self) -> None:
+        for pi in self.pis():
+            pi.report()
+
+    def pour_at(self, pi: Pi, odd_column: str = "") -> None:
         card, volume_ml = self.dice.choice(sorted(self.model.cards)), self.dice.randrange(100, 600)
         # A card that was just put in needs a moment to get the columns that the program writes.
-        pour_id, values = wait_until(lambda: pi.record(card, volume_ml), RECORDS_WITHIN_S, f"{pi.name} records", 2)
+        pour_id, values = wait_until(lambda: pi.record(card, volume_ml, odd_column), RECORDS_WITHIN_S,
+                                     f"{pi.name} records", 2)
+        values.pop(odd_column, None)
         self.model.pours[pour_id] = Pour(self.model.cards[card], volume_ml, values)
 
     def pour_everywhere(self, count: int) -> None:
@@ -87,6 +107,12 @@ class Life:
     def pour(self) -> None:
         self.pour_everywhere(self.dice.randrange(1, 4))
 
+    def pour_odd_value(self) -> None:
+        pi, name = self.dice.choice(self.pis()), self.dice.choice(self.integer_columns())
+        pi.written_columns.add(name)
+        self.pour_at(pi, name)
+        self.has_odd_value = True
+
     def top_up(self) -> None:
         self.model.top_up(self.dice.randrange(GUESTS), self.dice.randrange(100, 9000))
 
@@ -102,8 +128,8 @@ class Life:
         self.model.pours[pour_id].is_refunded = True
 
     def add_column(self) -> None:
-        name = self.new_name("glass")
-        self.commit(f"revision --add-column {name}:text")
+        name = self.new_name(self.dice.choice(["glass", "foam_ml"]))
+        self.commit(f"revision --add-column {name}:{'integer' if is_integer(name) else 'text'}")
         self.columns.add(name)
 
     def retire_column(self) -> None:
@@ -113,9 +139,13 @@ class Life:
 
     def write_revision(self, columns: str = "id int PRIMARY KEY") -> None:
         table = self.new_name("notes")
+        upgrade, downgrade = f"CREATE TABLE {table} ({columns});", f"DROP TABLE {table};"
+        if self.server.kind == "alembic":
+            self.server.write_alembic_revision(table, upgrade, downgrade)
+            self.commit_files()
+            return
         file = self.server.home / "revision.sql"
-        file.write_text(f"-- tapline: upgrade\nCREATE TABLE {table} ({columns});\n"
-                        f"-- tapline: downgrade\nDROP TABLE {table};\n")
+        file.write_text(f"-- tapline: upgrade\n{upgrade}\n-- tapline: downgrade\n{downgrade}\n")
         self.commit(f"revision --lineage app -m {table} --upgrade-sql {file}")
 
     def write_wrong_revision(self) -> None:
@@ -133,13 +163,15 @@ class Life:
         self.server.must("git checkout -q main")
         self.add_column()
         self.server.must(f"git merge -q --no-edit {branch}")
+        if self.server.kind == "alembic":
+            self.server.must("alembic merge heads")
         self.commit("merge heads")
 
     def update_program_early(self) -> None:
         """The new program adds its column to the journal itself."""
         pi, name = self.dice.choice(self.pis()), self.dice.choice(sorted(self.columns - self.deployed.columns))
         if name not in columns_of(pi.journal):
-            sql(pi.journal, f"ALTER TABLE pours ADD COLUMN {name} TEXT")
+            sql(pi.journal, f"ALTER TABLE pours ADD COLUMN {name} {'INTEGER' if is_integer(name) else 'TEXT'}")
         pi.written_columns.add(name)
         self.pour_at(pi)
         self.deploy()
@@ -147,10 +179,16 @@ class Life:
     def deploy(self) -> None:
         # A deployment that was resumed may count as several, so only a plain one is undone.
         has_changes = not self.is_deploying and self.head() != self.deployed.commit
-        self.is_deploying = self.operator.insist(DEPLOY, self.waits_for_a_pi).code != 0
+        output = self.operator.insist(DEPLOY, self.waits_for_a_pi)
+        self.is_deploying = output.code != 0
         self.before_deployment = self.deployed if has_changes and not self.is_deploying else None
-        if not self.is_deploying:
-            self.deployed = Project(self.head(), set(self.columns))
+        if self.is_deploying:
+            return
+        if self.server.kind == "alembic":
+            self.operator.follow(output.text)
+            self.commit_files()
+            self.start_backend()
+        self.deployed = Project(self.head(), self.server.alembic_head(), set(self.columns))
 
     def interrupt_deployment(self) -> None:
         self.server.run(DEPLOY, interrupt_after_s=self.dice.uniform(0.5, 8))
@@ -162,6 +200,8 @@ class Life:
         self.deployed, self.before_deployment = self.before_deployment, None
         self.columns = set(self.deployed.columns)
         self.operator.insist(f"{DEPLOY} --undo")
+        if self.deployed.alembic_head:
+            self.server.must(f"alembic downgrade {self.deployed.alembic_head}")
         self.server.must(f"git reset -q --hard {self.deployed.commit}")
 
     def update_program(self) -> None:
@@ -220,23 +260,66 @@ class Life:
         self.server.central.stop()
         self.pour_everywhere(1)
         assert self.server.run("tapline-central status").code != 0, "status overlooks that central has stopped"
-        self.server.central.start().wait_ready()
+        self.server.start_central()
+
+    def stop_backend(self) -> None:
+        pi = self.dice.choice(self.pis())
+        settings = pi.card / "etc/tapline/endpoint.toml"
+        with closing(Backend()) as backend, closing(Endpoint(str(pi.card), pi.journal, backend.url)) as endpoint:
+            settings.parent.mkdir(parents=True, exist_ok=True)
+            settings.write_text(f'backend = "{backend.url}"\njournals = ["{pi.journal}"]\n'
+                                f'listen = "127.0.0.1:{endpoint.port}"\n')
+            answer, backend.routes[STATUS] = backend.routes[STATUS], lambda _: b""
+            endpoint.start()
+            pi.report()
+            assert "backend" in {one["code"] for one in self.problems()}, "status overlooks the backend"
+            backend.routes[STATUS] = answer
+            pi.report()
+            assert "backend" not in {one["code"] for one in self.problems()}, "status still blames the backend"
+        settings.unlink()
+        pi.report()
+
+    def upgrade(self) -> None:
+        """Follows docs/upgrading.md."""
+        server = self.server
+        server.programs, server.can_upgrade = os.path.dirname(program("tapline-central")), False
+        server.start_central()
+        self.operator.insist(f"tapline-central change apply {CONFIRM}")
+        for pi in server.pis.values():
+            pi.agent.command[0] = program("tapline-agent")
+        for pi in self.pis():
+            pi.agent.stop()
+            pi.agent.start()
+        self.before_deployment = None
 
     def restore(self) -> None:
         """Follows docs/runbooks/restore.md."""
-        server = self.server
-        server.central.stop()
-        server.admin("DROP DATABASE bar WITH (FORCE)")
+        self.server.central.stop()
+        self.server.admin("DROP DATABASE bar WITH (FORCE)")
         self.operator.insist("tapline-central backup restore newest --into bar")
+        self.reopen_bar()
+
+    def rebuild(self) -> None:
+        """Follows docs/runbooks/lost-server.md."""
+        server = self.server
+        server.lose_disk()
+        self.operator.insist(f"DATABASE_URL='{server.cluster.url('postgres')}' tapline-central rebuild --no-start"
+                             f" --root {server.root} --source {server.safe}/copy --recovery-key {server.safe}/key")
+        self.reopen_bar()
+
+    def reopen_bar(self) -> None:
+        server = self.server
+        self.start_backend()
         for statement in self.model.backend_writes:
             server.cluster.rows(statement)
-        server.central.start().wait_ready()
+        server.start_central()
         for name in self.retired:
             server.run(f"tapline-central devices retire {name} --reason sold")
         self.pour_everywhere(1)
         self.wait_for_pis()
-        self.operator.insist("tapline-central status --all")
+        self.operator.follow(server.run("tapline-central status --all").text)
         self.operator.insist(DEPLOY)
+        self.judge_status()
         self.before_deployment = None
         for pour_id in sorted(self.settled()):
             if self.model.pours[pour_id].is_refunded:
@@ -246,7 +329,7 @@ class Life:
     def renew_ca(self) -> None:
         for step in ("", "--finish", "--remove-old"):
             self.operator.insist(f"tapline-central tls rotate {step}")
-            self.server.restart_central()
+            self.server.start_central()
         for pi in self.pis():
             shutil.rmtree(pi.spare_card, ignore_errors=True)  # The manual says that it is cut off.
         self.take_backup()
@@ -256,6 +339,9 @@ class Life:
         self.operator.insist(f"tapline-central period close --before '{now}' --reason 'year end'")
         self.closed_pours = set(self.model.pours)
         self.operator.insist(f"tapline-central archive --output {self.server.home}/{self.new_name('archive')}.jsonl")
+
+    def integer_columns(self) -> list[str]:
+        return sorted(filter(is_integer, self.columns & self.deployed.columns))
 
     def refundable(self) -> list[str]:
         settled = self.settled() - self.closed_pours
@@ -272,17 +358,29 @@ class Life:
 
     def judge(self) -> None:
         self.wait_for_pis()
-        self.operator.insist("tapline-central status --all", lambda _: self.only_absent_pis_are_problems())
+        self.judge_status()
         self.wait_for_pis()
         waiting = {pour for pi in self.pis(running=False) for pour in pi.unsent()}
         columns = self.columns & self.deployed.columns
         differences = self.model.differences(waiting, columns)
         assert not differences, f"status accepts this: {differences[:10]}"
+        if not self.server.is_old and not self.pis(running=False) and not self.has_odd_value:
+            self.report_everywhere()
+            self.operator.insist("tapline-central status --all | tee /dev/stderr | grep -q '^All is well'")
 
-    def only_absent_pis_are_problems(self) -> bool:
+    def judge_status(self) -> None:
+        self.operator.insist("tapline-central status --all", lambda _: self.has_only_known_problems())
+
+    def problems(self) -> list[dict[str, object]]:
+        found = json.loads(self.server.run("tapline-central status --json").text)["problems"]
+        return [one for one in found if one["severity"] != "notice"]
+
+    def has_only_known_problems(self) -> bool:
+        """No command ends these: a Pi is off, or a value didn't fit its column."""
         absent = {pi.name for pi in self.pis(running=False)}
-        problems = json.loads(self.server.run("tapline-central status --json").text)["problems"] if absent else []
-        return bool(absent) and all(one["controller"] in absent or one["severity"] == "notice" for one in problems)
+        return bool(absent or self.has_odd_value) and all(
+            one["controller"] in absent or (self.has_odd_value and one["code"] == "value_misfit")
+            for one in self.problems())
 
 
 def has_news(life: Life) -> bool:
@@ -296,6 +394,7 @@ def can_undo(life: Life) -> bool:
 
 CONDITIONS: dict[str, Callable[[Life], object]] = {
     "pour": lambda life: True,
+    "pour_odd_value": Life.integer_columns,
     "top_up": lambda life: life.model.charges,
     "give_card": lambda life: life.model.charges,
     "change_keg": lambda life: life.model.charges,
@@ -303,10 +402,12 @@ CONDITIONS: dict[str, Callable[[Life], object]] = {
     "add_column": lambda life: True,
     "retire_column": lambda life: life.columns & life.deployed.columns,
     "write_revision": lambda life: True,
-    "write_wrong_revision": lambda life: not life.is_deploying,
+    "write_wrong_revision": lambda life: not life.is_deploying and life.server.kind != "alembic",
     "merge_branches": lambda life: True,
     "update_program_early": lambda life: life.columns - life.deployed.columns,
     "restore": lambda life: not life.pis(running=False) and not has_news(life),
+    "rebuild": lambda life: not life.pis(running=False) and not has_news(life),
+    "upgrade": lambda life: life.server.can_upgrade,
     "renew_ca": lambda life: not life.pis(running=False),
     "close_period": lambda life: not life.pis(running=False),
     "deploy": has_news,
@@ -322,4 +423,13 @@ CONDITIONS: dict[str, Callable[[Life], object]] = {
     "use_new_card": lambda life: True,
     "take_backup": lambda life: True,
     "stop_central": lambda life: True,
+    "stop_backend": lambda life: not life.server.is_old,
 }
+# The other events would only find the old release's known faults.
+BEFORE_UPGRADE = {"upgrade", "pour", "top_up", "refund", "add_column", "deploy", "update_program", "write_revision",
+                  "take_backup", "copy_card", "switch_off", "close_period"}
+
+
+def possible_events(life: Life) -> list[str]:
+    return [name for name, condition in CONDITIONS.items()
+            if (name in BEFORE_UPGRADE or not life.server.can_upgrade) and condition(life)]

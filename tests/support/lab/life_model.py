@@ -18,7 +18,7 @@ def key(kind: int, number: int) -> str:
 class Pour:
     guest: int
     volume_ml: int
-    values: dict[str, str]
+    values: dict[str, object]
     is_refunded: bool = False
     may_be_lost: bool = False  # its only card was taken away
 

@@ -10,8 +10,11 @@ MAX_FRUITLESS_STEPS = 5
 MAX_STEPS = 25
 MAX_DEPTH = 2  # of advice that an advised command gives
 PAUSE_S = 6  # a little longer than a heartbeat
-COMMAND = re.compile(r"`((?:sudo )?tapline-central [^`]+)`|(?:^\s*|: +)((?:sudo )?tapline-central [^`\n]+)$", re.M)
+COMMAND = re.compile(r"`((?:sudo )?(?:tapline-central|alembic upgrade) [^`]+)`"
+                     r"|(?:^\s*|: +)((?:sudo )?tapline-central [^`\n]+)$", re.M)
 ADDED_FLAG = re.compile(r"\badd (--[a-z-]+)(?=[.,;]| to\b|$)", re.M)
+# The operator learns that it is, when running Alembic has changed nothing.
+PAST_ALEMBIC = re.compile(r"If Alembic is past it, add (--assume-applied \w+)")
 BLANK = re.compile(r" [A-Z]+\b(?!-)")
 
 
@@ -40,7 +43,7 @@ class Operator:
                 chore()
         for command in self.advised_commands(text):
             output = self.server.run(command)
-            if depth < MAX_DEPTH and not re.match(r"tapline-central (status|devices$|doctor|deploy)", command):
+            if depth < MAX_DEPTH and not re.match(r"tapline-central (status|devices$|deploy)", command):
                 self.follow(output.text, depth + 1)
 
     def insist(self, command: str, may_wait: Callable[[Output], bool] = lambda _: False) -> Output:
@@ -56,7 +59,9 @@ class Operator:
             if fruitless == MAX_FRUITLESS_STEPS:
                 break
             seen.add(state)
-            flags = [flag for flag in ADDED_FLAG.findall(" ".join(output.text.split())) if flag not in command]
+            advice = " ".join(output.text.split())
+            offered = ADDED_FLAG.findall(advice) + (PAST_ALEMBIC.findall(advice) if fruitless else [])
+            flags = [flag for flag in offered if flag not in command]
             command = " ".join([command, *dict.fromkeys(flags)])
             self.follow(output.text)
             time.sleep(0 if flags else PAUSE_S)
