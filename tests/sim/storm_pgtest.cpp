@@ -10,6 +10,7 @@
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
 #include "tests/sim/storm.hpp"
+#include "tests/sim/virtual_process.hpp"
 #include "tests/support/long_run.hpp"
 #include "tests/support/report.hpp"
 
@@ -59,6 +60,7 @@ TEST_CASE("Storm.EveryPromisedPourIsSettledOnceWhateverClocksNetworkCardsPowerAn
     }
     Storm storm(seed, options);
     storm.run();
+    const RealTime real_time;
     const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;
     report(fmt::format("storm in {:.0f} s: {}", took.count(), storm.words()));
     const auto charges = storm.charges();
