@@ -1,6 +1,7 @@
-"""./package repository: a signed apt repository with one suite for each wave of Pis (docs/install.md).
+"""./package repository: a signed apt repository with one suite for each wave of Pis (docs/reference/install.md).
 
     tapline.gpg                                          the public key
+    tapline-wave-WAVE.deb                                with it, a Pi joins that wave
     pool/NAME_VERSION_ARCHITECTURE.deb                   never changed or deleted
     dists/WAVE/main/binary-*/by-hash/SHA256/DIGEST       the indexes; never changed or deleted
     dists/WAVE/InRelease                                 names the indexes by their digests
@@ -16,14 +17,18 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 from typing import NamedTuple
+
+from wave_package import Membership, package_files
 
 DIST = Path(__file__).resolve().parents[2] / "dist"
 ARCHITECTURES = ("amd64", "arm64", "armhf")
 KEYRING = "tapline.gpg"
 EXIT_REFUSED = 3
+DEFAULT_TIME = "06:00"
 
 
 class Refused(Exception):
@@ -145,6 +150,21 @@ def release_text(wave: str, indexes: dict[str, bytes]) -> bytes:
     return "\n".join([*lines, ""]).encode()
 
 
+def build_wave_package(membership: Membership, keyring: bytes) -> bytes:
+    # apt installs a later file over an earlier one only if its version is higher.
+    version = str(time.time_ns() // 1_000_000)
+    with tempfile.TemporaryDirectory() as directory:
+        tree, package = Path(directory, "tree"), Path(directory, "wave.deb")
+        for path, content in package_files(membership, keyring, version).items():
+            file = tree / path
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_bytes(content)
+            file.chmod(0o755 if content.startswith(b"#!") else 0o644)
+        run("dpkg-deb", "--root-owner-group", "--build", tree, package,
+            failure="dpkg-deb can't build the wave's package; nothing was published")
+        return package.read_bytes()
+
+
 class Repository:
     def __init__(self, root: Path) -> None:
         self.root = root
@@ -152,6 +172,9 @@ class Repository:
 
     def release_file(self, wave: str) -> Path:
         return self.root / "dists" / wave / "InRelease"
+
+    def wave_package(self, wave: str) -> Path:
+        return self.root / f"tapline-wave-{wave}.deb"
 
     def index_file(self, wave: str, folder: str, digest: str) -> Path:
         return self.root / "dists" / wave / folder / "by-hash/SHA256" / digest
@@ -185,7 +208,7 @@ class Repository:
             raise Refused(f"the Pis trust the key {', '.join(known)} and would refuse {key}; "
                           "use that key, or start another --repository and give every Pi the new one")
 
-    def publish(self, wave: str, packages: list[Package], key: str) -> None:
+    def publish(self, wave: str, packages: list[Package], key: str, membership: Membership | None) -> None:
         self.root.mkdir(parents=True, exist_ok=True)
         with (self.root / ".lock").open("w") as lock:
             try:
@@ -193,7 +216,10 @@ class Repository:
             except BlockingIOError:
                 raise Refused(f"another run is publishing into {self.root}; try again when it has ended") from None
             self.require_key(key)
-            for file, content in self.prepare(wave, packages, key).items():
+            files = self.prepare(wave, packages, key)
+            if membership:
+                files = {self.wave_package(wave): build_wave_package(membership, files[self.keyring]), **files}
+            for file, content in files.items():
                 write_whole(file, content)
 
     def prepare(self, wave: str, packages: list[Package], key: str) -> dict[Path, bytes]:
@@ -230,12 +256,29 @@ def wave_name(text: str) -> str:
     return text
 
 
+def repository_url(text: str) -> str:
+    if not re.fullmatch(r"(https?://|file:/)[!-~]+", text):
+        raise argparse.ArgumentTypeError("give a URL without spaces, such as http://central.example/tapline")
+    return text
+
+
+def time_of_day(text: str) -> str:
+    if not re.fullmatch(r"([01]?[0-9]|2[0-3]):[0-5][0-9]", text):
+        raise argparse.ArgumentTypeError("give a time such as 06:00")
+    return text
+
+
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
-        prog="./package repository", epilog="Exit codes: 0 done, 2 usage, 3 refused or failed. See docs/install.md.",
+        prog="./package repository",
+        epilog="Exit codes: 0 done, 2 usage, 3 refused or failed. See docs/reference/install.md.",
         description="Gives a version to one wave of Pis, in a signed apt repository. Without --wave, lists the waves.")
     parser.add_argument("--wave", type=wave_name, help="the wave (apt suite) to create or replace")
     parser.add_argument("--key", help="your gpg key: its address or fingerprint")
+    parser.add_argument("--url", type=repository_url,
+                        help="where the Pis reach the repository; builds the package with which they join the wave")
+    parser.add_argument("--at", metavar="HH:MM", type=time_of_day,
+                        help=f"with --url: when they upgrade, by their own clocks (default {DEFAULT_TIME})")
     source = parser.add_mutually_exclusive_group()
     source.add_argument("--version", help="which of the built versions, if there are several")
     source.add_argument("--from", dest="source", metavar="WAVE", type=wave_name, help="publish what this wave has")
@@ -243,8 +286,11 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--repository", metavar="DIR", type=Path, default=DIST / "repository",
                         help="default: dist/repository")
     options = parser.parse_args()
-    if any((options.wave, options.key, options.version, options.source)) and not (options.wave and options.key):
+    is_publishing = any((options.wave, options.key, options.version, options.source, options.url))
+    if is_publishing and not (options.wave and options.key):
         parser.error("publishing needs both --wave and --key")
+    if options.at and not options.url:
+        parser.error("--at goes into the wave's package, so it needs --url")
     return options
 
 
@@ -266,9 +312,14 @@ def main() -> None:
         packages = repository.packages(options.source)
     else:
         packages = built_packages(options.packages.resolve(), options.version)
-    repository.publish(options.wave, packages, key)
+    membership = Membership(options.wave, options.url, options.at or DEFAULT_TIME) if options.url else None
+    repository.publish(options.wave, packages, key, membership)
     describe(options.wave, packages)
     print(f"published in {repository.root}, signed by {key}")
+    if (package := repository.wave_package(options.wave)).exists():
+        print(f"To join this wave, a Pi installs {package}")
+    else:
+        print("Repeat this with --url URL to build the package with which a Pi joins this wave.")
 
 
 if __name__ == "__main__":

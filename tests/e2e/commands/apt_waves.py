@@ -1,4 +1,4 @@
-"""`./package repository` as the real apt sees it, in private roots set up with the lines of docs/install.md."""
+"""`./package repository` as the real apt sees it, in private roots that have joined with a wave's package."""
 
 import fcntl
 import os
@@ -47,24 +47,33 @@ class Pi:
 
     def __init__(self, repository, wave, architecture="armhf"):
         self.root = root = Path(tempfile.mkdtemp(dir=repository.parent))
-        for folder in ("etc/apt/keyrings", "etc/apt/preferences.d", "var/lib/apt/lists/partial", "var/lib/dpkg/updates",
-                       "var/cache/apt/archives/partial", "var/log/apt", "var/run", "var/lib/unattended-upgrades"):
+        for folder in ("etc/apt/preferences.d", "var/lib/apt/lists/partial", "var/lib/dpkg/updates",
+                       "var/cache/apt/archives/partial", "var/log/apt", "var/run",
+                       "etc/apt/apt.conf.d", "var/lib/unattended-upgrades"):
             (root / folder).mkdir(parents=True)
         write(root / "var/lib/dpkg/status", "")
         (root / "usr/bin").mkdir(parents=True)
         (root / "usr/bin/dpkg").symlink_to("/usr/bin/dpkg")  # python3-apt looks for it there
-        shutil.copy(repository / "tapline.gpg", root / "etc/apt/keyrings")
-        page = (ROOT / "docs/reference/install.md").read_text(encoding="utf-8")
-        for path, text in re.findall(r"^sudo tee /(etc/apt/\S+) <<'END'\n(.*?)^END$", page, re.M | re.S):
-            text = text.replace("canary", wave).replace("/etc/", f"{root}/etc/")
-            write(root / path, re.sub("URIs: .*", f"URIs: file:{repository}", text))
         write(root / "etc/apt/apt.conf", f"""
             Dir "{root}"; Dir::State::status "{root}/var/lib/dpkg/status";
             APT::Architecture "{architecture}"; APT::Architectures "{architecture}"; APT::Sandbox::User "root";
-            DPkg::Options {{ "--root={root}"; "--log={root}/dpkg.log"; "--force-not-root,architecture,unsafe-io"; }};
+            DPkg::Options {{ "--root={root}"; "--log={root}/dpkg.log";
+                             "--force-not-root,architecture,unsafe-io,script-chrootless"; }};
             DPkg::Inhibit-Shutdown "false";
             Unattended-Upgrade {{ OnlyOnACPower "false"; Skip-Updates-On-Metered-Connections "false"; }};
             """)
+        self.join(repository / f"tapline-wave-{wave}.deb")
+
+    def join(self, package):
+        # The test stands in for unattended-upgrades, which the package depends on.
+        status = self.root / "var/lib/dpkg/status"
+        if not status.read_text():
+            write(status, "Package: unattended-upgrades\nStatus: install ok installed\nMaintainer: nobody\n"
+                          "Architecture: all\nVersion: 2\nDescription: none\n")
+            write(self.root / "var/lib/dpkg/info/unattended-upgrades.list", "")
+        self.run("apt-get", "install", "-y", package)
+        sources = self.root / "etc/apt/sources.list.d/tapline.sources"
+        write(sources, sources.read_text().replace("Signed-By: ", f"Signed-By: {self.root}"))
 
     def run(self, *command, **options):
         return run(*command, APT_CONFIG=self.root / "etc/apt/apt.conf", **options)
@@ -115,7 +124,7 @@ class AptWaves(unittest.TestCase):
                    code=code, cwd=self.work, GNUPGHOME=self.keys)
 
     def publish(self, wave, *words, key=KEY, code=0):
-        return self.package("--wave", wave, "--key", key, *words, code=code)
+        return self.package("--wave", wave, "--key", key, "--url", f"file:{self.repository}", *words, code=code)
 
     def files(self):
         return {file: file.read_bytes() for file in self.repository.rglob("*") if file.is_file()}
@@ -144,6 +153,19 @@ class AptWaves(unittest.TestCase):
         self.publish("rest", "--version", "0.1.0")
         rest.install("--allow-downgrades", "tapline-agent=0.1.0")
         self.assertEqual(rest.installed(), "0.1.0")
+
+    def test_a_pi_changes_its_wave_and_its_time_and_leaves_by_its_package(self):
+        pi = Pi(self.repository, "canary")
+        timer = pi.root / "etc/systemd/system/apt-daily-upgrade.timer.d/tapline.conf"
+        self.build("0.2.0")
+        self.assertIn("--url URL", self.package("--wave", "rest", "--key", KEY, "--version", "0.2.0"))
+        for time_of_day in ("04:30", "05:15"):
+            self.publish("rest", "--version", "0.2.0", "--at", time_of_day)
+            pi.join(self.repository / "tapline-wave-rest.deb")
+            self.assertEqual(pi.offered(), ["0.2.0"])
+            self.assertIn(f"OnCalendar={time_of_day}\n", timer.read_text())
+        pi.run("apt-get", "remove", "-y", "tapline-wave-rest")
+        self.assertEqual((pi.offered(), timer.exists()), ([], False))
 
     def test_a_missing_architecture_is_named_and_can_be_added(self):
         self.assertIn("no agent for Pis with arm64", self.publish("canary"))
@@ -191,6 +213,8 @@ class AptWaves(unittest.TestCase):
     def test_mistakes_are_explained_and_change_nothing(self):
         self.refused("lower-case", "First wave", code=2)
         self.refused("both --wave and --key", "rest", key="", code=2)
+        self.refused("such as 06:00", "rest", "--at", "25:00", code=2)
+        self.refused("without spaces", "rest", "--url", "http://a\nTrusted: yes", code=2)
         self.refused("no secret key", "rest", key="nobody@example.org")
         self.refused("matches 3 keys", "rest", key="example.org")
         self.refused("nothing was published", "rest", "--repository", "new", key=CANNOT_SIGN)
