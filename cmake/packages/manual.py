@@ -1,10 +1,11 @@
-#!/usr/bin/python3
+#!/usr/bin/python3 -B
 """Makes the man page and the bash completion of a program from what its --help prints.
 
 manual.py PROGRAM OUTPUT_DIR writes OUTPUT_DIR/man1/<program>.1 and
 OUTPUT_DIR/bash-completion/completions/<program>. The date is that of SOURCE_DATE_EPOCH, else there is none.
 
 manual.py --reference PROGRAM... prints docs/reference/commands.md.
+manual.py --settings PROGRAM prints its page of settings, from `help settings`.
 """
 
 import os
@@ -14,6 +15,8 @@ import subprocess
 import sys
 import time
 from dataclasses import dataclass
+
+from settings_page import settings_page
 
 COLUMN = 30  # where the help begins the texts of its tables
 CHOICES = re.compile(r":?\{(.*?)\}")
@@ -286,7 +289,12 @@ def main():
         print_reference(sys.argv[2:])
         return
     if len(sys.argv) != 3:
-        sys.exit("usage: manual.py PROGRAM OUTPUT_DIR, or manual.py --reference PROGRAM...")
+        sys.exit("usage: manual.py PROGRAM OUTPUT_DIR | --reference PROGRAM... | --settings PROGRAM")
+    if sys.argv[1] == "--settings":
+        program = pathlib.Path(sys.argv[2]).absolute()
+        page = settings_page(program.name, ask(str(program), program.name, "help settings"))
+        sys.stdout.buffer.write(page.encode())
+        return
     program, output = pathlib.Path(sys.argv[1]).absolute(), pathlib.Path(sys.argv[2])
     root, *verbs = read_help(str(program), program.name)
     version = program.name

@@ -1,0 +1,53 @@
+"""Turns the text of a program's `help settings` into its page of the manual."""
+
+import itertools
+import re
+
+HEAD = """<!-- cmake/packages/manual.py --settings build/bin/{program} >docs/reference/{side}-settings.md -->
+# The settings of {program}
+
+This page is generated from `{program} help settings`. A setting whose name ends with a unit also takes a
+duration, such as `"48h"`, and a list of one item may be written as that item. An unknown key is an error.
+"""
+INTRODUCTIONS = {
+    "/etc/tapline/central.toml": """After editing `/etc/tapline/central.toml`, check it with
+`sudo tapline-central doctor`, and restart central. A flag overrides the file. Write `page.zone = "UTC"` before the
+file's first table, or `zone = "UTC"` under `[page]`.""",
+    "/etc/tapline/agent.toml": """After editing `/etc/tapline/agent.toml`, [reload the service](service.md). A flag
+overrides a variable such as `TAPLINE_KEEP_DAYS`, which overrides the file. `TAPLINE_JOURNAL` separates paths with
+colons, and `writer_statements` has no variable.""",
+    "/etc/tapline/endpoint.toml": """After editing `/etc/tapline/endpoint.toml`, restart [the endpoint](endpoint.md).""",
+}
+EXPLANATIONS = {
+    "settle": "[late pours](pour-time.md) and [capacity](capacity.md)",
+    "fleet": "[the wire protocol](wire.md)",
+    "schema": "[objects of others](hosted.md#objects-of-others)",
+    "deploy": "[stages](deploy.md#stages)",
+    "tls": "[certificates](trust.md)",
+    "page": "[the page](page.md#settings)",
+    "backup": "[backups](backups.md)",
+    "change": "[changes](changes.md#settings) and [key conversions](rekey.md#the-watch)",
+    "alerts": "[alerts](alerts.md)",
+    "gateway": "[the protocol's limits](wire.md#limits)",
+}
+SETTING = re.compile(r"^(\S+) \(default: (.*)\)\n    (.*)$", re.M)
+LITERAL = re.compile(r'".*"|\[.*\]|\d+|true|false')
+
+
+def settings_page(program: str, help_text: str) -> str:
+    lines = [HEAD.format(program=program, side=program.removeprefix("tapline-"))]
+    for part in help_text.split("\n\n"):
+        file, _, settings = part.partition("\n")
+        lines += [f"## {file.rpartition('/')[2]}\n", INTRODUCTIONS[file] + "\n"]
+        for table, rows in itertools.groupby(SETTING.findall(settings), lambda row: table_of(row[0])):
+            if table:
+                lines += [f"### {table}\n", f"See also {EXPLANATIONS[table]}.\n"]
+            lines += ["| Setting | Default | Meaning |", "|---|---|---|"]
+            lines += [f"| `{key}` | {f'`{default}`' if LITERAL.fullmatch(default) else default} | {meaning} |"
+                      for key, default, meaning in rows]
+            lines.append("")
+    return "\n".join(lines)
+
+
+def table_of(key: str) -> str:
+    return key.partition(".")[0] if "." in key else ""
