@@ -22,6 +22,7 @@ from lab.long_run import LONG, only_long
 from lab.old_release import needs_067108c3, old_program, use_old
 from lab.programs import ROOT, Program, clean_environment, must, program, run_command
 from lab.small_disk import SmallDisk
+from lab.shown_output import assert_shows
 from lab.waiting import wait_until
 from planting.trees import write
 
@@ -181,6 +182,7 @@ class LostServer(ChangeCase):
 
         shown = self.follow(FETCH, ADMINISTER, REBUILD)
         self.assertRegex(shown, "(?s)Lost: .*gap 1.*resent 20 pours.*Devices back: 2 of 2")
+        assert_shows(re.findall(r"^```text\n(.*?)^```$", PAGE, re.S | re.M)[0], shown)
         self.settle()
         self.good("audit", "verify")
         self.assertEqual((stage.cluster.rows(ROLES), Path(self.config).read_text()), (roles, settings))

@@ -7,6 +7,7 @@ pg_upgradecluster knows only the system's clusters, so the test runs the pg_upgr
 import os
 import subprocess
 import unittest
+from pathlib import Path
 
 from lab import Cluster, wait_until
 from lab.change_case import MORE, WORD, revision
@@ -56,21 +57,23 @@ class MajorUpgrade(AtTerminal):
         self.commit_with_snapshot(aaaa=MORE)
         self.prepared()
         self.assertEqual(self.run_it()[0], 0)
+        Path(stage.path("tapline-project.toml")).write_text('migrations = "migrations"\n')
         journal = stage.new_journal()
         stage.add_agent(journal).start()
         for _, command in commands_of(read("major-upgrade.md")):
-            if command == "systemctl stop tapline-central":
+            if command == "sudo systemctl stop tapline-central":
                 stage.central.stop()
                 stage.add_tap(journal, 1, count=20, rate=500).run()
                 stage.finish_taps()
-            elif command == "systemctl start tapline-central":
+            elif command == "sudo systemctl start tapline-central":
                 stage.central.start().wait_ready()
             elif "pg_upgradecluster" in command:
                 self.upgrade()
                 self.assertIn("change transfer", self.state()["next"])
             else:
                 as_superuser = f"PGHOST={stage.cluster.directory} PGUSER={Cluster.USER}"
-                self.at_terminal(command.replace("sudo -u postgres", as_superuser))
+                self.at_terminal(command.replace("sudo -u postgres", as_superuser),
+                                 (0, 1, 5) if command.endswith(" status") else (0,))
         wait_until(lambda: stage.settled() == 20, 120, "the pours of the downtime are settled")
         self.assertEqual(stage.cluster.one("SELECT count(*) FROM tapline.quarantine"), 0)
         self.good("change", "undo", "--restore", "--confirm", WORD, "--spread", "0")

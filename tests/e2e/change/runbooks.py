@@ -1,6 +1,6 @@
 """Every command of docs/runbooks, typed at a terminal in the order of its page.
 
-The test stands in for what belongs to the machine: the place of central.toml, sudo, systemctl and the editor.
+The test stands in for what belongs to the machine: the place of central.toml, sudo and systemctl.
 """
 # ctest: busy
 
@@ -9,12 +9,14 @@ import os
 import pwd
 import re
 import unittest
+from pathlib import Path
 
 from lab import run_command, wait_until
-from lab.change_case import revision
+from lab.change_case import WORD, revision
 from lab.kept import begins_with
 from lab.programs import ROOT
-from lab.runbook_case import BLOCK, PAGES, AtTerminal, commands_of, read
+from lab.runbook_case import BLOCK, PAGES, AtTerminal, blocks_of, commands_of, read
+from lab.shown_output import assert_shows
 
 # These need more than one server, so each has a script of its own.
 OWN_SCRIPTS = {"major-upgrade.md": "postgres_upgrade.py", "lost-server.md": "lost_server.py",
@@ -24,14 +26,16 @@ MORE = revision("aaaa", "0001_m1_baseline", "CREATE TABLE more (id int PRIMARY K
 TRAP = revision("bbbb", "aaaa", """DO $$ BEGIN
     IF EXISTS (SELECT FROM system_states WHERE key = 'trap') THEN RAISE EXCEPTION 'the trap is shut'; END IF;
 END $$;""", "SELECT 1;")
-NOTES = revision("aaaa", "0001_m1_baseline", "ALTER TABLE guests ADD COLUMN note text;", "ALTER TABLE guests DROP COLUMN note;")
+# These may end with a finding, a refusal or a wait, but never with wrong usage or a crash.
+MAY_REPORT = re.compile(r"central (status|recognise|change status|quarantine .*|grants --app-role \w+|deploy)$")
+ENDINGS = ("Resume the deployment", "Or undo the deployment", "Resume the change", "Or undo the change")
 OTHER_PROGRAMS = "tapline-agent sudo systemctl psql git pg_dump pg_restore createdb dropdb ALTER CREATE DROP SELECT".split()
 
 
 def never_run(text, skipped, verbs):
-    """The commands of a page that no case runs. skipped: for each case of the page, the step that it leaves out."""
+    """The commands of a page that no case runs. skipped: for each case of the page, the steps that it leaves out."""
     commands = list(commands_of(text))
-    missed = [command for step, command in commands if all(step == each for each in skipped)]
+    missed = [command for step, command in commands if all(step in each for each in skipped)]
     prose = BLOCK.sub("", text)
     missed += re.findall(r"^(?: *```.*| *~~~.*| {4,}\S.*)", prose, re.M)
     # Prose may name a command only if a block of the page runs it.
@@ -43,12 +47,16 @@ def never_run(text, skipped, verbs):
     return missed
 
 
-def follows(page, without=None):
-    """The case has to call follow(). without: the step that it leaves out where the page offers a choice."""
+def follows(page, without=()):
+    """The case has to call follow(). without: the steps that it leaves out where the page offers a choice."""
     def mark(case):
         case.routes = [(page, without), *getattr(case, "routes", [])]
         return case
     return mark
+
+
+def ends_with(ending):
+    return follows("failed-step.md", without=set(ENDINGS) - {ending})
 
 
 class Pages(unittest.TestCase):
@@ -60,18 +68,18 @@ class Pages(unittest.TestCase):
             [path] = glob.glob(f"{ROOT}/tests/e2e/*/{script}") or glob.glob(f"{ROOT}/tests/packages/{script}")
             with open(path, encoding="utf-8") as file:
                 self.assertIn(page, file.read())
-            routes.append((page, None))
-        for page in map(os.path.basename, glob.glob(PAGES + "/*.md")):
+            routes.append((page, ()))
+        for page in set(map(os.path.basename, glob.glob(PAGES + "/*.md"))) - {"README.md"}:
             with self.subTest(page):
                 self.assertEqual(never_run(read(page), [step for name, step in routes if name == page], verbs), [])
 
     def test_a_command_that_no_case_runs_is_noticed(self):
         page = "**Look** with `hold status`:\n```sh\ntapline-central hold status\n```\n"
-        self.assertEqual(never_run(page, [None], ["hold"]), [])
+        self.assertEqual(never_run(page, [()], ["hold"]), [])
         self.assertTrue(never_run(page, [], ["hold"]))
-        self.assertTrue(never_run(page, ["Look"], ["hold"]))
+        self.assertTrue(never_run(page, [("Look",)], ["hold"]))
         for more in ("Run `hold close`.", "Run `systemctl stop x`.", "```\nls\n```", "    ls"):
-            self.assertTrue(never_run(page + more, [None], ["hold"]), more)
+            self.assertTrue(never_run(page + more, [()], ["hold"]), more)
 
 
 class Runbooks(AtTerminal):
@@ -85,28 +93,35 @@ class Runbooks(AtTerminal):
     def follow(self):
         """Follows the case's next page. Returns everything that the terminal showed."""
         page, without = self.routes.pop(0)
-        shown = ""
-        for step, command in commands_of(read(page)):
-            if step == without:
-                continue
-            if command == "systemctl stop tapline-central":
-                self.stage.central.stop()
-            elif command == "systemctl start tapline-central":
-                self.stage.central.start().wait_ready()
-            elif command.endswith(" || true"):
-                # A finding or a refusal, but never wrong usage or a crash.
-                shown += self.at_terminal(command.removesuffix(" || true"), (0, 1, 3, 5))
-            else:
-                shown += self.at_terminal(command)
-        return shown
+        everything = ""
+        for step, commands, shown in blocks_of(read(page)):
+            if step not in without:
+                printed = "".join(map(self.type, commands))
+                print(f"{commands}\n{printed}", flush=True)
+                assert_shows(shown, printed)
+                everything += printed
+        return everything
+
+    def type(self, command):
+        if command == "sudo systemctl stop tapline-central":
+            self.stage.central.stop()
+        elif command == "sudo systemctl start tapline-central":
+            self.stage.central.start().wait_ready()
+        else:
+            return self.at_terminal(command, (0, 1, 3, 5, 6) if MAY_REPORT.search(command) else (0,))
+        return ""
+
+    def use_checkout(self):
+        Path(self.stage.path("tapline-project.toml")).write_text('migrations = "migrations"\n')
 
     @follows("window.md")
     def test_window(self):
         self.commit_with_snapshot(aaaa=MORE)
+        self.use_checkout()
         self.good("environment", "production")
         self.settings(f'contacts = ["on call"]\nci_users = ["{pwd.getpwuid(os.getuid()).pw_name}"]\n')
-        self.stand_in("sudo", 'shift; exec env -u SUDO_USER TAPLINE_ACTOR=approver "$@"')
-        self.assertRegex(self.follow(), "(?s)all roles are filled.*c0001 is closed")
+        self.stand_in("sudo", 'case "$*" in *approve*) export TAPLINE_ACTOR=approver;; esac; exec env -u SUDO_USER "$@"')
+        self.follow()
         self.assertEqual(self.heads(), ["aaaa"])
 
     def two_steps_are_approved(self):
@@ -125,27 +140,24 @@ class Runbooks(AtTerminal):
     def test_onboarding_and_grants_right_after_it(self):
         sql = self.stage.cluster.rows
         self.environment["DATABASE_URL"] = self.pilot()
-        shown = self.follow()
-        self.assertIn("is closed", shown)
-        self.assertIn("pilot is production", shown)
+        self.follow()
         self.assertEqual(sql("SELECT version_num FROM alembic_version", database="pilot"), [("0001_m1_baseline",)])
 
         sql("CREATE ROLE bar_app LOGIN")
         self.settings(self.SETTINGS + 'app_role = "bar_app"\n')
-        plan = next(command for _, command in commands_of(read("grants.md")) if "change apply" in command)
+        plan = commands_of(read("grants.md"))[-1][1].removeprefix("sudo ")
         self.assertIn(f"`{plan}`", self.at_terminal("tapline-central change plan --title grants", (3,)))
-        self.assertIn(f"`{plan}`", self.follow())
+        self.follow()
         self.assertEqual(sql("SELECT has_table_privilege('bar_app', 'pours', 'INSERT')", database="pilot"), [(True,)])
 
-    @follows("failed-step.md", without="Either resume")
+    @ends_with("Or undo the change")
     @begins_with(two_steps_are_approved)
     def test_failed_step_is_rolled_back(self):
         self.fail_second_step()
-        shown = self.follow()
-        self.assertIn("method: downgrade", shown)
+        self.follow()
         self.assertEqual(self.heads(), ["0001_m1_baseline"])
 
-    @follows("failed-step.md", without="Or roll back")
+    @ends_with("Resume the change")
     @begins_with(two_steps_are_approved)
     def test_failed_step_is_resumed(self):
         self.fail_second_step()
@@ -153,43 +165,41 @@ class Runbooks(AtTerminal):
         self.follow()
         self.assertEqual(self.heads(), ["bbbb"])
 
-    @follows("partial-state.md", without="Or roll back")
+    @ends_with("Resume the change")
     @begins_with(two_steps_are_approved)
     def test_partial_state_is_resumed(self):
         self.kill_between_steps()
-        shown = self.follow()
-        self.assertIn("[!] migrate", shown)
-        self.assertIn("between two steps", shown)
+        self.assertIn("between two steps", self.follow())
         self.assertEqual(self.heads(), ["bbbb"])
 
-    @follows("partial-state.md", without="Either resume")
+    @ends_with("Or undo the change")
     @begins_with(two_steps_are_approved)
     def test_partial_state_is_rolled_back(self):
         self.kill_between_steps()
         self.follow()
         self.assertEqual(self.heads(), ["0001_m1_baseline"])
 
-    @follows("hotfix.md")
-    @begins_with(two_steps_are_approved)
-    def test_hotfix_of_a_closed_change(self):
-        self.assertEqual(self.run_it()[0], 0)
-        self.environment["EDITOR"] = self.stand_in("editor", """sed -i "$1" \\
-            -e "/^-- tapline: upgrade/a ALTER TABLE more ALTER COLUMN note SET DEFAULT 'none';" \\
-            -e "/^-- tapline: downgrade/a ALTER TABLE more ALTER COLUMN note DROP DEFAULT;" """)
-        self.follow()
-        self.assertEqual(self.heads(), ["hotfix1"])
-        self.assertEqual(self.stage.cluster.one("INSERT INTO more (id) VALUES (1) RETURNING note"), "none")
+    def kill_deployment(self):
+        self.commit_with_snapshot(aaaa=MORE, bbbb=TRAP)
+        self.use_checkout()
+        self.good("environment", "production")
+        deploy = ("deploy", "--dir", self.files, "--confirm", WORD)
+        self.assertEqual(self.verb(*deploy, env={"TAPLINE_TEST_STOP_AT": "change.step:2"})[0], -9)
 
-    @follows("take-back.md")
-    def test_take_back_with_three_notes_written_since(self):
-        self.commit_with_snapshot(aaaa=NOTES)
-        self.prepared()
-        self.assertEqual(self.run_it()[0], 0)
-        self.stage.cluster.rows("UPDATE guests SET note = 'regular' WHERE guest_id IN (SELECT guest_id FROM guests LIMIT 3)")
+    @ends_with("Resume the deployment")
+    def test_killed_deployment_is_resumed(self):
+        self.kill_deployment()
+        self.follow()
+        self.assertEqual(self.heads(), ["bbbb"])
+
+    @ends_with("Or undo the deployment")
+    def test_killed_deployment_is_undone(self):
+        self.kill_deployment()
         self.follow()
         self.assertEqual(self.heads(), ["0001_m1_baseline"])
 
-    @follows("restore.md", without="If the database still exists")
+    @follows("restore.md",
+             without=("If the database still exists", "If you have upgraded tapline or deployed since that backup"))
     def test_restore_of_a_lost_database(self):
         stage = self.stage
         journal = stage.new_journal()
@@ -200,7 +210,7 @@ class Runbooks(AtTerminal):
         stage.add_tap(journal, 1, count=50, rate=500).run()
         wait_until(lambda: stage.settled() == 100, 90, "pours after it")
         stage.cluster.rows("DROP DATABASE bar WITH (FORCE)", database="postgres")
-        self.assertIn("may be missing", self.follow())
+        self.follow()
         stage.finish_taps()
         stage.wait_quiet(180)
         self.assertTrue(stage.compare()["ok"])
@@ -210,8 +220,9 @@ class Runbooks(AtTerminal):
     @begins_with(two_steps_are_approved)
     def test_restore_of_a_damaged_database(self):
         self.stage.cluster.rows("DELETE FROM alembic_version")
+        self.use_checkout()
         self.follow()
-        self.assertEqual(self.heads(), ["0001_m1_baseline"])
+        self.assertEqual(self.heads(), ["bbbb"])
         self.assertEqual(self.stage.cluster.rows("TABLE alembic_version", database="bar_damaged"), [])
 
 

@@ -47,8 +47,9 @@ class Runbooks(unittest.TestCase):
             return
         user = "postgres" if lines.startswith("sudo -u postgres ") else None
         script = re.sub(r"/(etc|var)/", lambda path: machine.path(path[0]), lines.removeprefix("sudo -u postgres "))
-        # `|| true` allows a finding (1 or 5), but not a wrong command line.
-        script = script.replace("|| true", "|| [[ $? = [15] ]]")
+        # These may report a finding (1 or 5), but not a wrong command line.
+        script = re.sub(r"^(tapline-central (status|reconcile)|pgbackrest .* check)$", r"\g<0> || [[ $? = [15] ]]",
+                        script, flags=re.M)
         if machine in cluster.apps:
             variables = {**variables, "DATABASE_URL": machine.read("/etc/tapline/owner_database_url"),
                          "CENTRAL": program("tapline-central"), "CONFIG": machine.path("/etc/tapline/central.toml")}

@@ -10,7 +10,7 @@ from .terminal import confirm_at_terminal
 
 PAGES = os.path.join(ROOT, "docs", "runbooks")
 LIMIT_S = 120
-BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.S | re.M)
+BLOCK = re.compile(r"^```sh\n(.*?)^```$(?:\n```text\n(.*?)^```$)?", re.S | re.M)
 
 
 def read(page):
@@ -18,11 +18,15 @@ def read(page):
         return file.read()
 
 
-def commands_of(text):
-    """(step, command) for each line of the sh blocks. A step is named by the bold words that begin it."""
+def blocks_of(text):
+    """(step, commands, the output that is shown) for each sh block. A step is named by the bold words that begin it."""
     for block in BLOCK.finditer(text):
-        step = re.findall(r"^\*\*(.+?)\*\*", text[:block.start()], re.M)[-1].rstrip(".")
-        yield from ((step, line) for line in block[1].splitlines())
+        step = re.findall(r"^\*\*(.+?)\*\*", text[:block.start()], re.M)[-1].rstrip(".:")
+        yield step, block[1].splitlines(), block[2] or ""
+
+
+def commands_of(text):
+    return [(step, command) for step, commands, _ in blocks_of(text) for command in commands]
 
 
 class AtTerminal(ChangeCase):
@@ -33,8 +37,8 @@ class AtTerminal(ChangeCase):
         central = program("tapline-central")
         self.stand_in("tapline-central", f'case $1 in lint) exec {central} "$@";; esac\n'
                                          f'exec {central} "$@" --config {self.config}')
-        self.stand_in("sudo", 'case "$*" in "-E "*) shift; exec "$@";; "-u postgres psql "*) shift 3\n'
-                              f'exec psql -X {shlex.quote(self.stage.cluster.url("postgres"))} "$@";; esac; exit 2')
+        self.stand_in("sudo", 'case "$*" in "-E "*) shift;; "-u postgres psql "*) shift 3\n'
+                              f'exec psql -X {shlex.quote(self.stage.cluster.url("postgres"))} "$@";; esac; exec "$@"')
         self.stand_in("systemctl", "exit 2")  # follow() knows the two commands that are meant
         self.environment = clean_environment({"DATABASE_URL": self.stage.database_url, "HOME": self.stage.directory})
         self.environment["PATH"] = f"{shim}:{os.environ['PATH']}"
