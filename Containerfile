@@ -1,4 +1,4 @@
-# tapline-central, from the Debian packages that ./package has built in dist/. See docs/containers.md.
+# tapline-central, from the Debian packages that ./package has built in dist/. See docs/reference/containers.md.
 # Backups need programs of the server's version: bookworm has those of PostgreSQL 15, trixie those of 17.
 ARG DEBIAN=bookworm
 FROM docker.io/library/debian:${DEBIAN}

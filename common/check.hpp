@@ -15,7 +15,8 @@ enum class Verdict { ok, skip, unknown, warn, fail };
 [[nodiscard]] std::string_view name_of(Verdict verdict) noexcept;
 
 struct Check {
-    std::string id;  ///< stable; docs/doctor.md and docs/central-doctor.md list them
+    std::string
+        id;  ///< stable; docs/reference/doctor.md and docs/reference/central-doctor.md list them
     Verdict verdict = Verdict::ok;
     std::string measured;      ///< text with its unit
     std::string what_to_do{};  ///< empty when ok or skip

@@ -88,7 +88,8 @@ constexpr auto rows = std::to_array<ProblemType>({
      "sudo tapline-agent enroll {}"},
     {"state_in_memory",
      warning,
-     "Keep this directory on a writable partition, or leave the read-only root (docs/images.md)."},
+     "Keep this directory on a writable partition, or leave the read-only root "
+     "(docs/guides/images.md)."},
     {"identity_mode",
      warning,
      "Others may have read the key, so enrol this device again. First run:",
@@ -147,7 +148,8 @@ constexpr auto rows = std::to_array<ProblemType>({
      "that trigger or column."},
     {"journal_hard_links",
      critical,
-     "A -wal beside another name of the file may hold pours: save those first (docs/forks.md, "
+     "A -wal beside another name of the file may hold pours: save those first "
+     "(docs/reference/forks.md, "
      "\"Pours in another -wal\"). Then remove the other names, and make the tap's program use this "
      "path. To find them, run:",
      "find / -samefile {}"},
@@ -173,7 +175,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      warning,
      "The tap uses a newer syntax, or a collation or function of its own. Update the agent, or "
      "have the tap's developer rewrite that object; until then the journal can't be migrated. If "
-     "the tap's program can't open the journal either, see docs/salvage.md."},
+     "the tap's program can't open the journal either, see docs/reference/salvage.md."},
     {"schema_drift", critical, "List the changes:", "tapline-agent journal check {}"},
     {"migration", warning},
     {"backlog",
@@ -187,7 +189,8 @@ constexpr auto rows = std::to_array<ProblemType>({
     {"tap_not_yours",
      critical,
      "Central has other taps registered for this device. If these pours came with an SD image, see "
-     "docs/forks.md. Otherwise its operator must run `tapline-central devices taps NAME --tap "
+     "docs/reference/forks.md. Otherwise its operator must run `tapline-central devices taps NAME "
+     "--tap "
      "N`, then:",
      "tapline-central quarantine retry --all"},
     {"oversized_pours",
@@ -208,7 +211,7 @@ constexpr auto rows = std::to_array<ProblemType>({
     {"source_table", critical},
     {"pour_trigger",
      critical,
-     "Drop that trigger; the agent prunes old pours by itself (docs/room.md)."},
+     "Drop that trigger; the agent prunes old pours by itself (docs/reference/room.md)."},
     {"revision_not_reverted",
      critical,
      "See the agent's log for what keeps it from reverting:",
@@ -312,7 +315,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      "journalctl -u tapline-central"},
     {"no_rules",
      critical,
-     "The taps keep their pours. See docs/settling.md, and run on the server:",
+     "The taps keep their pours. See docs/reference/settling.md, and run on the server:",
      "tapline-central rules list"},
     {"hold",
      warning,
@@ -388,7 +391,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      "tapline-central change status {}"},
     {"change_cut",
      critical,
-     "Follow docs/runbooks/partial-state.md. Begin on the server with:",
+     "Follow docs/runbooks/failed-step.md. Begin on the server with:",
      "tapline-central change status {}"},
     {"change_broken", warning, "To see where, run on the server:", "tapline-central audit verify"},
     {"unread",
@@ -472,7 +475,8 @@ constexpr auto rows = std::to_array<ProblemType>({
      "changed to the others, and restart tapline-central there."},
     {"ca_certificate",
      critical,
-     "No device can connect after that. Replace the CA as in docs/trust.md. Begin on the server "
+     "No device can connect after that. Replace the CA as in docs/reference/trust.md. Begin on the "
+     "server "
      "with:",
      "tapline-central tls rotate"},
     {"server_disk",
@@ -501,7 +505,8 @@ constexpr auto rows = std::to_array<ProblemType>({
      "keep its files, and follow docs/runbooks/failover.md."},
     {"records_not_shared",
      warning,
-     "A change can't be continued on another central. See docs/shared-records.md, and run as the "
+     "A change can't be continued on another central. See docs/reference/shared-records.md, and "
+     "run as the "
      "database's owner:",
      "tapline-central change sync"},
     {"record_diverged",
@@ -529,7 +534,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      "text. Move the bar into a UTF8 database with pg_dump, and run `change transfer`."},
     {"missing_index",
      warning,
-     "Create the index in a revision of the bar's schema (docs/settling.md)."},
+     "Create the index in a revision of the bar's schema (docs/reference/settling.md)."},
     {"tls_not_loaded",
      warning,
      "To load the new files, run:",
@@ -541,7 +546,8 @@ constexpr auto rows = std::to_array<ProblemType>({
     {"no_copy_command",
      warning,
      "The backups would be lost with the server. Set copy_command under [backup]; see "
-     "docs/backups.md. To accept the risk, add no_copy_command to `ignore` under [alerts]."},
+     "docs/reference/backups.md. To accept the risk, add no_copy_command to `ignore` under "
+     "[alerts]."},
     {"backup_missing",
      warning,
      "Devices keep the pours that it held. Check that its disk is mounted, and run on the server:",
@@ -578,7 +584,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      "tapline-central doctor --full"},
     {"backup_incomplete",
      warning,
-     "A rebuild would lack these parts. See docs/backups.md, then run:",
+     "A rebuild would lack these parts. See docs/reference/backups.md, then run:",
      "tapline-central backup take"},
     {"backup_space",
      warning,

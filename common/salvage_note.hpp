@@ -1,5 +1,5 @@
-// The mark of a row that a salvage found damaged (docs/salvage.md): one more column on the wire,
-// whose text says why. Central keeps such a row in quarantine, whatever else it holds.
+// The mark of a row that a salvage found damaged (docs/reference/salvage.md): one more column on
+// the wire, whose text says why. Central keeps such a row in quarantine, whatever else it holds.
 #pragma once
 
 #include <string_view>

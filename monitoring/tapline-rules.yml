@@ -1,4 +1,4 @@
-# Prometheus rules for the six questions of the start page. They need `serve --page --metrics` (docs/page.md).
+# Prometheus rules for the six questions of the start page. They need `serve --page --metrics` (docs/reference/page.md).
 # Several centrals report the same figures, so each rule takes their maximum.
 groups:
   - name: tapline

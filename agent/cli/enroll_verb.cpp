@@ -297,7 +297,7 @@ void add_enroll_verb(Command& app, int& exit_code) {
         "from stdin. The token can't be an argument, because every user of this machine could read "
         "it.\n"
         "If the command is interrupted, run it again with the same token.\n"
-        "tapline-enroll.service runs it with --unattended at boot (docs/images.md).\n"
+        "tapline-enroll.service runs it with --unattended at boot (docs/guides/images.md).\n"
         "Example:\n"
         "  tapline-agent enroll https://central.example:8443\n"
         "Exit codes: 0 enrolled, 2 usage, 3 refused by central, 4 unreachable or not trusted."

@@ -169,7 +169,7 @@ void add_setup_command(Command& app, int& exit_code) {
     command->footer(
         "Run it as root while the tap's program runs. It asks for the token that central printed,\n"
         "or reads it from stdin. It restarts the tap's program between two pours\n"
-        "(docs/handover.md). If it fails or is interrupted, run it again.\n"
+        "(docs/reference/handover.md). If it fails or is interrupted, run it again.\n"
         "Examples:\n"
         "  sudo tapline-agent setup https://central.example:8443\n"
         "  sudo tapline-agent setup https://central.example:8443 --user pi\n"

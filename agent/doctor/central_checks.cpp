@@ -113,7 +113,7 @@ class Way {
     sync::Client client_;
 };
 
-/// A problem's own words, where it is one (docs/wire.md).
+/// A problem's own words, where it is one (docs/reference/wire.md).
 std::string words_of(const std::string& body) {
     const auto problem = try_parse_json(body);
     const auto text = [&problem](const char* name) {

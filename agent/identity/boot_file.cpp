@@ -15,7 +15,7 @@ namespace {
 constexpr const char* usual_boot_file = "/boot/firmware/tapline.toml";
 constexpr const char* other_boot_file = "/boot/tapline.toml";
 constexpr const char* boot_file_hint =
-    "`tapline-central devices token create` prints a complete file; see docs/images.md";
+    "`tapline-central devices token create` prints a complete file; see docs/guides/images.md";
 
 /// PowerShell's `>` writes UTF-16. All values are ASCII, so other characters needn't survive.
 std::string narrow_utf16(const std::string& text) {

@@ -1,4 +1,5 @@
-// tapline.toml on the boot partition tells a new device where and how to enrol (docs/images.md).
+// tapline.toml on the boot partition tells a new device where and how to enrol
+// (docs/guides/images.md).
 #pragma once
 
 #include <cstdint>

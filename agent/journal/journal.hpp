@@ -66,7 +66,7 @@ class Journal : public JournalReader {
     [[nodiscard]] static std::unique_ptr<Journal> open(const std::filesystem::path& file);
 
     /// Whoever worked with it last was killed, or lost power; or a statement of the tap's fails
-    /// (docs/salvage.md).
+    /// (docs/reference/salvage.md).
     [[nodiscard]] virtual bool needs_check() { return false; }
 
     /// Changes whenever another connection has committed (PRAGMA data_version), or this one has

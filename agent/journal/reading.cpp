@@ -131,7 +131,7 @@ std::string unsent_copy_advice(const std::filesystem::path& copy) {
         "`tapline-agent journal export {} -o pours.jsonl.gz`, then on central's machine "
         "`tapline-central import pours.jsonl.gz`, which skips duplicates. Then move the copy to "
         "another directory to clear this message. If the import reports a fork, follow "
-        "docs/forks.md, \"Sending the pours of a copy\".",
+        "docs/reference/forks.md, \"Sending the pours of a copy\".",
         in_shell_quotes(copy.string())
     );
 }

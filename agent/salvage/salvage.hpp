@@ -1,4 +1,4 @@
-// Rebuilds a damaged journal in place and keeps the damaged copy (docs/salvage.md).
+// Rebuilds a damaged journal in place and keeps the damaged copy (docs/reference/salvage.md).
 #pragma once
 
 #include <chrono>

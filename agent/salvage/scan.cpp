@@ -16,7 +16,7 @@ namespace {
 constexpr std::size_t raw_kept = 256;
 /// Bytes that the smallest pour takes on its page.
 constexpr std::size_t least_row = 16;
-/// seq goes no further (docs/wire.md).
+/// seq goes no further (docs/reference/wire.md).
 constexpr Seq highest_possible_seq = Seq{1} << 53U;
 
 std::uint64_t first_bytes(const RowHash& hash) noexcept {

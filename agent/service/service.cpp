@@ -19,7 +19,7 @@ namespace tapline::service {
 
 namespace {
 
-// Together less than the 5 s of docs/service.md, which units and scripts count on.
+// Together less than the 5 s of docs/reference/service.md, which units and scripts count on.
 constexpr std::chrono::milliseconds central_may_take = 2s;
 constexpr std::chrono::milliseconds disk_may_take = 2s;
 constexpr std::chrono::milliseconds all_may_take = 4500ms;

@@ -1,5 +1,5 @@
-// Keeps the journal's file usable: checks and salvages it (docs/salvage.md), upgrades it once
-// central is ready, and downgrades it after a newer agent.
+// Keeps the journal's file usable: checks and salvages it (docs/reference/salvage.md), upgrades it
+// once central is ready, and downgrades it after a newer agent.
 #pragma once
 
 #include <optional>

@@ -1,4 +1,5 @@
-// Carries out central's revision orders on one journal, one step per call (docs/service.md).
+// Carries out central's revision orders on one journal, one step per call
+// (docs/reference/service.md).
 //
 //   upgrade:    record the step -> apply -> probation -> next step ... -> applied
 //                                               '-> failed, and the step is reverted

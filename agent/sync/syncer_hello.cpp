@@ -1,5 +1,5 @@
 // The part of the syncer that says hello and agrees with central on the cursor. When the two
-// have different histories it asks for a new epoch (docs/forks.md).
+// have different histories it asks for a new epoch (docs/reference/forks.md).
 #include <algorithm>
 
 #include <fmt/format.h>
@@ -87,7 +87,8 @@ asio::awaitable<void> Syncer::greet() {
         );
     }
     if (states_.is(LinkState::epoch_due)) {
-        // Its rows may differ from what central got, and numbers may be missing: docs/salvage.md.
+        // Its rows may differ from what central got, and numbers may be missing:
+        // docs/reference/salvage.md.
         Error finding =
             fork_finding("salvaged", "this journal was salvaged and continues in a new epoch");
         co_await resolve_fork("salvage", std::move(finding));

@@ -1,5 +1,5 @@
 // Looks after a hold whose command has ended or died: releases its frozen role at the deadline, and
-// keeps logging a pause (docs/hold.md).
+// keeps logging a pause (docs/reference/hold.md).
 #pragma once
 
 #include <chrono>

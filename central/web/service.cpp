@@ -184,7 +184,7 @@ void check_database(const Settings& settings) {
             "missing_grants",
             fmt::format("the role {} may not read the page's tables", rights[0].text(0)),
             "give the page a role of its own with `tapline-central grants --page-role ROLE`, and "
-            "name it in database_url under [page] (docs/page.md)"
+            "name it in database_url under [page] (docs/reference/page.md)"
         );
     }
     require_zone(session, settings);

@@ -76,8 +76,17 @@ tapline_install_papers(agent)
 tapline_install_service(agent)
 tapline_install_units(agent tapline-report.service tapline-report.timer tapline-endpoint.socket tapline-endpoint.service
     tapline-enroll.service)
+set(doc_links ${CMAKE_BINARY_DIR}/doc_links/docs)
+file(REMOVE_RECURSE ${doc_links})
+file(MAKE_DIRECTORY ${doc_links}/runbooks)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/doc_links.txt)
+file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/doc_links.txt lines REGEX "^[^#]")
+foreach(line IN LISTS lines)
+    string(REGEX MATCH "^(.+) (.+)$" line "${line}")
+    file(CREATE_LINK ${CMAKE_MATCH_2} ${doc_links}/${CMAKE_MATCH_1} SYMBOLIC)
+endforeach()
 # Whoever reads them beside a tap has no network.
-install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs DESTINATION share/doc/tapline-agent COMPONENT agent)
+install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs ${doc_links} DESTINATION share/doc/tapline-agent COMPONENT agent)
 install(FILES ${CMAKE_SOURCE_DIR}/examples/tap/tap.py ${CMAKE_SOURCE_DIR}/examples/tap/example-tap.service
     DESTINATION share/tapline/examples/tap COMPONENT agent)
 if(TAPLINE_STATIC)
@@ -90,7 +99,7 @@ if(TAPLINE_CENTRAL)
     install(TARGETS tapline-agent RUNTIME DESTINATION libexec/tapline-central COMPONENT central)
     tapline_install_papers(central)
     tapline_install_service(central)
-    install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs DESTINATION share/doc/tapline-central COMPONENT central)
+    install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs ${doc_links} DESTINATION share/doc/tapline-central COMPONENT central)
     install(DIRECTORY ${CMAKE_SOURCE_DIR}/monitoring DESTINATION share/tapline COMPONENT central)
     # The compose example builds its image from a clone.
     install(DIRECTORY ${CMAKE_SOURCE_DIR}/examples DESTINATION share/tapline COMPONENT central

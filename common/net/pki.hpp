@@ -1,5 +1,5 @@
 // Keys, certificates and certificate requests of the fleet: ECDSA on P-256, PEM outside. No files,
-// no sockets, no clock. docs/trust.md says what is signed by whom.
+// no sockets, no clock. docs/reference/trust.md says what is signed by whom.
 #pragma once
 
 #include <memory>

@@ -11,12 +11,13 @@
 namespace tapline::revision {
 namespace {
 
-constexpr std::string_view no_sql_yet = "-- SQL here; docs/revision-file.md shows the format\n";
+constexpr std::string_view no_sql_yet =
+    "-- SQL here; docs/reference/revision-file.md shows the format\n";
 constexpr std::string_view no_way_back_yet =
     "-- SQL that undoes it; if nothing can, say why in a header: -- Irreversible: <why>\n";
 constexpr std::string_view journal_upgrade_template =
     R"(-- Write SQLite's SQL here. You may change your own columns of pours, and your own indexes and
--- tables (docs/journal-revisions.md). For example:
+-- tables (docs/reference/journal-revisions.md). For example:
 --   ALTER TABLE pours ADD COLUMN glass TEXT;
 -- Fill a column in batches, so that the tap isn't blocked:
 --   -- tapline: batch table=pours key=seq rows=500 while="glass IS NULL"

@@ -1,5 +1,5 @@
 // Resolves user input to revision ids, as Alembic 1.8 does. Codes of the errors are the kinds of
-// the json contract. docs/revisions.md has the table for people.
+// the json contract. docs/reference/revisions.md has the table for people.
 #pragma once
 
 #include <optional>

@@ -1,5 +1,5 @@
 // A retired column stays in the journals. Its contract stands on a side branch, so that later
-// revisions don't wait for it (docs/added-values.md). Pure.
+// revisions don't wait for it (docs/reference/added-values.md). Pure.
 #pragma once
 
 #include <string>

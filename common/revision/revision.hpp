@@ -1,4 +1,5 @@
-// A revision: one schema step, as its file defines it. docs/revision-file.md describes the format.
+// A revision: one schema step, as its file defines it. docs/reference/revision-file.md describes
+// the format.
 #pragma once
 
 #include <chrono>

@@ -44,7 +44,7 @@ void syntax_error(
         ErrorKind::usage,
         "revision_syntax",
         fmt::format("{}:{}: expected {}; {}", source.name, line, expected, found),
-        "fix that line; docs/revision-file.md shows the format with an example"
+        "fix that line; docs/reference/revision-file.md shows the format with an example"
     );
 }
 

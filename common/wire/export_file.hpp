@@ -1,8 +1,8 @@
-// Pours in a file, for a device without a network (docs/diagnostics.md). The first line identifies
-// the journal and the starting point. Each further line is a batch, exactly as on the wire. The
-// last line holds the count and the SHA-256 of every byte before that last line. This trailer comes
-// last, so that a file can be written in one pass and truncation is detected. The digest detects
-// damage, not forgery: whoever can write the file can compute it.
+// Pours in a file, for a device without a network (docs/reference/diagnostics.md). The first line
+// identifies the journal and the starting point. Each further line is a batch, exactly as on the
+// wire. The last line holds the count and the SHA-256 of every byte before that last line. This
+// trailer comes last, so that a file can be written in one pass and truncation is detected. The
+// digest detects damage, not forgery: whoever can write the file can compute it.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Builds the error responses of docs/wire.md.
+// Builds the error responses of docs/reference/wire.md.
 #pragma once
 
 #include <string>

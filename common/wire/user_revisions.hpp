@@ -1,5 +1,5 @@
 // The parts of the hello and its reply that concern the user's own journal revisions
-// (docs/wire.md, User revisions). An empty revision id means "before the first one".
+// (docs/reference/wire.md, User revisions). An empty revision id means "before the first one".
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// The messages of wire version 1, and the one codec that both ends use (docs/wire.md).
+// The messages of wire version 1, and the one codec that both ends use (docs/reference/wire.md).
 #pragma once
 
 #include <chrono>
@@ -313,7 +313,7 @@ struct Enrolled {
     bool pending = false;  ///< the device waits for an operator's approval
 };
 
-/// Encoders never fail: every value SQLite can hold has a form (docs/wire.md, Values).
+/// Encoders never fail: every value SQLite can hold has a form (docs/reference/wire.md, Values).
 [[nodiscard]] std::string encode(const Hello& hello);
 [[nodiscard]] std::string encode(const HelloReply& reply);
 [[nodiscard]] std::string encode(const Batch& batch);

@@ -17,7 +17,7 @@ inline constexpr std::chrono::minutes repeat_findings_after{45};
 inline constexpr std::chrono::hours repeat_empty_report_after{6};
 
 struct Finding {
-    std::string check;    ///< an id of docs/doctor.md, or "status"
+    std::string check;    ///< an id of docs/reference/doctor.md, or "status"
     std::string subject;  ///< a journal's path; empty: the machine
     std::string text;
     std::string advice;

@@ -1,4 +1,4 @@
-// How a SQLite value looks in JSON (docs/wire.md, Values).
+// How a SQLite value looks in JSON (docs/reference/wire.md, Values).
 #pragma once
 
 #include <string>

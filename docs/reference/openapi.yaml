@@ -1,5 +1,5 @@
 openapi: 3.1.0
-info: {title: 'tapline, the wire', version: '1', description: 'How an agent brings pours to central; docs/wire.md says the
+info: {title: 'tapline, the wire', version: '1', description: 'How an agent brings pours to central; docs/reference/wire.md says the
     same in words. tests/e2e/gateway/openapi.py holds this file against the running server. x-codes: the values of a problem''s
     `code`.'}
 servers:
@@ -471,7 +471,7 @@ paths:
             application/problem+json:
               schema: {$ref: '#/components/schemas/Problem'}
         '409':
-          description: no epoch can be granted now; see docs/forks.md
+          description: no epoch can be granted now; see docs/reference/forks.md
           x-codes: [unknown_journal, two_alive, another_alive, not_chosen, too_many_epochs]
           content:
             application/problem+json:
@@ -545,7 +545,7 @@ components:
           enum: [settled, dismissed]
         evidence: {type: string, maxLength: 512, description: base64}
     Evidence:
-      description: pairs of a seq and base64 text; docs/wire.md, Resent pours
+      description: pairs of a seq and base64 text; docs/reference/wire.md, Resent pours
       type: array
       maxItems: 500
       items:
@@ -564,7 +564,7 @@ components:
         code: {type: string}
         detail: {type: string}
     Value:
-      description: docs/wire.md, Values
+      description: docs/reference/wire.md, Values
       oneOf:
       - {type: number}
       - {type: string}

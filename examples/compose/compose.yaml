@@ -1,4 +1,4 @@
-# Central beside a PostgreSQL that another compose project runs. docs/containers.md has the commands.
+# Central beside a PostgreSQL that another compose project runs. docs/reference/containers.md has the commands.
 name: tapline
 
 services:

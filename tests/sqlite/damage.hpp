@@ -32,7 +32,8 @@ struct PageMap {
 
 [[nodiscard]] PageMap map_pages(const std::filesystem::path& file);
 
-/// By the rule of docs/salvage.md: what of the journal is whole once those pages are zeroed.
+/// By the rule of docs/reference/salvage.md: what of the journal is whole once those pages are
+/// zeroed.
 struct Expected {
     std::set<std::int64_t> whole;
     std::int64_t settled = 0;

@@ -36,7 +36,7 @@ constexpr std::array<std::string_view, 17> names{
     "cookie",
     "pwd"};
 constexpr std::array<std::string_view, 3> whole_names{"pass", "pw", "code"};
-/// A code of an enrolment (docs/wire.md) is one; that of an error or an exit is none.
+/// A code of an enrolment (docs/reference/wire.md) is one; that of an error or an exit is none.
 constexpr std::string_view only_random = "code";
 constexpr std::size_t token_root_chars = 64;
 /// What stands behind a name and a blank is a word of prose, unless it looks like this.

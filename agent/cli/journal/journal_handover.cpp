@@ -27,11 +27,11 @@ std::string last_line(const handover::Outcome& outcome, const HandoverArguments&
     const auto& file = arguments.order.journal;
     if (code == "until_reboot") {
         return "This lasts only until the next reboot, because /etc is in RAM. Leave the read-only "
-               "root (docs/images.md), and run the command again.";
+               "root (docs/guides/images.md), and run the command again.";
     }
     if (code == "undone" && arguments.keep_agent) {
         return "The endpoint is removed. While the agent runs without it, the tap is a second "
-               "sender and guests can overdraw (docs/handover.md).";
+               "sender and guests can overdraw (docs/reference/handover.md).";
     }
     if (code == "undone") {
         return "The handover is undone. If you disabled the tap's sync loop by hand, enable it "
@@ -200,7 +200,7 @@ void add_journal_handover(Command& journal_verbs, int& exit_code) {
     verb->footer(
         "Run it as root, with the tap's program running. The command starts the local endpoint\n"
         "and the agent's service, points the tap's SERVER_URL at the endpoint, and restarts the\n"
-        "tap's program while its valve is closed (docs/handover.md).\n"
+        "tap's program while its valve is closed (docs/reference/handover.md).\n"
         "It is safe to run again.\n"
         "Examples:\n"
         "  sudo tapline-agent journal handover --check /home/tap/local_journal.db\n"

@@ -73,7 +73,7 @@ int migrate(const MigrateArguments& arguments, Direction direction) {
                 "The agent no longer sends pours from this journal, not even waiting ones. To run "
                 "the tap without the agent, switch the old sync loop on again: tapline-agent "
                 "journal "
-                "handover --undo (docs/handover.md).\n"
+                "handover --undo (docs/reference/handover.md).\n"
             );
         }
     }

@@ -1,5 +1,5 @@
 // Damaged files of a journal, kept beside it in FILE.tapline-damaged-<UTC>/, and the marker files
-// that record the progress of their salvage (docs/salvage.md).
+// that record the progress of their salvage (docs/reference/salvage.md).
 #pragma once
 
 #include <filesystem>

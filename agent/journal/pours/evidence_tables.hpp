@@ -2,7 +2,7 @@
 //
 // No revision creates them, because an older agent refuses a revision that it doesn't know. Their
 // names begin with an underscore, because it reports an unknown `tapline_*` table as drift. A
-// journal works without them (docs/journal-format.md).
+// journal works without them (docs/reference/journal-format.md).
 #pragma once
 
 #include <cstdint>

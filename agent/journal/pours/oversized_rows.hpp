@@ -1,5 +1,6 @@
 // Saves the rows whose added values are too large to send. Central acknowledges such a pour without
-// those values, so pruning or a dropped column would otherwise lose them (docs/service.md).
+// those values, so pruning or a dropped column would otherwise lose them
+// (docs/reference/service.md).
 #pragma once
 
 #include <cstdint>

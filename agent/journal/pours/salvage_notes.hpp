@@ -1,5 +1,5 @@
-// tapline_salvage: what a salvage (docs/salvage.md) noted of single rows, and its report. The table
-// is only there after one; like the log it belongs to the program and not to a revision.
+// tapline_salvage: what a salvage (docs/reference/salvage.md) noted of single rows, and its report.
+// The table is only there after one; like the log it belongs to the program and not to a revision.
 #pragma once
 
 #include <optional>

@@ -1,5 +1,5 @@
 // Applies and reverts the user's revisions on an adopted journal while the tap pours.
-// docs/journal-revisions.md lists the limits and the error codes.
+// docs/reference/journal-revisions.md lists the limits and the error codes.
 #pragma once
 
 #include <chrono>

@@ -41,7 +41,7 @@ void refuse_forbidden(const std::string& action) {
         "revision_sql_forbidden",
         fmt::format("{} isn't allowed in a journal revision", printable(action)),
         "A revision may change only your own columns of pours, and your own tables, indexes, views "
-        "and triggers. See docs/journal-revisions.md."
+        "and triggers. See docs/reference/journal-revisions.md."
     );
 }
 

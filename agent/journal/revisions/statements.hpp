@@ -19,7 +19,7 @@ inline constexpr std::string_view rename_advice =
     "drop the old one.";
 inline constexpr std::string_view baseline_advice =
     "A table or column that no revision has created needs a baseline revision first "
-    "(docs/journal-revisions.md).";
+    "(docs/reference/journal-revisions.md).";
 
 /// The statements [first, end) of a migration's section.
 struct StatementGroup {

@@ -16,7 +16,7 @@ inline constexpr std::int64_t max_drift_records = 20;
 inline constexpr std::int64_t max_drift_epochs_per_hour = 4;
 inline constexpr std::string_view drift_advice =
     "Ask the tap's developer to change the table with a journal revision instead "
-    "(docs/tap-migrations.md).";
+    "(docs/reference/tap-migrations.md).";
 
 struct RepairedDrift {
     std::string repaired_at;  ///< UTC, by the device's clock

@@ -26,7 +26,7 @@ class Client {
           user_agent_("tapline-agent/" + std::move(agent_version)) {}
 
     /// All throw Error{unreachable} when no whole answer came, Error{protocol} when it says 200
-    /// but isn't what docs/wire.md promises.
+    /// but isn't what docs/reference/wire.md promises.
     [[nodiscard]] boost::asio::awaitable<HelloAnswer> hello(
         wire::Hello hello, std::chrono::milliseconds deadline
     );

@@ -1,4 +1,4 @@
-// Chooses the HTTP proxy for central by curl's rules (docs/network.md).
+// Chooses the HTTP proxy for central by curl's rules (docs/reference/network.md).
 #pragma once
 
 #include <optional>

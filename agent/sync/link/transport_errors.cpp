@@ -105,7 +105,8 @@ Error tunnel_error(const Proxy& proxy, const CentralAddress& address, unsigned s
             "proxy_auth",
             answered +
                 (proxy.authorization.empty() ? ": it requires a login" : ": it rejects the login"),
-            "put the proxy's user and password into `proxy` in agent.toml, as docs/network.md "
+            "put the proxy's user and password into `proxy` in agent.toml, as "
+            "docs/reference/network.md "
             "shows; the proxy must accept Basic authentication"
         );
     }

@@ -1,5 +1,5 @@
-// The errors of HttpsTransport, each with its code and remedy (docs/network.md). All are of the
-// kind `unreachable`.
+// The errors of HttpsTransport, each with its code and remedy (docs/reference/network.md). All are
+// of the kind `unreachable`.
 #pragma once
 
 #include <optional>

@@ -114,7 +114,7 @@ void start(Context& context) {
         context,
         {{"started", true}},
         "the schema tapline is ready; next: `tapline-central rules add FILE --card UID --tap N` "
-        "(docs/settling.md)\n"
+        "(docs/reference/settling.md)\n"
     );
 }
 
@@ -198,7 +198,7 @@ void add_rules_commands(Command& app, Context& context) {
         "Example:\n"
         "  tapline-central rules add my_bar.sql --card 8C5EFC0C --tap 1\n"
         "On production, once pours have been settled, rules must come in a revision "
-        "(docs/settling.md)."
+        "(docs/reference/settling.md)."
     );
     add_trial_options(verb, context, true);
     verb = add_verb(

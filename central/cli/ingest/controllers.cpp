@@ -407,7 +407,7 @@ void add_token_commands(Command& controllers, Context& context) {
         add_verb(controllers, context, "token", "manage tokens for many devices from one SD image");
     family->require_subcommand();
     family->footer(
-        "Devices that enrol with such a token wait for `devices approve` (docs/images.md).\n"
+        "Devices that enrol with such a token wait for `devices approve` (docs/guides/images.md).\n"
         "Example:\n"
         "  tapline-central devices token create https://central.example:8443 --devices 20\n  "
         "tapline-central devices token revoke 3f9a1c07"

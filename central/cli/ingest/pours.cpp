@@ -186,7 +186,8 @@ void add_pours_list(Command& family, Context& context) {
         "  tapline-central pours list --card '8C 5E FC 0C' --day 'last friday'\n"
         "  tapline-central pours list --guest Ivanova --min-amount 50\n"
         "  tapline-central pours list --unseen\n"
-        "Days are each bar's own (docs/bars.md). With --zone they run from midnight to midnight."
+        "Days are each bar's own (docs/reference/bars.md). With --zone they run from midnight to "
+        "midnight."
     );
     add_nonblank_option(command, "--id", filter.id, pour_id_help);
     add_nonblank_option(command, "--card", filter.card, "a card's number, in any spelling")

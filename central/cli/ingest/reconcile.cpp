@@ -364,7 +364,8 @@ void add_reconcile_verb(Command& app, Context& context) {
         "  tapline-central reconcile --journal all --json\n"
         "  tapline-central reconcile --correct --reason 'charged after the change of price'\n"
         "  tapline-central reconcile --accept-repair --keg all --reason 'the kegs were weighed'\n"
-        "By default every guest, keg and journal is checked. docs/reconcile.md explains the terms."
+        "By default every guest, keg and journal is checked. docs/reference/reconcile.md explains "
+        "the terms."
     );
     options->add_to(*verb);
     add_common_options(*verb, context);

@@ -113,7 +113,7 @@ void run_period_close(const Context& context, const PeriodOptions& options) {
         context,
         closing,
         closed_period_text(closing.period) +
-            "The bar may now delete the period's pours and top-ups (docs/retention.md).\n"
+            "The bar may now delete the period's pours and top-ups (docs/reference/retention.md).\n"
             "`tapline-central archive` moves its receipts and histories to a file.\n"
     );
 }
@@ -283,7 +283,7 @@ void add_erase_command(Command& app, Context& context) {
     erase->footer(
         "Example:\n  tapline-central erase --guest 'Ada Lovelace' --reason "
         "'on request'\n"
-        "Run it before you delete the guest from the bar's tables (docs/retention.md)."
+        "Run it before you delete the guest from the bar's tables (docs/reference/retention.md)."
     );
     add_common_options(*erase, context);
     erase->callback([&context, options] { run_erase(context, *options); });

@@ -207,7 +207,7 @@ constexpr const char* rollout_examples = R"(Examples:
   tapline-central rollout extend --all --when-closed
   tapline-central rollout resume --skip tap-7
   tapline-central rollout rollback --taps-updated --wait
-See docs/rollouts.md.)";
+See docs/reference/rollouts.md.)";
 
 }  // namespace
 

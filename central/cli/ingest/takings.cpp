@@ -161,7 +161,7 @@ void add_takings_command(Command& app, Context& context) {
         "Examples:\n"
         "  tapline-central takings --day yesterday\n"
         "  tapline-central takings --from 2026-01-01 --through 2026-12-31 --by month --csv\n"
-        "Each bar's day ends at its closing time (docs/bars.md)."
+        "Each bar's day ends at its closing time (docs/reference/bars.md)."
     );
     command.add_option("--from", request.from, "the first day; by default 30 days are shown")
         ->type_name("DAY");

@@ -412,7 +412,8 @@ void add_undo_command(Command& family, Context& context) {
     add_rollback_options(*verb, *options);
     verb->add_flag("--dry-run", options->dry_run, "only show the method and what would be lost");
     verb->footer(
-        "It ends by listing the guests who paid a price that the change had set (docs/undo.md).\n"
+        "It ends by listing the guests who paid a price that the change had set "
+        "(docs/reference/undo.md).\n"
         "Example:\n"
         "  tapline-central change undo"
     );

@@ -202,7 +202,7 @@ void add_deploy_command(Command& app, Context& context) {
         "deploy",
         "take PostgreSQL and the Pis to your newest revisions",
         "Exit code 6 means that it waits for something; the same command continues "
-        "(docs/deploy.md).\n"
+        "(docs/reference/deploy.md).\n"
         "Examples:\n  tapline-central deploy\n  tapline-central deploy --dry-run\n  "
         "tapline-central deploy --undo --taps-updated"
     );

@@ -255,7 +255,8 @@ class SetupCommand {
                 "mode_differs",
                 *database_.charges ? "this database charges its guests"
                                    : "this database only records pours",
-                "leave the option out; only new settling rules change that (docs/settling.md)"
+                "leave the option out; only new settling rules change that "
+                "(docs/reference/settling.md)"
             );
         }
         answers_.charges = database_.charges ? database_.charges : answers_.charges;

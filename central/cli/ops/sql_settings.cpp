@@ -40,7 +40,7 @@ std::string sql_settings_text(const setup::SqlSettingsStatus& status) {
     }
     add("after the switch they see", joined(status.differences, "; "));
     return text +
-           "the switch converts no stored values (docs/sql-settings.md)\n"
+           "the switch converts no stored values (docs/reference/sql-settings.md)\n"
            "next: tapline-central sql-settings switch\n";
 }
 

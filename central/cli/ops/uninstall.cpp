@@ -55,7 +55,8 @@ Json report_leftovers(const std::vector<setup::Leftover>& leftovers, bool force)
             ),
             "nothing was removed. Resolve the quarantine. For each device, run `sudo tapline-agent "
             "journal handover --undo` there and `tapline-central devices retire NAME --reason "
-            "WHY` here (docs/leaving.md). With --force, tapline never charges the pours that wait, "
+            "WHY` here (docs/guides/leaving.md). With --force, tapline never charges the pours "
+            "that wait, "
             "but the backend may have"
         );
     }
@@ -140,7 +141,8 @@ void add_uninstall_command(Command& app, Context& context) {
         context,
         "uninstall",
         "remove tapline's schema, triggers and grants, and keep every row of the bar",
-        "It takes a backup, rehearses on it, and asks. Hand the taps back first: docs/leaving.md.\n"
+        "It takes a backup, rehearses on it, and asks. Hand the taps back first: "
+        "docs/guides/leaving.md.\n"
         "Examples:\n"
         "  tapline-central uninstall --dry-run\n"
         "  tapline-central uninstall --confirm bar-PROD-OK"

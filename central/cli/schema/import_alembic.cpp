@@ -88,7 +88,9 @@ std::string import_text(const alembic::ImportResult& result, const ImportOptions
     }
     text += options.no_verify ? "nothing was verified\n" : summary_text(result.proofs);
     if (const auto ids = needing_a_person(result); !ids.empty()) {
-        text += fmt::format("to be finished by hand: {} (docs/import-alembic.md)\n", joined(ids));
+        text += fmt::format(
+            "to be finished by hand: {} (docs/reference/import-alembic.md)\n", joined(ids)
+        );
     }
     if (!result.written) {
         return text + "nothing was written; --incomplete writes the files as they are\n";

@@ -81,7 +81,7 @@ void run_recognise(Context& context, const RevisionOptions& options) {
     const Json settling = settling_json(context);
     if (!settling.is_null() && settling.at("rules").is_null()) {
         text += fmt::format(
-            "pours can't be settled here yet: {} (docs/settling.md)\n",
+            "pours can't be settled here yet: {} (docs/reference/settling.md)\n",
             settling.at("obstacle").get<std::string>()
         );
     }

@@ -345,7 +345,9 @@ class Rekey {
 
     void add_findings(const rekey::Position& position) {
         const rekey::Verified found = rekey::verify(session_, position);
-        out_.add_remarks("findings", "findings (docs/rekey.md has the remedies)", found.findings);
+        out_.add_remarks(
+            "findings", "findings (docs/reference/rekey.md has the remedies)", found.findings
+        );
         out_.json["functions_checked"] = found.functions_checked;
         // Later revisions may drop or rename what the contract has left, so only `check` can tell.
         const char* sound = position.has_done(rekey::Stage::contract)

@@ -1,4 +1,4 @@
-// The `rekey` verbs, which convert integer keys while the bar is open (docs/rekey.md).
+// The `rekey` verbs, which convert integer keys while the bar is open (docs/reference/rekey.md).
 #pragma once
 
 #include "central/cli/support/context.hpp"

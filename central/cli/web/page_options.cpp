@@ -66,7 +66,7 @@ void check_page_settings(const page::Settings& settings) {
                 ErrorKind::usage,
                 "config",
                 settings.file + ": under [page], " + what,
-                "correct the configuration file; docs/page.md has examples"
+                "correct the configuration file; docs/reference/page.md has examples"
             );
         }
     };

@@ -1,4 +1,4 @@
-// The time limits that every Session has. docs/timeouts.md explains them to operators.
+// The time limits that every Session has. docs/reference/timeouts.md explains them to operators.
 #pragma once
 
 #include <chrono>

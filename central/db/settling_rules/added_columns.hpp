@@ -1,5 +1,5 @@
 // The header line `Added Column` of settling rules, which copies a value from the journal into the
-// bar's table of pours (docs/added-values.md). Pure.
+// bar's table of pours (docs/reference/added-values.md). Pure.
 #pragma once
 
 #include <optional>

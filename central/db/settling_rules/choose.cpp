@@ -451,7 +451,7 @@ Chosen choose_by_mark(
             ErrorKind::refused,
             "unknown_schema",
             *obstacle,
-            "docs/settling.md lists the schemas that this release supports"
+            "docs/reference/settling.md lists the schemas that this release supports"
         );
     }
     const Rules* rules = std::get<const Rules*>(fit);

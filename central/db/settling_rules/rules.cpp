@@ -373,7 +373,8 @@ void refuse_text(const SqlStatement& text, const std::string& what) {
         ErrorKind::data,
         "bad_rules",
         fmt::format("section `{}` of the settling rules: {}", text.section, what),
-        "`tapline-central rules check` tests the rules; docs/settling.md describes each column"
+        "`tapline-central rules check` tests the rules; docs/reference/settling.md describes each "
+        "column"
     );
 }
 

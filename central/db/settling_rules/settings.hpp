@@ -1,6 +1,6 @@
 // The time zone, date style and bytea format under which settling rules run, and with them the
 // bar's triggers and defaults. These are the database's own, except for rules that an older tapline
-// left, which keep UTC until the switch (docs/sql-settings.md).
+// left, which keep UTC until the switch (docs/reference/sql-settings.md).
 //
 // A statement of ours that runs under these settings must not return a time as plain text, because
 // some date styles can't be read back. It must also count hours instead of days.

@@ -1,4 +1,5 @@
-// Gives a copy of another controller's journal an id of its own (docs/forks.md, Copied journals).
+// Gives a copy of another controller's journal an id of its own (docs/reference/forks.md, Copied
+// journals).
 //
 // A copy's id is a UUID of version 8 that ends in the same 8 bytes as the original's. The ids alone
 // thus tell which journals may share rows, even after a restore or a salvage.

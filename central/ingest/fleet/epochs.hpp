@@ -1,5 +1,5 @@
 // A journal whose past differs from central's gets a new epoch: a cursor of its own, from the last
-// pour that both have in common (docs/forks.md).
+// pour that both have in common (docs/reference/forks.md).
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
 // The limits of a listening socket and their defaults. `[gateway]` in central.toml sets them, and
-// docs/wire.md explains them under Limits.
+// docs/reference/wire.md explains them under Limits.
 #pragma once
 
 #include <chrono>

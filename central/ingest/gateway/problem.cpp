@@ -39,7 +39,11 @@ http::Response to_response(const wire::Problem& problem) {
 
 wire::Problem malformed(const std::string& detail) {
     return make_problem(
-        400, "malformed", "the request doesn't follow docs/wire.md", "wait", printable(detail)
+        400,
+        "malformed",
+        "the request doesn't follow docs/reference/wire.md",
+        "wait",
+        printable(detail)
     );
 }
 
@@ -161,7 +165,7 @@ wire::Problem no_authority() {
         "no_authority",
         "this central can't issue certificates",
         "wait",
-        "the authority's key isn't here; see docs/trust.md"
+        "the authority's key isn't here; see docs/reference/trust.md"
     );
 }
 

@@ -1,4 +1,5 @@
-// The paths of the wire, version 1 (docs/wire.md): a request in, an answer out; no sockets here.
+// The paths of the wire, version 1 (docs/reference/wire.md): a request in, an answer out; no
+// sockets here.
 #pragma once
 
 #include <chrono>

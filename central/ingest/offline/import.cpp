@@ -170,7 +170,7 @@ Error fork_at(Seq seq) {
         fmt::format("the file's pour {} isn't the one that central has under that number", seq),
         "nothing was settled. If the tap's program has migrated its table, export again without "
         "--all. Otherwise the file comes from a restored or copied SD card: let the device connect "
-        "to central, which gives it a new epoch (docs/forks.md)"};
+        "to central, which gives it a new epoch (docs/reference/forks.md)"};
 }
 
 /// A batch of which central has a part: what it has must be the same. Rows that were duplicates

@@ -1,4 +1,4 @@
-// Settles a file of pours as if its device had sent them (docs/diagnostics.md, Import).
+// Settles a file of pours as if its device had sent them (docs/reference/diagnostics.md, Import).
 #pragma once
 
 #include <cstdint>

@@ -435,9 +435,9 @@ void check_voiding(
             throw;
         }
         if (error.code() != "hold" && error.code() != "missing_grants") {
-            trial.seen.push_back(
-                fmt::format("note: `pours void` won't work (docs/pours.md): {}", error.what())
-            );
+            trial.seen.push_back(fmt::format(
+                "note: `pours void` won't work (docs/reference/pours.md): {}", error.what()
+            ));
         }
     }
 }

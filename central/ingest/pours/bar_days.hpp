@@ -1,5 +1,5 @@
-// Decides to which bar and which business day a pour belongs (docs/bars.md). Every report uses
-// this, so that they agree. The name "" stands for the devices that are in no bar.
+// Decides to which bar and which business day a pour belongs (docs/reference/bars.md). Every report
+// uses this, so that they agree. The name "" stands for the devices that are in no bar.
 #pragma once
 
 #include <cstdint>

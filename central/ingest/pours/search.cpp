@@ -578,7 +578,7 @@ SettledPour find_pour(const Store& store, const std::string& id) {
             fmt::format("no settled pour has the id '{}'", printable(id, 100)),
             store.rules().search.empty()
                 ? "take the key from `tapline-central pours list`; to find a pour by the tap's id, "
-                  "add the section `search` to the settling rules (docs/pours.md)"
+                  "add the section `search` to the settling rules (docs/reference/pours.md)"
                 : "look in `tapline-central pours list` and `tapline-central quarantine list`; "
                   "pours that are archived or that the bar booked itself have no receipt"
         );

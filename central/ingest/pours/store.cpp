@@ -71,7 +71,8 @@ void Store::require(
                 purpose
             ),
             fmt::format(
-                "add `-- tapline: {}` to the rules (docs/pours.md); `tapline-central rules show "
+                "add `-- tapline: {}` to the rules (docs/reference/pours.md); `tapline-central "
+                "rules show "
                 "bar_0001` has an example. Settling goes on without it",
                 section
             )

@@ -121,7 +121,7 @@ const bar::Rules& rules_of(pg::Session& session) {
                 "section `pours`",
                 rules->name
             ),
-            "docs/settling.md describes that section; add it to the rules"
+            "docs/reference/settling.md describes that section; add it to the rules"
         );
     }
     return *rules;

@@ -104,7 +104,7 @@ Report build_report(const Books& books, const ReportRequest& request) {
             ErrorKind::refused,
             "rules_lack_section",
             "this database has no Z reports that this role can read",
-            "they need the section `shifts` of the settling rules: see docs/settling.md"
+            "they need the section `shifts` of the settling rules: see docs/reference/settling.md"
         );
     }
     if ((request.scope == Scope::z_reports || everything) && !books.rules().shifts.empty()) {

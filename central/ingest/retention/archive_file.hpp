@@ -1,4 +1,5 @@
-// An archive on disk: a header line, then one line of JSON for each row (docs/retention.md).
+// An archive on disk: a header line, then one line of JSON for each row
+// (docs/reference/retention.md).
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // What an operator does to a rollout. Each function is one transaction, and logs it under `who`.
-// docs/rollouts.md lists the codes of their errors.
+// docs/reference/rollouts.md lists the codes of their errors.
 #pragma once
 
 #include <string>

@@ -30,7 +30,8 @@ constexpr std::size_t max_cross_certificates = 3;
         ErrorKind::usage,
         "tls_files",
         what,
-        "`tapline-central tls show` shows what the files contain; docs/trust.md explains how to "
+        "`tapline-central tls show` shows what the files contain; docs/reference/trust.md explains "
+        "how to "
         "create them"
     );
 }
@@ -43,7 +44,7 @@ std::string must_read(const std::filesystem::path& path) {
             "tls_files",
             fmt::format("there is no file {}", path.string()),
             "`tapline-central tls init --name HOST` creates the certificates; if they exist "
-            "elsewhere, name their directory with --tls. See docs/trust.md"
+            "elsewhere, name their directory with --tls. See docs/reference/trust.md"
         );
     }
     return std::move(*text);

@@ -32,7 +32,7 @@ std::string recovery_text(const RecoveredRoot& recovered) {
     if (recovered.covered.empty() && recovered.uncovered.empty()) {
         return "ca.key existed, but no database gave the name of its root. If devices are enrolled "
                "with this key,\nthey may refuse this root: see \"If only ca.key is left\" in "
-               "docs/trust.md.\n";
+               "docs/reference/trust.md.\n";
     }
     std::string text = fmt::format(
         "The root was recreated from ca.key for {}. Enrolment tokens from before no longer work.\n",

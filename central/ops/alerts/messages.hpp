@@ -1,4 +1,4 @@
-// The texts and the JSON of alerts (docs/alerts.md). Pure.
+// The texts and the JSON of alerts (docs/reference/alerts.md). Pure.
 #pragma once
 
 #include <cstddef>

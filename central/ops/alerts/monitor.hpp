@@ -1,5 +1,5 @@
 // Looks for problems while central serves, and has them sent. It also announces when
-// central doesn't serve (docs/alerts.md).
+// central doesn't serve (docs/reference/alerts.md).
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// The table [alerts] of central.toml (docs/alerts.md).
+// The table [alerts] of central.toml (docs/reference/alerts.md).
 #pragma once
 
 #include <cstdint>

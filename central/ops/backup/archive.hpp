@@ -1,5 +1,5 @@
 // <id>.sealed, the form in which a backup leaves the machine: all its files in one, encrypted to
-// the recovery key. docs/backups.md describes the format.
+// the recovery key. docs/reference/backups.md describes the format.
 #pragma once
 
 #include <filesystem>

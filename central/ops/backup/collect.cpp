@@ -165,7 +165,8 @@ class FileCollector {
         if (!fs::is_directory(root, ignored)) {
             report(
                 root,
-                "this user can't read these revision files; see `revisions` in docs/backups.md"
+                "this user can't read these revision files; see `revisions` in "
+                "docs/reference/backups.md"
             );
             return;
         }

@@ -206,7 +206,8 @@ void load_stepwise(
     copy.workarounds.insert(
         copy.workarounds.begin(),
         fmt::format(
-            "use tapline, until a revision has mended the cause (docs/restore-needs.md): {}",
+            "use tapline, until a revision has mended the cause (docs/reference/restore-needs.md): "
+            "{}",
             refusal.what()
         )
     );

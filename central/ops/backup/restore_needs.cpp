@@ -215,7 +215,7 @@ class NeedFinder {
                     name,
                     fmt::format("the collation {} doesn't exist", sql::quote(name)),
                     "run apt install locales-all, then import its collations as "
-                    "docs/restore-needs.md shows");
+                    "docs/reference/restore-needs.md shows");
             }
         }
     }
@@ -384,7 +384,7 @@ void refuse_unmet_needs(
     );
     const std::string hint =
         "nothing was restored; follow each line, with the SQL run by an administrator, "
-        "then try again (docs/restore-needs.md)" +
+        "then try again (docs/reference/restore-needs.md)" +
         advice;
     if (std::ranges::count(needs, RestoreNeed::Kind::createdb, &RestoreNeed::kind) > 0) {
         throw Error(ErrorKind::refused, "scratch_database", message, hint);

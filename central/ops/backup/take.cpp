@@ -195,7 +195,7 @@ void write_dump(
     child.arguments.insert(
         child.arguments.end(),
         {"--format=custom",
-         // A change waits for its own backup: see docs/backups.md.
+         // A change waits for its own backup: see docs/reference/backups.md.
          "--compress=1",
          fmt::format("--snapshot={}", shot.text(0)),
          "--lock-wait-timeout=60s",

@@ -1,5 +1,5 @@
 // Tells people that an unfinished change has paused settling, and lets them override the pause
-// (docs/hold.md).
+// (docs/reference/hold.md).
 #pragma once
 
 #include <optional>

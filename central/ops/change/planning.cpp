@@ -155,7 +155,8 @@ bool will_keep_alembic(pg::Session& session, const PlanRequest& request) {
                 ErrorKind::refused,
                 "no_alembic",
                 "no Alembic manages this database: public.alembic_version is missing or empty",
-                "run the bar's Alembic first, or let tapline manage the tables (docs/onboarding.md)"
+                "run the bar's Alembic first, or let tapline manage the tables "
+                "(docs/reference/onboarding.md)"
             );
         }
         return true;
@@ -167,7 +168,7 @@ bool will_keep_alembic(pg::Session& session, const PlanRequest& request) {
             "the bar's own Alembic migrates this database, so tapline runs no revision files on it",
             "leave --dir out (in a project, give --dir ''), or add --stamp REVISION to let tapline "
             "take over "
-            "(docs/own-alembic.md)"
+            "(docs/reference/own-alembic.md)"
         );
     }
     return false;

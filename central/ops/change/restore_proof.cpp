@@ -186,7 +186,8 @@ void prove_restorable(const RehearsedCopy& copy, const catalog::Catalog& before)
             failure->what(),
             "a restore evaluates every index and CHECK again, with an empty search_path: give "
             "names "
-            "in functions their schema, and let them depend only on their row (docs/changes.md)"
+            "in functions their schema, and let them depend only on their row "
+            "(docs/reference/changes.md)"
         );
     }
 }

@@ -36,7 +36,7 @@ struct Request {
 
 /// Why a deployment ends before its last step.
 struct Stop {
-    std::string reason;  ///< a code of docs/deploy.md
+    std::string reason;  ///< a code of docs/reference/deploy.md
     std::string text;
     int exit_code = waits_exit_code;
 };

@@ -1,5 +1,5 @@
-// Examines the database, the centrals and this machine (docs/central-doctor.md). It changes
-// nothing, and the checks of this machine also run while the database is down. Blocking.
+// Examines the database, the centrals and this machine (docs/reference/central-doctor.md). It
+// changes nothing, and the checks of this machine also run while the database is down. Blocking.
 #pragma once
 
 #include <filesystem>

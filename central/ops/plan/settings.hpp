@@ -30,7 +30,7 @@ inline constexpr const char* notice_events[] = {
 enum class Reaction { none, warn, ask, back_phase, back_all };
 inline constexpr const char* reaction_words[] = {"fine", "warn", "ask", "back_phase", "back_all"};
 
-/// The table [change.rekey] (docs/rekey.md).
+/// The table [change.rekey] (docs/reference/rekey.md).
 struct RekeyMatrix {
     Reaction broken = Reaction::back_all;
     Reaction refused = Reaction::back_all;

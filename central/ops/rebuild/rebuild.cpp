@@ -181,7 +181,8 @@ bool Rebuild::resume() {
                 printable(later)
             ),
             fmt::format(
-                "if that was a drill, clear the machine as docs/rebuild.md says under \"Drills\". "
+                "if that was a drill, clear the machine as docs/reference/rebuild.md says under "
+                "\"Drills\". "
                 "To keep its database, give --backup {}",
                 earlier->backup
             )

@@ -151,7 +151,8 @@ ChangeCharges find_change_charges(
     }
     if (books.rules().amend.empty() && books.rules().correct.empty()) {
         charges.warnings.emplace_back(
-            "the settling rules have no section `amend`; add it (docs/pours.md), or adjust these "
+            "the settling rules have no section `amend`; add it (docs/reference/pours.md), or "
+            "adjust these "
             "balances in the bar's own program"
         );
     }

@@ -171,7 +171,7 @@ void refuse_archived_pours(pg::Session& failed, pg::Session& copy) {
             "archived_since_backup",
             "pours that were settled after this change's backup have been archived, so a "
             "restore couldn't keep their charges",
-            "nothing was rolled back; fix forward instead: docs/runbooks/hotfix.md"
+            "nothing was rolled back; fix forward instead: docs/guides/change-schema.md"
         );
     }
 }

@@ -27,7 +27,7 @@ WHERE a.datname = current_database() AND current_setting('is_superuser') = 'off'
 std::string other_rollback_text(const Change& change) {
     if (!change.host_snapshot.empty()) {
         return fmt::format(
-            "restore the snapshot '{}' with the host's own tools (docs/hosted.md)",
+            "restore the snapshot '{}' with the host's own tools (docs/reference/hosted.md)",
             printable(change.host_snapshot)
         );
     }
@@ -36,7 +36,7 @@ std::string other_rollback_text(const Change& change) {
     }
     return "correct the failed statement or the rows on which it fails, finish a half-done step "
            "with "
-           "`change apply`, and run `change undo` (docs/hosted.md)";
+           "`change apply`, and run `change undo` (docs/reference/hosted.md)";
 }
 
 }  // namespace

@@ -135,7 +135,7 @@ RollbackStrategy choose_rollback_strategy(
                 change.id
             ),
             "nothing was changed; return to the earlier revision with the bar's Alembic first, or "
-            "fix forward: docs/runbooks/hotfix.md"
+            "fix forward: docs/guides/change-schema.md"
         );
     }
     return choice;
@@ -159,7 +159,7 @@ void require_recoverable(
             ),
             fmt::format(
                 "changes are rolled back newest first: begin with `change recover {}`. To keep "
-                "that change, fix forward instead: docs/runbooks/hotfix.md",
+                "that change, fix forward instead: docs/guides/change-schema.md",
                 instead
             )
         );
@@ -205,7 +205,7 @@ void require_own_heads(pg::Session& session, const Change& change) {
                 "not_the_newest",
                 fmt::format("the database is at {}, which came after {}", head, change.id),
                 "a rollback would also revert that revision; fix forward instead: "
-                "docs/runbooks/hotfix.md"
+                "docs/guides/change-schema.md"
             );
         }
     }

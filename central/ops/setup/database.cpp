@@ -64,7 +64,7 @@ void check_server(pg::Session& session, Problems& problems) {
             problems,
             "server_too_old",
             fmt::format("this server is PostgreSQL {}", major),
-            "tapline needs PostgreSQL 15 to 18 (docs/install.md)"
+            "tapline needs PostgreSQL 15 to 18 (docs/reference/install.md)"
         );
     }
     collect(problems, [major] { return pg::client_programs(major, true); });
@@ -79,7 +79,8 @@ void find_rules(pg::Session& session, DatabaseState& state) {
             ErrorKind::refused,
             "unknown_schema",
             "this database doesn't have the bar's standard tables",
-            "check its name in the URL. Name an empty database, or see docs/settling.md for other "
+            "check its name in the URL. Name an empty database, or see docs/reference/settling.md "
+            "for other "
             "tables"
         );
     }

@@ -64,7 +64,7 @@ void merge_certificate_names(const LocalFiles& files, Answers& answers, Problems
             problems,
             "tls_files",
             "no tap can be enrolled without the CA's key",
-            "restore ca.key (docs/trust.md)"
+            "restore ca.key (docs/reference/trust.md)"
         );
     }
 }

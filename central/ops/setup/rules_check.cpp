@@ -157,7 +157,7 @@ void note_rule_settings(pg::Session& session, offline::Trial& trial) {
     }
     if (const auto settings = bar::differing_settings(session); !settings.empty()) {
         trial.seen.push_back(fmt::format(
-            "note: these rules {} {} (docs/sql-settings.md)",
+            "note: these rules {} {} (docs/reference/sql-settings.md)",
             bar::choose_rules(session).rules->keeps_utc ? "keep UTC instead of"
                                                         : "no longer run in UTC, but with",
             joined(settings, "; ")

@@ -1,5 +1,5 @@
 // Finds what still runs in UTC because an older tapline stored or applied it
-// (docs/sql-settings.md).
+// (docs/reference/sql-settings.md).
 #pragma once
 
 #include <string>

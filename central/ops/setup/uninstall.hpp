@@ -1,4 +1,5 @@
-// Removes tapline from a database and leaves every row of the bar (docs/leaving.md). Blocking.
+// Removes tapline from a database and leaves every row of the bar (docs/guides/leaving.md).
+// Blocking.
 #pragma once
 
 #include <cstdint>

@@ -181,7 +181,7 @@ Wanted read_wanted_file(
                 ErrorKind::refused,
                 "cluster_wide",
                 omission.message,
-                "change roles in a statement of their own (docs/revision-file.md#roles)"
+                "change roles in a statement of their own (docs/reference/revision-file.md#roles)"
             );
             throw revision::StatementError(file.name, each.line, error);
         }

@@ -174,7 +174,8 @@ std::string exclusion_advice(pg::Session& session) {
     }
     return fmt::format(
         "\n  Other roles own objects that the bar doesn't seem to use. To leave them out, also of "
-        "backups, set this under [schema] in central.toml (docs/hosted.md):\n  exclude = [{}]",
+        "backups, set this under [schema] in central.toml (docs/reference/hosted.md):\n  exclude = "
+        "[{}]",
         session.query(toml_list_sql, list)[0].text(0)
     );
 }

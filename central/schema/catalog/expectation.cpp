@@ -232,7 +232,7 @@ std::vector<Snapshot> make_snapshots(
             ErrorKind::refused,
             "cluster_wide",
             "the snapshot would lack changes to the schema: " + undone,
-            "change roles in a statement of their own (docs/revision-file.md#roles)"
+            "change roles in a statement of their own (docs/reference/revision-file.md#roles)"
         );
     }
     std::vector<Snapshot> snapshots;

@@ -1,5 +1,5 @@
 // Lint finds statements in PostgreSQL revisions that are unsafe on a live database. Pure: it uses
-// no database and no files. See docs/lint.md.
+// no database and no files. See docs/reference/lint.md.
 //
 //     lint::Catalog catalog;                        // nothing known: every table exists, with rows
 //     lint::apply(catalog, schema_section, "schema.sql");

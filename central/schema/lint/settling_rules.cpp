@@ -1,5 +1,5 @@
-// Rules by which pours are settled, as a revision brings them (docs/settling.md). What is wrong
-// with them shows on the taps otherwise, whose pours wait.
+// Rules by which pours are settled, as a revision brings them (docs/reference/settling.md). What is
+// wrong with them shows on the taps otherwise, whose pours wait.
 #include "central/schema/lint/settling_rules.hpp"
 
 #include <algorithm>

@@ -151,7 +151,7 @@ PourTable find_pour_table(const revision::Lineage& app, const std::string& colum
         refuse_column(
             "no revision creates the table " + table.name.text(),
             "if your pours are in another table, write the two revisions yourself "
-            "(docs/added-values.md)"
+            "(docs/reference/added-values.md)"
         );
     }
     if (relation != nullptr && relation->column(column) != nullptr) {
@@ -222,7 +222,8 @@ ColumnRevisions add_column(
                 table.column ? "PostgreSQL's pours" : "the journals",
                 name
             ),
-            "choose another name, or write the missing revision yourself (docs/added-values.md)"
+            "choose another name, or write the missing revision yourself "
+            "(docs/reference/added-values.md)"
         );
     }
     const bar::StoredRules rule = bar::column_rule(name, name);

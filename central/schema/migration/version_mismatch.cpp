@@ -338,8 +338,8 @@ std::string repair_advice(
     if (has_files_elsewhere(all)) {
         if (scope.directory.empty()) {
             return "name your files with --dir DIR, or keep your own Alembic "
-                   "(docs/own-alembic.md). If "
-                   "the files are lost, see docs/revisions.md#the-project";
+                   "(docs/reference/own-alembic.md). If "
+                   "the files are lost, see docs/reference/revisions.md#the-project";
         }
         text = "name the right files with --dir DIR";
         text += command.empty() ? "" : "; if that revision's file is lost for good, ";

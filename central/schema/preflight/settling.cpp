@@ -103,7 +103,8 @@ void refuse_without_rules(
             ErrorKind::refused,
             "no_rules",
             fmt::format("after this change no pour could be settled: {}", *obstacle),
-            "nothing was planned; docs/settling.md explains how a revision brings its own rules"
+            "nothing was planned; docs/reference/settling.md explains how a revision brings its "
+            "own rules"
         );
     }
 }

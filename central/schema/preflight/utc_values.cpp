@@ -149,7 +149,7 @@ class ZoneCheck {
             ErrorKind::refused,
             "ambiguous_time_zone",
             fmt::format("{}: {}", location_, problem),
-            fmt::format("nothing was changed; {} (docs/sql-settings.md)", remedy)
+            fmt::format("nothing was changed; {} (docs/reference/sql-settings.md)", remedy)
         );
     }
 

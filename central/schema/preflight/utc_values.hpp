@@ -1,5 +1,5 @@
 // Stops a new revision, which runs in the database's zone, from misreading the times and partition
-// bounds that an older tapline wrote in UTC (docs/sql-settings.md).
+// bounds that an older tapline wrote in UTC (docs/reference/sql-settings.md).
 #pragma once
 
 #include <vector>

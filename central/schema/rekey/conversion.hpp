@@ -1,4 +1,5 @@
-// What a key conversion consists of, and the names of its revisions (docs/rekey.md). Pure.
+// What a key conversion consists of, and the names of its revisions (docs/reference/rekey.md).
+// Pure.
 #pragma once
 
 #include <optional>

@@ -1,4 +1,4 @@
-// Converts keys to bigint in one reversible revision of ALTER … TYPE (docs/rekey.md).
+// Converts keys to bigint in one reversible revision of ALTER … TYPE (docs/reference/rekey.md).
 #pragma once
 
 #include <string>

@@ -158,7 +158,7 @@ Position position_of(pg::Session& session) {
         ErrorKind::refused,
         "no_conversion",
         "no key conversion has begun in this database",
-        "`tapline-central rekey plan` shows what can be converted; see docs/rekey.md"
+        "`tapline-central rekey plan` shows what can be converted; see docs/reference/rekey.md"
     );
 }
 

@@ -147,7 +147,7 @@ void Runner::take_runner_lock() {
             ErrorKind::refused,
             "server_too_old",
             fmt::format("this server is PostgreSQL {}", session_.server_version() / 10'000),
-            "tapline needs PostgreSQL 15 to 18 (docs/install.md)"
+            "tapline needs PostgreSQL 15 to 18 (docs/reference/install.md)"
         );
     }
     // A revision can leave state that no reset removes, such as a loaded library.

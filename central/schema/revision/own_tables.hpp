@@ -1,7 +1,7 @@
 // Databases in which tapline manages only its own schema, so that the built-in lineage app doesn't
 // apply. The setting `tables` tells the two kinds apart: `own` for tables that need settling rules
-// of their own (docs/settling.md), and `alembic` for the standard tables when the bar's own Alembic
-// migrates them (docs/own-alembic.md).
+// of their own (docs/reference/settling.md), and `alembic` for the standard tables when the bar's
+// own Alembic migrates them (docs/reference/own-alembic.md).
 #pragma once
 
 #include <string>

@@ -65,7 +65,7 @@ FROM writes
         "the statement changes roles, databases or the server, which would also affect the live "
         "database, although this run is only a trial",
         "run that statement by hand, then take it out of the revision or make it conditional "
-        "(docs/revision-file.md#roles)"
+        "(docs/reference/revision-file.md#roles)"
     );
 }
 
@@ -108,7 +108,7 @@ Omission create_extension(
                 fmt::format(
                     "a scratch database lacks the live one's extensions. If the schema doesn't use "
                     "this one, add '{}' to `exclude` under [schema] in central.toml "
-                    "(docs/hosted.md)",
+                    "(docs/reference/hosted.md)",
                     object
                 ),
                 error.sqlstate()

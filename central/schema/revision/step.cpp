@@ -41,7 +41,7 @@ std::string hint_for(const Error& error, SqlSettings settings) {
             "with {}",
             settings == SqlSettings::database
                 ? "the database's search_path"
-                : "the search_path public (docs/revision-file.md#settings)"
+                : "the search_path public (docs/reference/revision-file.md#settings)"
         );
     }
     // duplicate_table, duplicate_object

@@ -1,4 +1,4 @@
-// The table [page] of central.toml; docs/page.md explains each key.
+// The table [page] of central.toml; docs/reference/page.md explains each key.
 #pragma once
 
 #include <cstdint>

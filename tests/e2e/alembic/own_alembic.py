@@ -1,4 +1,4 @@
-"""tapline manages only its own schema while the bar's Alembic migrates the rest (docs/own-alembic.md)."""
+"""tapline manages only its own schema while the bar's Alembic migrates the rest (docs/reference/own-alembic.md)."""
 # ctest: busy pg18
 
 import shutil

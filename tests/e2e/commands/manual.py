@@ -10,19 +10,21 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from lab import must, program
+from lab import must, program, run_command
 from lab.programs import ROOT
 
 PROGRAMS = ("tapline-agent", "tapline-central", "tapline-tap-sim")
 DOCS = Path(ROOT, "docs").resolve()
-PAGES = [page for page in DOCS.rglob("*.md") if not page.is_symlink()]
+PAGES = list(DOCS.rglob("*.md"))
 # The programs of released commits name these. They are listed because a shallow clone lacks those commits.
 RELEASED_PAGES = """added-values alerts backups bars capacity central-doctor changes cluster commands containers
     diagnostics doctor forks handover hold images import-alembic install journal-format journal-revisions lint network
     onboarding own-alembic page pour-time pours rebuild reconcile rekey restore-needs retention revision-file revisions
     rollouts room runbooks/failed-step runbooks/failover runbooks/hotfix runbooks/lost-server runbooks/onboarding
     runbooks/partial-state runbooks/point-in-time runbooks/restore salvage service settling shared-records sql-settings
-    tap-migrations timeouts trust undo wire""".split()
+    tap-migrations timeouts trust undo wire deploy hosted leaving""".split()
+INSTALLED_LINKS = {name: os.path.join(os.path.dirname(name), target) for name, target in
+                   re.findall(r"^(\S+) (\S+)$", Path(ROOT, "cmake/packages/doc_links.txt").read_text("utf-8"), re.M)}
 
 # Outside of a real completion bash refuses compopt; here it tells what it was asked for.
 COMPLETE = """
@@ -147,8 +149,22 @@ class Reference(unittest.TestCase):
         made = subprocess.check_output([f"{ROOT}/cmake/packages/manual.py", "--reference", *programs], encoding="utf-8")
         self.assertRegex(made, r"- `devices`: \w.*\n  - .*`revoke NAME --reason=WHY`, .*`token list`")
         self.assertRegex(made, r"- `setup URL \[FILE\]`: \w")
-        self.assertEqual((DOCS / "commands.md").read_text(encoding="utf-8").splitlines(), made.splitlines(),
+        self.assertEqual((DOCS / "reference/commands.md").read_text(encoding="utf-8").splitlines(), made.splitlines(),
                          "run the command in the first line of docs/reference/commands.md")
+
+    def test_the_pages_of_settings_are_current_and_their_defaults_are_accepted(self):
+        for side, check in (("central", ["doctor"]), ("agent", ["status"])):
+            made = subprocess.check_output([f"{ROOT}/cmake/packages/manual.py", "--settings", program(f"tapline-{side}")],
+                                           encoding="utf-8")
+            self.assertEqual((DOCS / f"reference/{side}-settings.md").read_text(encoding="utf-8"), made,
+                             "run the command in the page's first line")
+            defaults = re.findall(r"^\| `(\S+)` \| `(.*?)` \|", made.partition("## endpoint.toml")[0], re.M)
+            self.assertIn(("log_level", '"info"'), defaults)
+            with tempfile.NamedTemporaryFile("w") as file:
+                print(*(f"{key} = {value}" for key, value in defaults), "unknown = 1", sep="\n", file=file, flush=True)
+                done = run_command(f"tapline-{side}", [*check, "--config", file.name])
+            lines = re.findall(rf"{file.name}:(\d+)", done.stdout + done.stderr)
+            self.assertEqual(set(lines), {str(len(defaults) + 1)}, done.stdout + done.stderr)
 
 
 def prose(page):
@@ -176,7 +192,7 @@ class Links(unittest.TestCase):
     maxDiff = None
 
     def test_docs_link_only_to_files_that_are_packaged_with_them(self):
-        packaged = {file for file in DOCS.rglob("*") if not file.is_symlink()}
+        packaged = set(DOCS.rglob("*"))
         self.assertEqual([f"{page.name}: {file}" for page in PAGES
                           for file, _ in links(page) if file not in packaged], [])
 
@@ -196,11 +212,18 @@ class Links(unittest.TestCase):
         named = {(file.name, *link) for file in [*files, Path(ROOT, "Containerfile")] for link in
                  re.findall(r"docs/([\w/-]+\.(?:md|yaml))(?:#([\w-]+))?", file.read_text("utf-8", "replace"))}
         self.assertTrue(named)
+        # Released revisions and their snapshots are frozen.
+        named = {(file, INSTALLED_LINKS.get(page, page) if re.match(r"t\d{4}_", file) else page, anchor)
+                 for file, page, anchor in named}
         self.assertEqual([f"{file}: {page}#{anchor}" for file, page, anchor in sorted(named)
                           if not exists(DOCS / page, anchor)], [])
 
-    def test_the_pages_that_released_programs_name_exist(self):
-        self.assertEqual([name for name in RELEASED_PAGES if not (DOCS / f"{name}.md").exists()], [])
+    def test_the_pages_that_released_programs_name_are_installed(self):
+        names = [f"{name}.md" for name in RELEASED_PAGES]
+        self.assertEqual([name for name in names if not (DOCS / INSTALLED_LINKS.get(name, name)).exists()], [])
+
+    def test_the_sources_have_no_links(self):
+        self.assertEqual([file for file in DOCS.rglob("*") if file.is_symlink()], [])
 
 
 class Workflow(unittest.TestCase):

@@ -1,7 +1,7 @@
-"""docs/openapi.yaml against the running server: each call, each status, each code, each answer's shape; the
-curl examples of docs/wire.md; and that file and sources know the same codes.
+"""docs/reference/openapi.yaml against the running server: each call, each status, each code, each answer's shape; the
+curl examples of docs/reference/wire.md; and that file and sources know the same codes.
 
-To add a call: its path in docs/openapi.yaml, and for each of its statuses a line that makes it."""
+To add a call: its path in docs/reference/openapi.yaml, and for each of its statuses a line that makes it."""
 # ctest: quick
 
 import http.client
@@ -366,9 +366,9 @@ class OpenApi(WireCase):
         known |= {code for response in found["x-anywhere"].values() for code in response["x-codes"]}
         self.assertGreater(len(sources), 40)
         self.assertEqual(sorted(sources ^ known), [])
-        self.assertEqual(sorted(code for code in known if f"`{code}`" not in WIRE), [], "not in docs/wire.md")
+        self.assertEqual(sorted(code for code in known if f"`{code}`" not in WIRE), [], "not in docs/reference/wire.md")
 
-    # docs/wire.md.
+    # docs/reference/wire.md.
 
     def test_each_limit_of_the_wire_page_is_a_setting_with_that_default(self):
         rows = dict(re.findall(r"^\| `([a-z_]+)` \| (\d+) \|", WIRE[WIRE.index("## Limits"):], flags=re.M))
@@ -428,7 +428,7 @@ class OpenApi(WireCase):
         self.assertEqual([answer.get("code") for answer in said], [None] * len(said), said)
         for answer in said:
             alike = [printed for printed in answers if sorted(printed) == sorted(answer)]
-            self.assertTrue(alike, f"not printed in docs/wire.md: {answer}")
+            self.assertTrue(alike, f"not printed in docs/reference/wire.md: {answer}")
             self.same_shape(alike[0], answer, "answer")
 
     def is_json(self, text):

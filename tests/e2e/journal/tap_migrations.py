@@ -1,4 +1,4 @@
-"""A tap's program that migrates the journal itself (docs/tap-migrations.md)."""
+"""A tap's program that migrates the journal itself (docs/reference/tap-migrations.md)."""
 
 import contextlib
 import json

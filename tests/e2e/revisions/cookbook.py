@@ -1,4 +1,4 @@
-"""The commands of docs/revisions.md, "Everyday workflow", run as they stand there."""
+"""The commands of docs/reference/revisions.md, "Everyday workflow", run as they stand there."""
 # ctest: quick
 
 import os

@@ -91,7 +91,7 @@ class Upkeep(unittest.TestCase):
         self.cluster.rows("CREATE ROLE keeper NOLOGIN; CREATE ROLE anna LOGIN CREATEDB IN ROLE keeper; "
                           "CREATE ROLE app LOGIN; CREATE ROLE bar LOGIN; ALTER DATABASE bar OWNER TO bar")
         self.good("upgrade", user="bar")
-        self.cluster.rows("REASSIGN OWNED BY bar TO keeper")  # docs/onboarding.md, step 4
+        self.cluster.rows("REASSIGN OWNED BY bar TO keeper")  # docs/reference/onboarding.md, step 4
         self.good("grants", "--app-role", "app")
         self.write("app/vvvv", VOUCHER)
         for user in ("anna", None):

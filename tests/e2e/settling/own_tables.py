@@ -1,4 +1,4 @@
-"""docs/settling.md, "A bar with tables of its own", run as it stands there; then a tap pours into these tables."""
+"""docs/reference/settling.md, "A bar with tables of its own", run as it stands there; then a tap pours into these tables."""
 # ctest: pg18
 
 import os

@@ -1,4 +1,4 @@
-"""Rules, triggers, defaults and changes see the database's own settings (docs/sql-settings.md)."""
+"""Rules, triggers, defaults and changes see the database's own settings (docs/reference/sql-settings.md)."""
 # ctest: busy pg18
 
 import datetime

@@ -1,4 +1,4 @@
-"""Image tokens, unattended enrolment, and the recipe of docs/images.md."""
+"""Image tokens, unattended enrolment, and the recipe of docs/guides/images.md."""
 
 import json
 import os

@@ -9,7 +9,7 @@ from .programs import run_command
 from .stage import Stage
 from .waiting import wait_until
 
-# The statements of docs/retention.md.
+# The statements of docs/reference/retention.md.
 DELETE_CLOSED_ROWS = """
 DELETE FROM pours WHERE greatest(created_at, poured_at) < (SELECT max(ends_at) FROM tapline.period);
 DELETE FROM transactions WHERE created_at < (SELECT max(ends_at) FROM tapline.period);

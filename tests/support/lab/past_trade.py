@@ -6,7 +6,7 @@ from .chain import furnish
 from .cluster import Cluster
 
 TAPS = 20
-# The statements of docs/reconcile.md.
+# The statements of docs/reference/reconcile.md.
 TIME_INDEXES = [
     "CREATE INDEX CONCURRENTLY find_pours_by_poured_at ON pours (poured_at)",
     "CREATE INDEX CONCURRENTLY find_pours_by_created_at ON pours (created_at)",

@@ -1,4 +1,4 @@
-"""Requests to central by hand, each answer judged by docs/openapi.yaml."""
+"""Requests to central by hand, each answer judged by docs/reference/openapi.yaml."""
 
 import hashlib
 import http.client

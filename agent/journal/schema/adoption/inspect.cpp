@@ -267,7 +267,7 @@ Inspection look(const fs::path& file, Database& database, const Rehearse& wanted
                 result.shape.name
             ),
             is_altered(database) ? "Another program has migrated the table. The running agent "
-                                   "repairs it by itself (docs/tap-migrations.md)."
+                                   "repairs it by itself (docs/reference/tap-migrations.md)."
                                  : "Nothing was changed. Undo the differences by hand, or send "
                                    "this report (--json) to "
                                    "the developers.",

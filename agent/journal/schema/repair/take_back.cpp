@@ -88,7 +88,7 @@ Error still_migrating(const Database& database, std::string_view sign) {
         "tap_migrating",
         fmt::format("{}: another program is migrating it: {}", database.file().string(), sign),
         "The agent continues once that migration has ended. If it was interrupted, restart the "
-        "tap's program or see docs/tap-migrations.md."};
+        "tap's program or see docs/reference/tap-migrations.md."};
 }
 
 void refuse_if_damaged(const Database& database, const std::string& finding) {
@@ -207,7 +207,8 @@ class TableRepair {
         changes_.push_back(counted(lost, "unsent pour") + " may be LOST");
         spdlog::error(
             "{}: {}: another program rebuilt the table pours, and it has fewer unsent pours than "
-            "before. A rebuild must copy every row, also the `held` ones (docs/tap-migrations.md)",
+            "before. A rebuild must copy every row, also the `held` ones "
+            "(docs/reference/tap-migrations.md)",
             database_.file().string(),
             changes_.back()
         );

@@ -1,4 +1,5 @@
-// Restores the table `pours` after the tap's program has migrated it (docs/tap-migrations.md).
+// Restores the table `pours` after the tap's program has migrated it
+// (docs/reference/tap-migrations.md).
 #pragma once
 
 #include <chrono>

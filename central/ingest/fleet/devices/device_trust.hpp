@@ -1,5 +1,5 @@
 // Tracks which roots and which address of central each device has stored, and tells a device what
-// it lacks (docs/trust.md). Roots are named by pki::root_id().
+// it lacks (docs/reference/trust.md). Roots are named by pki::root_id().
 #pragma once
 
 #include <optional>

@@ -1,4 +1,4 @@
-// Identity errors, each defined once with its stable code (docs/wire.md).
+// Identity errors, each defined once with its stable code (docs/reference/wire.md).
 #pragma once
 
 #include <chrono>

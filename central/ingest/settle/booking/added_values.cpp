@@ -64,7 +64,7 @@ std::int64_t store_values(
         if (!warned.exchange(true)) {
             spdlog::warn(
                 "settle: the values of added columns aren't stored; upgrade to t0017_pour_values "
-                "and repeat `tapline-central grants` (docs/added-values.md)"
+                "and repeat `tapline-central grants` (docs/reference/added-values.md)"
             );
         }
         return 0;

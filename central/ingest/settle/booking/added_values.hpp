@@ -1,5 +1,5 @@
 // The values of columns that were added to a journal. They are stored in tapline.pour_value, and
-// copied into the bar's table where the rules say so (docs/added-values.md).
+// copied into the bar's table where the rules say so (docs/reference/added-values.md).
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // Keeps late pours from being charged on records that were deleted, archived or erased
-// (docs/retention.md).
+// (docs/reference/retention.md).
 #pragma once
 
 #include <cstdint>

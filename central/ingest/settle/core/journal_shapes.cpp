@@ -10,8 +10,8 @@ namespace tapline::settle {
 
 namespace {
 
-// Every release's columns stand in j0001 (docs/journal-format.md): gen1 to gen8 write some of them,
-// gen3's whole pour is the JSON text in `data`.
+// Every release's columns stand in j0001 (docs/reference/journal-format.md): gen1 to gen8 write
+// some of them, gen3's whole pour is the JSON text in `data`.
 constexpr std::array<ShapeColumn, 14> j0001{{
     {"card_uid", "card_uid", "text as the reader spells it"},
     {"client_tx_id", "client_tx_id", "text, unique per pour"},

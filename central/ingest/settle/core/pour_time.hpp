@@ -71,8 +71,8 @@ struct RowStamp {
 
 [[nodiscard]] RowStamp stamp_of(const CleanPour& pour);
 
-/// Dates the rows of one batch, given in the order of their seqs (docs/pour-time.md). Every result
-/// has a latest_us, and none is dated after the batch's arrival.
+/// Dates the rows of one batch, given in the order of their seqs (docs/reference/pour-time.md).
+/// Every result has a latest_us, and none is dated after the batch's arrival.
 [[nodiscard]] std::vector<PourTime> pour_times(
     const std::vector<RowStamp>& rows, const ClockView& clock
 );

@@ -1,4 +1,5 @@
-// A pour that a salvage found under two ids (docs/salvage.md): one of them may be settled already.
+// A pour that a salvage found under two ids (docs/reference/salvage.md): one of them may be settled
+// already.
 #pragma once
 
 #include <cstdint>

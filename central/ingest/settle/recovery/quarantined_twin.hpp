@@ -1,5 +1,5 @@
 // Recognises a quarantined pour that comes again with another row hash, because the tap's program
-// has rebuilt its table (docs/tap-migrations.md).
+// has rebuilt its table (docs/reference/tap-migrations.md).
 #pragma once
 
 #include <vector>

@@ -1,4 +1,5 @@
-// Finds the payer, keg and price that hold throughout each pour's interval (docs/pour-time.md).
+// Finds the payer, keg and price that hold throughout each pour's interval
+// (docs/reference/pour-time.md).
 #pragma once
 
 #include <vector>

@@ -1,4 +1,5 @@
-// Decides which long statements of a plan may run while pours are settled (docs/changes.md).
+// Decides which long statements of a plan may run while pours are settled
+// (docs/reference/changes.md).
 #pragma once
 
 #include <vector>

@@ -13,7 +13,7 @@ namespace tapline::change {
 namespace {
 
 constexpr const char* price_history_advice =
-    R"(Put this after the update of the prices, with your factor, and its inverse into the downgrade (docs/hold.md):
+    R"(Put this after the update of the prices, with your factor, and its inverse into the downgrade (docs/reference/hold.md):
     -- tapline: allow data_loss: only the entries that this revision has just made
     -- tapline: allow whole_table_write: settling is on hold
     DO $$ BEGIN IF to_regclass('tapline.price_history') IS NOT NULL THEN

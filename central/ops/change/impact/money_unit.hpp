@@ -1,4 +1,5 @@
-// Catches a change of prices or balances under which pours may be charged wrongly (docs/hold.md).
+// Catches a change of prices or balances under which pours may be charged wrongly
+// (docs/reference/hold.md).
 #pragma once
 
 #include "central/db/pg/session.hpp"

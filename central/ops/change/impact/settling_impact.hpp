@@ -1,4 +1,5 @@
-// Decides from the SQL of a change whether pours may be settled while it runs (docs/changes.md).
+// Decides from the SQL of a change whether pours may be settled while it runs
+// (docs/reference/changes.md).
 #pragma once
 
 #include <optional>

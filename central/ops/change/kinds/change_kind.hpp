@@ -1,4 +1,5 @@
-// What the stages do differently for a plain change and for a key conversion (docs/rekey.md).
+// What the stages do differently for a plain change and for a key conversion
+// (docs/reference/rekey.md).
 #pragma once
 
 #include <atomic>

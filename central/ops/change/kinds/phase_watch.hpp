@@ -1,4 +1,4 @@
-// Watches the bar during and after the phases of a key conversion (docs/rekey.md).
+// Watches the bar during and after the phases of a key conversion (docs/reference/rekey.md).
 #pragma once
 
 #include <atomic>

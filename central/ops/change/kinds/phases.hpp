@@ -1,5 +1,6 @@
-// A change that consists of generated phases of a key conversion (docs/rekey.md). These leave the
-// old columns alone, so it needs no hold, and its rollback needn't compare rows under a lock.
+// A change that consists of generated phases of a key conversion (docs/reference/rekey.md). These
+// leave the old columns alone, so it needs no hold, and its rollback needn't compare rows under a
+// lock.
 #pragma once
 
 #include <string>

@@ -79,7 +79,7 @@ TEST_CASE("Files become a lineage, from disk or from the program") {
     CHECK(load(read_directory(folder.path()), Dialect::postgres).heads() == lineage.heads());
 }
 
-TEST_CASE("The examples of docs/revision-file.md parse") {
+TEST_CASE("The examples of docs/reference/revision-file.md parse") {
     std::ifstream page(fs::path(TAPLINE_SOURCE) / "docs" / "revision-file.md");
     std::string heading;
     std::map<std::string, std::string> examples;

@@ -117,7 +117,7 @@ TEST_CASE("Typographic characters are refused except in literals and comments", 
 
 TEST_CASE("The chain digest is frozen", "[user]") {
     CHECK(chain_digest(std::vector<std::string>{}).empty());
-    // Computed with Python's hashlib, as docs/revision-file.md describes it.
+    // Computed with Python's hashlib, as docs/reference/revision-file.md describes it.
     CHECK(
         chain_digest(std::vector<std::string>{"aa", "bb"}) ==
         "ba9bdc043f406df28de3e67d024509b0adb3909e03672da30e6ca33853e597a2"

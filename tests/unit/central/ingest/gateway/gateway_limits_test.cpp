@@ -1,4 +1,4 @@
-// Each limit of docs/wire.md at the limit, over real sockets; some with real TLS.
+// Each limit of docs/reference/wire.md at the limit, over real sockets; some with real TLS.
 #include <list>
 #include <numeric>
 #include <optional>
