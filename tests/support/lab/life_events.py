@@ -423,13 +423,16 @@ CONDITIONS: dict[str, Callable[[Life], object]] = {
     "use_new_card": lambda life: True,
     "take_backup": lambda life: True,
     "stop_central": lambda life: True,
-    "stop_backend": lambda life: not life.server.is_old,
+    "stop_backend": lambda life: True,
 }
 # The other events would only find the old release's known faults.
 BEFORE_UPGRADE = {"upgrade", "pour", "top_up", "refund", "add_column", "deploy", "update_program", "write_revision",
                   "take_backup", "copy_card", "switch_off", "close_period"}
+# With TAPLINE_BIN on the old release, these would end most lives before any deployment.
+BEYOND_OLD_RELEASE = {"stop_backend", "renew_ca", "restore", "rebuild"}
 
 
 def possible_events(life: Life) -> list[str]:
-    return [name for name, condition in CONDITIONS.items()
-            if (name in BEFORE_UPGRADE or not life.server.can_upgrade) and condition(life)]
+    server = life.server
+    allowed = BEFORE_UPGRADE if server.can_upgrade else CONDITIONS.keys() - (BEYOND_OLD_RELEASE if server.is_old else ())
+    return [name for name, condition in CONDITIONS.items() if name in allowed and condition(life)]
