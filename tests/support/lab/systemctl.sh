@@ -6,7 +6,8 @@ unit=${*: -1}
 unit=${unit/.socket/.service}
 cd "$root/run/units" || exit 1
 
-alive() { [ -e "$unit.MainPID" ] && grep -qs '^State:.[^Z]' "/proc/$(<"$unit.MainPID")/status"; }
+# The main thread can end before the others, which keep the process's sockets open until they have ended too.
+alive() { [ -e "$unit.MainPID" ] && grep -qs '^State:.[^Z]' "/proc/$(<"$unit.MainPID")"/task/*/status; }
 
 start() {
     alive && return
