@@ -16,7 +16,7 @@ file's first table, or `zone = "UTC"` under `[page]`.""",
     "/etc/tapline/agent.toml": """After editing `/etc/tapline/agent.toml`, [reload the service](service.md). A flag
 overrides a variable such as `TAPLINE_KEEP_DAYS`, which overrides the file. `TAPLINE_JOURNAL` separates paths with
 colons, and `writer_statements` has no variable.""",
-    "/etc/tapline/endpoint.toml": """After editing `/etc/tapline/endpoint.toml`, restart [the endpoint](endpoint.md).""",
+    "/etc/tapline/endpoint.toml": "After editing `/etc/tapline/endpoint.toml`, restart [the endpoint](endpoint.md).",
 }
 EXPLANATIONS = {
     "settle": "[late pours](pour-time.md) and [capacity](capacity.md)",

@@ -1,5 +1,5 @@
-"""The commands of docs/reference/containers.md lead from an existing database to settled pours. The booted machine is both the
-bar's PostgreSQL and a Pi. Needs what container.py needs, and buildah and bubblewrap."""
+"""The commands of docs/reference/containers.md lead from an existing database to settled pours. The booted machine is
+both the bar's PostgreSQL and a Pi. Needs what container.py needs, and buildah and bubblewrap."""
 
 import json
 import os

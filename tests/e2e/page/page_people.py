@@ -482,7 +482,7 @@ class People(PageCase):
         form = {**anna.get("/").form("/logout"), "id": "c0001", "as": "operator"}
         self.assertEqual(anna.post(APPROVE, form).refusal, (403, "clipped"))
         self.run_it(env={"TAPLINE_TEST_STOP_AT": "change.started:1"})
-        self.assertIn("partial-state.md", dict(anna.get("/").needs())["change_cut"])
+        self.assertIn("failed-step.md", dict(anna.get("/").needs())["change_cut"])
 
     def test_a_rollback_needs_somebody_only_once_its_process_is_gone(self):
         self.commit_with_snapshot(aaaa=MORE)

@@ -1,4 +1,4 @@
-"""docs/reference/settling.md, "A bar with tables of its own", run as it stands there; then a tap pours into these tables."""
+"""Runs "A bar with tables of its own" of docs/reference/settling.md; then a tap pours into these tables."""
 # ctest: pg18
 
 import os

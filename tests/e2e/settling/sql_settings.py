@@ -64,9 +64,9 @@ class Settling(unittest.TestCase):
         self.cluster.start()
         self.url = self.cluster.create_database()
         self.sql = self.cluster.rows
-        self.tables = "".join(blocks("settling.md", "sql")) + HAPPY_BAR
+        self.tables = "".join(blocks("reference/settling.md", "sql")) + HAPPY_BAR
         self.sql(self.tables + UNUSUAL)
-        self.rules = blocks("settling.md", "rules")[0].replace("(d.price_per_liter * 100)::bigint", "cents(i.at)")
+        self.rules = blocks("reference/settling.md", "rules")[0].replace("(d.price_per_liter * 100)::bigint", "cents(i.at)")
 
     def central(self, *words, code=0, old=False, **variables):
         done = subprocess.run([(old_program if old else program)("tapline-central"), *words, "--json"], text=True,

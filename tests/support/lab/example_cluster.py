@@ -1,4 +1,4 @@
-"""Runs examples/cluster on one computer, set up as docs/reference/cluster.md describes. This module stands in for systemd."""
+"""Runs examples/cluster on one computer, as docs/reference/cluster.md describes. This module stands in for systemd."""
 
 import contextlib
 import csv

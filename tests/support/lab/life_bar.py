@@ -167,7 +167,8 @@ class Pi:
         self.spare_card = server.home / f"{self.name}.spare"
         self.journal = str(self.card / "journal.db")
         self.options = f"--config {self.card}/agent.toml --state-dir {self.card}/state"
-        self.agent_options = f"{self.options} --name {self.name} --journal {self.journal} --status-file {self.card}/status"
+        self.agent_options = (f"{self.options} --name {self.name} --journal {self.journal} "
+                              f"--status-file {self.card}/status")
         self.agent = Program(self.name, str(server.home), [
             f"{server.programs}/tapline-agent", "run", *self.agent_options.split(), "--first-retry-spread-s", "0"])
         self.written_columns: set[str] = set()  # the added columns that its program writes

@@ -434,5 +434,6 @@ BEYOND_OLD_RELEASE = {"stop_backend", "renew_ca", "restore", "rebuild"}
 
 def possible_events(life: Life) -> list[str]:
     server = life.server
-    allowed = BEFORE_UPGRADE if server.can_upgrade else CONDITIONS.keys() - (BEYOND_OLD_RELEASE if server.is_old else ())
+    excluded = BEYOND_OLD_RELEASE if server.is_old else set()
+    allowed = BEFORE_UPGRADE if server.can_upgrade else CONDITIONS.keys() - excluded
     return [name for name, condition in CONDITIONS.items() if name in allowed and condition(life)]

@@ -80,7 +80,7 @@ TEST_CASE("Files become a lineage, from disk or from the program") {
 }
 
 TEST_CASE("The examples of docs/reference/revision-file.md parse") {
-    std::ifstream page(fs::path(TAPLINE_SOURCE) / "docs" / "revision-file.md");
+    std::ifstream page(fs::path(TAPLINE_SOURCE) / "docs/reference/revision-file.md");
     std::string heading;
     std::map<std::string, std::string> examples;
     for (std::string line; std::getline(page, line);) {
