@@ -32,6 +32,8 @@ StormCentral::Instance::Instance(
 StormCentral::StormCentral(asio::io_context& io, Clock& clock, gateway::RouteRules rules)
     : io_(io), clock_(clock), rules_(rules), database_(template_with_virtual_time()) {
     set_up_database();
+    // Replies to agents use this table's statistics, which autovacuum would renew at a real time.
+    database_.connect().run("ALTER TABLE tapline.journal SET (autovacuum_enabled = off)");
 }
 
 StormCentral::~StormCentral() {
