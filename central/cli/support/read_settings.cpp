@@ -114,7 +114,7 @@ void load_tls(ConfigFile& file, TlsSettings& tls) {
     );
 }
 
-void load_gateway(ConfigFile& file, gateway::ServerLimits& limits) {
+void load_gateway_sizes(ConfigFile& file, gateway::ServerLimits& limits) {
     constexpr std::int64_t million = 1'000'000;
     constexpr auto largest_body = static_cast<std::int64_t>(wire::max_body_bytes);
     const auto size = [&](const Setting& setting,
@@ -124,13 +124,6 @@ void load_gateway(ConfigFile& file, gateway::ServerLimits& limits) {
         auto value = static_cast<std::int64_t>(limit);
         file.load(setting, value, min, max);
         limit = static_cast<std::size_t>(value);
-    };
-    const auto time = [&]<typename Duration>(
-                          const Setting& setting, Duration& limit, std::int64_t max = 3'600'000
-                      ) {
-        std::int64_t value = limit.count();
-        file.load(setting, value, 1, max);
-        limit = Duration(value);
     };
     size({"gateway.max_connections", "All connections."}, limits.max_connections);
     size(
@@ -175,6 +168,16 @@ void load_gateway(ConfigFile& file, gateway::ServerLimits& limits) {
          "So many bytes of a device's request or answer extend its deadline by a second."},
         limits.min_bytes_per_s
     );
+}
+
+void load_gateway_times(ConfigFile& file, gateway::ServerLimits& limits) {
+    const auto time = [&]<typename Duration>(
+                          const Setting& setting, Duration& limit, std::int64_t max = 3'600'000
+                      ) {
+        std::int64_t value = limit.count();
+        file.load(setting, value, 1, max);
+        limit = Duration(value);
+    };
     time(
         {"gateway.handshake_ms", "A handshake. The queue before it may take twice as long."},
         limits.handshake_deadline
@@ -330,6 +333,9 @@ void load_change(ConfigFile& file, change::Settings& change) {
     file.load(
         {"change.page_role", "The page's role, whose grants each change renews."}, change.page_role
     );
+}
+
+void load_monitoring(ConfigFile& file, change::Settings& change) {
     change.receivers = webhook::read_receivers(file, "change");
     for (const std::string event : change::notice_events) {
         const std::string key = "change.texts." + event;
@@ -411,6 +417,7 @@ Settings load_all(ConfigFile& file) {
         host_protects_data
     );
     load_change(file, settings.change);
+    load_monitoring(file, settings.change);
     load_rekey(file, settings.change.rekey);
     settings.alerts = alerts::read_settings(file, settings.change.receivers);
     settings.alerts.policy = {
@@ -418,7 +425,8 @@ Settings load_all(ConfigFile& file) {
         settings.alerts.ignore,
         !settings.backup.copy_command.empty(),
         host_protects_data};
-    load_gateway(file, settings.gateway);
+    load_gateway_sizes(file, settings.gateway);
+    load_gateway_times(file, settings.gateway);
     file.finish();
     return settings;
 }
