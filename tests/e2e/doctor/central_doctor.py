@@ -103,6 +103,12 @@ class CentralDoctor(unittest.TestCase):
         self.assertRegex(text, r"fail +database +can't connect.*\n +What to do: ")
         self.assertNotIn("s3cret", text)
 
+    def test_a_gap_is_listed_among_the_other_checks(self) -> None:
+        self.sql("INSERT INTO tapline.gap (lost_from) VALUES (now())")
+        self.expect(5, "gap")
+        _, *checks, _ = run_command("tapline-central", ["doctor", "--config", self.config]).stdout.splitlines()
+        self.assertEqual([line for line in checks if not line.startswith(" ")], [])
+
     @only_long(SHORT)
     def test_faults_of_the_database(self) -> None:
         stage = self.stage
