@@ -265,7 +265,7 @@ void approve_controllers(Context& context, const ControllerFlags& flags) {
     std::string text =
         approved.empty() && skipped.empty() ? "no device with an image token is waiting\n" : "";
     for (const std::string& name : approved) {
-        text += name + " may send pours\n";
+        text += name + " may send pours, and will start within about a minute\n";
     }
     if (!skipped.empty()) {
         warnings +=

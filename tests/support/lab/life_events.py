@@ -21,6 +21,7 @@ DEPLOY = f"tapline-central deploy --timeout 15s {CONFIRM}"
 WAITING = 6  # the exit code of `deploy`
 POURS_AS_PROOF = 21
 SENT_WITHIN_S = 30
+SENT_AFTER_APPROVAL_S = 120  # A Pi that waits for approval asks about once a minute.
 RECORDS_WITHIN_S = 90
 
 
@@ -320,6 +321,7 @@ class Life:
         self.operator.follow(server.run("tapline-central status --all").text)
         self.operator.insist(DEPLOY)
         self.judge_status()
+        self.wait_for_pis(SENT_AFTER_APPROVAL_S)
         self.before_deployment = None
         for pour_id in sorted(self.settled()):
             if self.model.pours[pour_id].is_refunded:
@@ -350,16 +352,20 @@ class Life:
     def settled(self) -> set[str]:
         return {str(row["client_tx_id"]) for row in self.model.stored_pours()}
 
-    def wait_for_pis(self) -> None:
+    def wait_for_pis(self, limit_s: int = SENT_WITHIN_S) -> None:
+        def have_sent() -> bool:
+            return not any(pi.unsent() for pi in self.pis())
+
         try:
-            wait_until(lambda: not any(pi.unsent() for pi in self.pis()), SENT_WITHIN_S, "every Pi has sent", 0.3)
+            wait_until(have_sent, limit_s, "every Pi has sent", 0.3)
         except TimedOut:
-            assert self.server.run("tapline-central status").code != 0, "pours wait on a Pi, but all is well"
+            is_well = "All is well" in self.server.run("tapline-central status").text
+            assert have_sent() or not is_well, "pours wait on a Pi, but all is well"
 
     def judge(self) -> None:
         self.wait_for_pis()
         self.judge_status()
-        self.wait_for_pis()
+        self.wait_for_pis(SENT_AFTER_APPROVAL_S)
         waiting = {pour for pi in self.pis(running=False) for pour in pi.unsent()}
         columns = self.columns & self.deployed.columns
         differences = self.model.differences(waiting, columns)
