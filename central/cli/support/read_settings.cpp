@@ -115,12 +115,11 @@ void load_tls(ConfigFile& file, TlsSettings& tls) {
 }
 
 void load_gateway_sizes(ConfigFile& file, gateway::ServerLimits& limits) {
-    constexpr std::int64_t million = 1'000'000;
     constexpr auto largest_body = static_cast<std::int64_t>(wire::max_body_bytes);
     const auto size = [&](const Setting& setting,
                           std::size_t& limit,
                           std::int64_t min = 1,
-                          std::int64_t max = million) {
+                          std::int64_t max = 1'000'000) {
         auto value = static_cast<std::int64_t>(limit);
         file.load(setting, value, min, max);
         limit = static_cast<std::size_t>(value);
