@@ -106,8 +106,9 @@ class CentralDoctor(unittest.TestCase):
     def test_a_gap_is_listed_among_the_other_checks(self) -> None:
         self.sql("INSERT INTO tapline.gap (lost_from) VALUES (now())")
         self.expect(5, "gap")
-        _, *checks, _ = run_command("tapline-central", ["doctor", "--config", self.config]).stdout.splitlines()
-        self.assertEqual([line for line in checks if not line.startswith(" ")], [])
+        text = run_command("tapline-central", ["doctor", "--config", self.config]).stdout
+        self.assertIn("pours seen --gap 1", text)
+        self.assertNotRegex(text, r"(?m)^(1|this machine)$")
 
     @only_long(SHORT)
     def test_faults_of_the_database(self) -> None:
