@@ -15,6 +15,7 @@ namespace {
 constexpr std::chrono::years steady_origin{100};
 
 VirtualProcess*& current_process() {
+    // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): libc takes no context
     thread_local VirtualProcess* process = nullptr;
     return process;
 }
