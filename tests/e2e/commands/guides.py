@@ -4,7 +4,9 @@ The tutorial, the images and the first Pi need other machines, and have tests of
 """
 # ctest: slow
 
+import json
 import re
+import subprocess
 import unittest
 from pathlib import Path
 
@@ -28,6 +30,8 @@ systemctl() { rm club-2.offline; until tapline-agent status | grep -q 'state *id
 DAILY = ("status", "devices", "devices show club-2", "pours list --limit 5", "pours list --unseen", "pours show 5f0a41",
          "pours seen", "pours void 5f0a41 --dry-run", "pours show nothing", "quarantine list", "quarantine show 1",
          "takings --day yesterday", "bars list", "backup list", "hold status", "reconcile")
+JSON_ARGUMENTS = {"devices show": "club-2", "pours show": "5f0a41", "pours void": "5f0a41 --dry-run",
+                  "quarantine show": "1", "quarantine retry": "1"}
 AFTER_DEPLOYING = ("status", "devices", "rollout status", "rollout log --limit 5", "people log", "backup list")
 IN_THE_DEMO = (
     ("/var/lib/tap/local_journal.db -o", "taps/club-2.db -o"),
@@ -41,6 +45,18 @@ def in_the_demo(text):
     for written, real in IN_THE_DEMO:
         text = re.sub(written, real, text)
     return text
+
+
+def documented_members():
+    """Maps each daily command to its members, and each of these to the members that it has."""
+    table = Path(ROOT, "docs/reference/json.md").read_text("utf-8").split("\n## ")[1]
+    commands = {}
+    for command, cell in re.findall(r"^\| (?:`([^`]+)`[^|]*)?\| (.*)", table, re.M):
+        if command:
+            members = commands[command] = {}
+        for name, inner in re.findall(r"`(\w+)(?::\[?{([\w,]+)[^`]*)?`", cell):
+            members[name] = set(inner.split(",")) - {""}
+    return commands
 
 
 class Guides(unittest.TestCase):
@@ -75,7 +91,22 @@ class Guides(unittest.TestCase):
         prose = re.sub(r"\[[a-z_]+\]|`[^`]*`|(tapline-|Accepted).*|/\S+|\b[tj]?\d{4}_\w+", "", screen)
         self.assertNotRegex(prose, r"\dT\d\d:\d\d:|\b[a-z]+_[a-z]+\b|  enrolled ", command)
 
+    def assert_json_is_documented(self, command, members):
+        script = f". ./env; tapline-central {command} {JSON_ARGUMENTS.get(command, '')} --json"
+        printed = json.loads(subprocess.run(["bash", "-c", script], cwd=self.directory, env=clean_environment({}),
+                                            stdout=subprocess.PIPE, timeout=60).stdout)
+        if command == "quarantine show":
+            members = members | dict.fromkeys(documented_members()["quarantine list"]["quarantine"], set())
+        self.assertEqual(set(printed), set(members))
+        for name, value in printed.items():
+            if members[name] and value:
+                self.assertLessEqual(members[name], set(value[0] if isinstance(value, list) else value), name)
+
     def follow_daily_guides(self):
+        self.assertIn("takings", documented_members())
+        for command, members in documented_members().items():
+            with self.subTest(command):
+                self.assert_json_is_documented(command, members)
         self.assert_fit_80_columns(*(f"tapline-central {command}" for command in DAILY), "tapline-agent status")
         self.follow("morning", codes=(0, 5))
         self.follow("refund")
