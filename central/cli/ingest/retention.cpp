@@ -7,11 +7,14 @@
 
 #include <fmt/format.h>
 
+#include "central/cli/ingest/takings.hpp"
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/pours/bar_days.hpp"
 #include "central/ingest/pours/input.hpp"
 #include "central/ingest/pours/names.hpp"
+#include "central/ingest/pours/unsent.hpp"
 #include "central/ingest/retention/archive.hpp"
 #include "central/ingest/retention/erase.hpp"
 #include "central/ingest/retention/period.hpp"
@@ -78,6 +81,17 @@ std::string rows_by_table_text(const retention::RowsByTable& rows) {
     return text;
 }
 
+void warn_of_unsent_pours(pg::Session& session, const retention::Period& period) {
+    std::string text;
+    for (const auto& unsent : pours::find_unsent_pours(session, pours::BarDays(session))) {
+        // Both begin with the date, so they compare as text.
+        text += unsent.first_day <= period.ends_at ? unsent_pours_text(unsent) : "";
+    }
+    if (!text.empty()) {
+        std::cerr << text << "Pours that arrive after the close will wait in quarantine.\n";
+    }
+}
+
 retention::Closing close_as_asked(
     const Context& context, pg::Session& session, const PeriodOptions& options
 ) {
@@ -87,13 +101,18 @@ retention::Closing close_as_asked(
         justification.validate();
         const auto preview = retention::close_period(session, ends_us, justification, true);
         if (preview.changed) {
+            warn_of_unsent_pours(session, preview.period);
             options.require(context, [&] {
                 return period_totals_text(preview.period) +
                        "Its pours can never be corrected again.\n";
             });
         }
     }
-    return retention::close_period(session, ends_us, justification, options.dry_run);
+    auto closing = retention::close_period(session, ends_us, justification, options.dry_run);
+    if (closing.changed && !options.asks(context)) {
+        warn_of_unsent_pours(session, closing.period);
+    }
+    return closing;
 }
 
 void run_period_close(const Context& context, const PeriodOptions& options) {

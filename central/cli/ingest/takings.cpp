@@ -103,18 +103,6 @@ std::string takings_text(const pours::TakingsReport& report, const std::string& 
     return text;
 }
 
-std::string unsent_pours_text(const pours::UnsentPours& unsent) {
-    const std::string days =
-        unsent.first_day + (unsent.last_day == unsent.first_day ? "" : " to " + unsent.last_day);
-    const std::string why =
-        unsent.waiting_pours > 0
-            ? "it last reported " + counted(unsent.waiting_pours, "waiting pour")
-            : "it is silent";
-    return fmt::format(
-        "Incomplete: {} may still hold pours of {}; {}.\n", printable(unsent.device), days, why
-    );
-}
-
 void run_takings(Context& context, const TakingsOptions& options) {
     pg::Session session = connect_in_zone(context, "");
     const pours::TakingsReport report = pours::read_takings(session, options.request);
@@ -149,6 +137,18 @@ void run_takings(Context& context, const TakingsOptions& options) {
 }
 
 }  // namespace
+
+std::string unsent_pours_text(const pours::UnsentPours& unsent) {
+    const std::string days =
+        unsent.first_day + (unsent.last_day == unsent.first_day ? "" : " to " + unsent.last_day);
+    const std::string why =
+        unsent.waiting_pours > 0
+            ? "it last reported " + counted(unsent.waiting_pours, "waiting pour")
+            : "it is silent";
+    return fmt::format(
+        "Incomplete: {} may still hold pours of {}; {}.\n", printable(unsent.device), days, why
+    );
+}
 
 void add_takings_command(Command& app, Context& context) {
     const auto options = std::make_shared<TakingsOptions>();

@@ -45,6 +45,18 @@ class Retention(BooksCase):
         return {table for (table,) in self.rows("SELECT tablename FROM pg_tables WHERE schemaname = 'tapline'")
                 if self.one(f"SELECT count(*) FROM tapline.{table} t WHERE t::text ~* %s", (pattern,))}
 
+    def test_a_close_names_a_silent_device_unless_the_period_ended_before_its_silence(self):
+        self.pour(self.cards[0])
+        self.drain()
+        self.assertNotIn("may still hold", self.run_central(*self.closing(), "--dry-run").stderr)
+        self.agent.stop()
+        self.stage.central.stop()
+        self.rows("UPDATE tapline.controller SET last_seen = now() - interval '1 hour';"
+                  "UPDATE tapline.cursor SET updated_at = now() - interval '1 hour'")
+        earlier = self.run_central("period", "close", "--before", "2025-01-01", "--reason", "year end")
+        self.assertEqual((earlier.returncode, earlier.stderr), (0, ""))
+        self.assertRegex(self.run_central(*self.closing()).stderr, "may still hold pours of .*; it is silent")
+
     def test_an_accepted_repair_is_clean_until_the_next_difference_and_a_close_hides_none(self):
         gone, edited = self.pour(self.cards[0]), self.pour(self.cards[0])
         self.drain()
