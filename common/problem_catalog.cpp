@@ -380,6 +380,12 @@ constexpr auto rows = std::to_array<ProblemType>({
      "bring the folder `journal` to the Pi, "
      "stop that program and the agent, run this, and start both again:",
      "tapline-agent journal upgrade FILE --dir DIR --writer-stopped"},
+    {"other_revisions",
+     warning,
+     "If your files have that revision, `tapline-central deploy` publishes it. If it was undone, "
+     "as on an older SD card, install today's tap program on that Pi. Then stop the program and "
+     "the agent, run this for its journal, and start both again:",
+     "tapline-agent journal downgrade FILE -1 --writer-stopped"},
     {"rollout_paused",
      notice,
      "The taps keep pouring. To continue, run on the server:",

@@ -38,8 +38,7 @@ std::string rollout_reason_text(rollout::Reason reason) {
     static const std::map<rollout::Reason, std::string> commands{
         {no_opening_hours, "tapline-central bars set"},
         {refuses_remote, "tapline-agent journal upgrade"},
-        {other_chain,
-         "tapline-central deploy` to publish them, or `tapline-agent journal downgrade"},
+        {other_chain, "tapline-central status"},
         {skipped, "tapline-central rollout extend --device NAME"}};
     return english_view().translate.term("rollout.", to_string(reason)).plain_text() +
            (commands.contains(reason) ? "; see `" + commands.at(reason) + "`" : "");

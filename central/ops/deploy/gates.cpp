@@ -81,11 +81,8 @@ Stop stop_of_rollout(const rollout::Overview& overview) {
     std::vector<health::Problem> stuck;
     health::add_stuck_devices(overview, stuck);
     if (!stuck.empty()) {
-        return {
-            "devices",
-            health::summary_of(stuck.front()) +
-                " If its tap has the new program already, `tapline-central status` prints the way "
-                "out."};
+        const std::string advice = " `tapline-central status` says what to do.";
+        return {"devices", health::summary_of(stuck.front()) + advice};
     }
     if (overview.has(rollout::Reason::bar_open)) {
         return {

@@ -301,6 +301,19 @@ void add_stuck_devices(const rollout::Overview& overview, std::vector<Problem>& 
                 journal.bar});
             stuck.device = journal.device;
         }
+        // A bar that migrates all its journals by hand has no rollout to miss.
+        if (reason == rollout::Reason::other_chain && journal.online &&
+            !overview.plan.rollouts.empty()) {
+            problems.push_back(
+                {"other_revisions",
+                 journal.journal_id,
+                 {},
+                 journal.device,
+                 journal.head,
+                 journal.bar,
+                 journal.device}
+            );
+        }
     }
 }
 

@@ -48,7 +48,8 @@ void add_backup_faults(const std::vector<VerifiedBackup>& backups, std::vector<P
 /// Returns the problem of a rollout that a failure has stopped or an operator has paused.
 [[nodiscard]] std::optional<Problem> rollout_problem(const std::optional<RolloutStatus>& status);
 
-/// Adds the devices on which a revision that drops a column holds later revisions back.
+/// Adds the devices that get no later revision: they wait to drop a column, or have an unpublished
+/// revision.
 void add_stuck_devices(const rollout::Overview& overview, std::vector<Problem>& problems);
 
 [[nodiscard]] Problem value_problem(const pours::ValueProblem& found, When now);

@@ -117,6 +117,25 @@ class SecondYear(PouringCase):
         self.deploy("--timeout 30s")
         self.assertEqual(self.rows("SELECT all_devices FROM tapline.rollout"), [(True,)])
 
+    def test_a_journal_with_an_undone_revision_is_a_problem_whose_advice_leads_out(self):
+        self.add_glass()
+        self.write_revision("journal", "foam", "ALTER TABLE pours ADD COLUMN foam_ml INTEGER;",
+                            "ALTER TABLE pours DROP COLUMN foam_ml;")
+        agent, journal = self.stage.agents[1], self.stage.journals[1]
+        agent.stop()
+        self.shell(f"tapline-agent journal upgrade {journal} --dir migrations --writer-stopped; git reset --hard @~")
+        agent.start()
+        self.commit("revision --add-column cup:text")
+        self.assertEqual(self.deploy("--widen --timeout 15s", 6), "devices")
+        self.assertIn("see `tapline-central status`", self.stdout + self.stderr)
+        status = self.shell("tapline-central status --all || true")
+        self.assertIn("bar-2 is left out of rollouts", status)
+        agent.stop()
+        self.shell(re.search("tapline-agent journal downgrade .*", status)[0].replace("FILE", journal))
+        agent.start()
+        wait_until(lambda: all(self.have("cup")), 60, "it follows the rollout")
+        self.assertNotIn("left out", self.shell("tapline-central status --all || true"))
+
     def test_a_replaced_card_blocks_only_a_contract(self):
         self.stage.agents[1].stop()
         shutil.rmtree(self.stage.path("bar-2.state"))
