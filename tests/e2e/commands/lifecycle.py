@@ -55,17 +55,20 @@ class Lifecycle(unittest.TestCase):
                     life.dice = random.Random(own_seed)
                     getattr(life, name)()
                     life.judge()
+                life.take_backup()  # It verifies what it has taken.
             finally:
                 report(f"seed {seed}: TAPLINE_LIFE='{' '.join([kind, *played])}' ./test lifecycle")
 
     def test_no_order_of_events_ends_in_a_dead_end_or_in_wrong_books(self):
-        first_seed, pairs = choose_seed(), set()
+        first_seed, pairs, neighbours = choose_seed(), set(), set()
         for seed in range(first_seed, first_seed + SEEDS):
             played = []
             with self.subTest(seed=seed):
                 self.play(seed, played)
             pairs.update(itertools.combinations(names_of(played), 2))
-        report(f"{len(pairs)} of {len(CONDITIONS) ** 2} ordered pairs of events have occurred in one life")
+            neighbours.update(itertools.pairwise(names_of(played)))
+        report(f"{len(pairs)} of {len(CONDITIONS) ** 2} ordered pairs of events have occurred in one life, "
+               f"{len(neighbours)} of them without an event in between")
 
 
 if __name__ == "__main__":

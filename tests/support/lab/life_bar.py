@@ -16,7 +16,7 @@ from .alembic_project import ENV_PY, HEAD
 from .cluster import Cluster
 from .existing_bar import BASELINE
 from .journals import sql
-from .live_tap import insert_sql
+from .live_tap import columns_of, insert_sql
 from .programs import ROOT, Central, Program, clean_environment, program
 from .waiting import PATIENCE, free_port, work_directory
 
@@ -128,6 +128,14 @@ class Server:
         self.cluster.stop()
         shutil.rmtree(self.home, ignore_errors=True)
 
+    def let_time_pass(self, absent: str) -> None:
+        """Stands in for the clock: that Pi was last heard of an hour ago."""
+        hour_ago = "now() - interval '1 hour'"
+        self.cluster.rows(f"UPDATE tapline.controller SET last_seen = {hour_ago}, status_at = {hour_ago}"
+                          " WHERE name = %s", (absent,))
+        self.cluster.rows(f"UPDATE tapline.cursor SET updated_at = {hour_ago} WHERE journal_id IN"
+                          " (SELECT journal_id FROM tapline.journal WHERE controller = %s)", (absent,))
+
     def admin(self, statement: str) -> None:
         self.cluster.rows(statement, database="postgres")
 
@@ -203,6 +211,9 @@ class Pi:
             print(f"{self.name} can't record: {error}", flush=True)
             return None
         return pour_id, added
+
+    def has_columns(self, names: set[str]) -> bool:
+        return names | self.written_columns <= set(columns_of(self.journal))
 
     def unsent(self) -> set[str]:
         return {pour for pour, in sql(self.journal, "SELECT client_tx_id FROM pours WHERE status IN ('new', 'held')")}

@@ -7,6 +7,7 @@ import shutil
 from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass, field
+from functools import partial
 
 from .backend import STATUS, Backend, Endpoint
 from .journals import sql
@@ -39,7 +40,8 @@ class Life:
         self.operator = Operator(server, {
             "Update the program on every tap": self.update_all_programs,
             "systemctl restart tapline-report": self.report_everywhere,
-            r"Pour a beer|\b20\b[^.]*pours": lambda: self.pour_everywhere(POURS_AS_PROOF)})
+            r"Pour a beer|\b20\b[^.]*pours": lambda: self.pour_everywhere(POURS_AS_PROOF)
+        }, {r"(\S+) is left out of rollouts.*? (tapline-agent journal downgrade FILE -1 \S+)": self.run_on_stopped_pi})
         self.dice = random.Random(0)
         self.columns: set[str] = set()  # in the files
         self.deployed = Project("")
@@ -49,6 +51,10 @@ class Life:
         self.retired: list[str] = []
         self.closed_pours: set[str] = set()
         self.has_odd_value = False
+        self.backed_up: set[str] = set()
+        self.without_card: set[str] = set()
+        self.to_be_resent: set[str] = set()  # by a Pi that was off during a restore
+        self.to_be_refunded: set[str] = set()  # again, after a restore
 
     def open_bar(self) -> None:
         self.server.set_up()
@@ -100,6 +106,12 @@ class Life:
         for pi in self.server.pis.values():
             pi.written_columns &= self.columns
 
+    def run_on_stopped_pi(self, name: str, command: str) -> None:
+        [pi] = [pi for pi in self.pis() if pi.name == name]
+        pi.agent.stop()
+        self.server.run(command.replace("FILE", pi.journal))
+        pi.agent.start()
+
     def waits_for_a_pi(self, output: Output) -> bool:
         return output.code == WAITING and any(pi.name in output.text for pi in self.pis(running=False))
 
@@ -113,6 +125,8 @@ class Life:
         pi.written_columns.add(name)
         self.pour_at(pi, name)
         self.has_odd_value = True
+        if not self.server.is_old:
+            wait_until(lambda: "value_misfit" in self.problem_codes(), SENT_AFTER_APPROVAL_S, "status names it", 3)
 
     def top_up(self) -> None:
         self.model.top_up(self.dice.randrange(GUESTS), self.dice.randrange(100, 9000))
@@ -198,21 +212,39 @@ class Life:
 
     def undo(self) -> None:
         assert self.before_deployment is not None
-        self.deployed, self.before_deployment = self.before_deployment, None
+        undone, self.deployed, self.before_deployment = self.deployed, self.before_deployment, None
         self.columns = set(self.deployed.columns)
         self.operator.insist(f"{DEPLOY} --undo")
+        for pour in self.model.pours.values():  # The plan has announced this loss.
+            pour.values = {name: value for name, value in pour.values.items() if name in self.columns}
         if self.deployed.alembic_head:
             self.server.must(f"alembic downgrade {self.deployed.alembic_head}")
-        self.server.must(f"git reset -q --hard {self.deployed.commit}")
+        if self.dice.random() < 0.5:
+            self.server.must(f"git reset -q --hard {self.deployed.commit}")
+        else:
+            self.columns = undone.columns  # The files stay, to be deployed again.
 
     def update_program(self) -> None:
         self.dice.choice(self.pis()).written_columns = self.columns & self.deployed.columns
 
     def switch_off(self) -> None:
         self.dice.choice(self.pis()).agent.sigkill()
+        self.notice_absent_pis()
+
+    def notice_absent_pis(self) -> None:
+        def is_named(pi: Pi) -> bool:
+            self.server.let_time_pass(pi.name)
+            return any(one["controller"] == pi.name for one in self.problems())
+
+        for pi in self.pis(running=False):
+            wait_until(partial(is_named, pi), SENT_WITHIN_S, f"status names {pi.name}", 3)
 
     def switch_on(self) -> None:
-        self.dice.choice(self.pis(running=False)).agent.start()
+        pi = self.dice.choice(self.pis(running=False))
+        pi.agent.start()
+        expected = self.to_be_resent & pi.recorded()
+        self.to_be_resent -= expected
+        self.wait_unless_reported(lambda: expected <= self.settled(), SENT_WITHIN_S, f"{pi.name} resends")
 
     def add_pi(self) -> None:
         pi = Pi(self.server, len(list(self.server.home.glob("pi-*.log"))) + 1)
@@ -223,8 +255,7 @@ class Life:
     def give_up_card(self, pi: Pi) -> None:
         """Its pours are at central by now, but a restore could no longer get them back."""
         pi.agent.sigkill()
-        for pour_id in pi.recorded():
-            self.model.pours[pour_id].may_be_lost = True
+        self.without_card |= pi.recorded()
 
     def retire_pi(self) -> None:
         pi = self.server.pis.pop(self.dice.choice(self.pis()).tap)
@@ -255,6 +286,7 @@ class Life:
         self.pour_at(pi)
 
     def take_backup(self) -> None:
+        self.backed_up = self.settled()
         self.operator.insist("tapline-central backup take")
 
     def stop_central(self) -> None:
@@ -273,10 +305,10 @@ class Life:
             answer, backend.routes[STATUS] = backend.routes[STATUS], lambda _: b""
             endpoint.start()
             pi.report()
-            assert "backend" in {one["code"] for one in self.problems()}, "status overlooks the backend"
+            assert "backend" in self.problem_codes(), "status overlooks the backend"
             backend.routes[STATUS] = answer
             pi.report()
-            assert "backend" not in {one["code"] for one in self.problems()}, "status still blames the backend"
+            assert "backend" not in self.problem_codes(), "status still blames the backend"
         settings.unlink()
         pi.report()
 
@@ -310,6 +342,10 @@ class Life:
 
     def reopen_bar(self) -> None:
         server = self.server
+        for pour_id in self.without_card - self.backed_up:
+            self.model.pours[pour_id].may_be_lost = True
+        self.to_be_resent = {pour_id for pi in self.pis(running=False) for pour_id in pi.recorded()}
+        self.to_be_refunded = {pour_id for pour_id, pour in self.model.pours.items() if pour.is_refunded}
         self.start_backend()
         for statement in self.model.backend_writes:
             server.cluster.rows(statement)
@@ -318,15 +354,20 @@ class Life:
             server.run(f"tapline-central devices retire {name} --reason sold")
         self.pour_everywhere(1)
         self.wait_for_pis()
+        assert "gap" in self.problem_codes(), "the loss isn't announced"
+        self.notice_absent_pis()
         self.operator.follow(server.run("tapline-central status --all").text)
-        self.operator.insist(DEPLOY)
+        self.is_deploying = self.operator.insist(DEPLOY, self.waits_for_a_pi).code != 0
         self.judge_status()
         self.wait_for_pis(SENT_AFTER_APPROVAL_S)
         self.before_deployment = None
-        for pour_id in sorted(self.settled()):
-            if self.model.pours[pour_id].is_refunded:
-                server.run(f"tapline-central pours void {pour_id} --reason again")
+        self.repeat_refunds()
         self.take_backup()
+
+    def repeat_refunds(self) -> None:
+        for pour_id in sorted(self.to_be_refunded & self.settled()):
+            self.server.run(f"tapline-central pours void {pour_id} --reason again")
+            self.to_be_refunded.remove(pour_id)
 
     def renew_ca(self) -> None:
         for step in ("", "--finish", "--remove-old"):
@@ -339,7 +380,7 @@ class Life:
     def close_period(self) -> None:
         [(now,)] = self.server.cluster.rows("SELECT now()::text")
         self.operator.insist(f"tapline-central period close --before '{now}' --reason 'year end'")
-        self.closed_pours = set(self.model.pours)
+        self.closed_pours = self.settled()
         self.operator.insist(f"tapline-central archive --output {self.server.home}/{self.new_name('archive')}.jsonl")
 
     def integer_columns(self) -> list[str]:
@@ -352,25 +393,34 @@ class Life:
     def settled(self) -> set[str]:
         return {str(row["client_tx_id"]) for row in self.model.stored_pours()}
 
-    def wait_for_pis(self, limit_s: int = SENT_WITHIN_S) -> None:
-        def have_sent() -> bool:
-            return not any(pi.unsent() for pi in self.pis())
-
+    def wait_unless_reported(self, is_done: Callable[[], bool], limit_s: int, what: str) -> None:
+        """Whatever doesn't happen in time must be in `status`, whose advice the operator then follows."""
         try:
-            wait_until(have_sent, limit_s, "every Pi has sent", 0.3)
+            wait_until(is_done, limit_s, what, 0.3)
         except TimedOut:
             is_well = "All is well" in self.server.run("tapline-central status").text
-            assert have_sent() or not is_well, "pours wait on a Pi, but all is well"
+            assert is_done() or not is_well, f"all is well, although this hasn't happened: {what}"
+
+    def wait_for_pis(self, limit_s: int = SENT_WITHIN_S) -> None:
+        self.wait_unless_reported(lambda: not any(pi.unsent() for pi in self.pis()), limit_s, "every Pi sends")
+
+    def taps_can_record(self) -> bool:
+        columns = set() if self.is_deploying else self.columns & self.deployed.columns
+        return all(pi.has_columns(columns) for pi in self.pis())
 
     def judge(self) -> None:
         self.wait_for_pis()
+        self.wait_unless_reported(self.taps_can_record, SENT_WITHIN_S, "every journal gets its columns")
         self.judge_status()
         self.wait_for_pis(SENT_AFTER_APPROVAL_S)
-        waiting = {pour for pi in self.pis(running=False) for pour in pi.unsent()}
-        columns = self.columns & self.deployed.columns
-        differences = self.model.differences(waiting, columns)
+        wait_until(self.taps_can_record, SENT_AFTER_APPROVAL_S, "every journal has its columns", 0.3)
+        self.repeat_refunds()
+        waiting = {pour for pi in self.pis(running=False) for pour in pi.unsent()} | self.to_be_resent
+        differences = self.model.differences(waiting, self.columns & self.deployed.columns)
         assert not differences, f"status accepts this: {differences[:10]}"
-        if not self.server.is_old and not self.pis(running=False) and not self.has_odd_value:
+        if self.server.is_old or self.pis(running=False):
+            return
+        if not (self.has_odd_value and "value_misfit" in self.problem_codes()):
             self.report_everywhere()
             self.operator.insist("tapline-central status --all | tee /dev/stderr | grep -q '^All is well'")
 
@@ -380,6 +430,9 @@ class Life:
     def problems(self) -> list[dict[str, object]]:
         found = json.loads(self.server.run("tapline-central status --json").text)["problems"]
         return [one for one in found if one["severity"] != "notice"]
+
+    def problem_codes(self) -> set[object]:
+        return {one["code"] for one in self.problems()}
 
     def has_only_known_problems(self) -> bool:
         """No command ends these: a Pi is off, or a value didn't fit its column."""
@@ -411,11 +464,11 @@ CONDITIONS: dict[str, Callable[[Life], object]] = {
     "write_wrong_revision": lambda life: not life.is_deploying and life.server.kind != "alembic",
     "merge_branches": lambda life: True,
     "update_program_early": lambda life: life.columns - life.deployed.columns,
-    "restore": lambda life: not life.pis(running=False) and not has_news(life),
-    "rebuild": lambda life: not life.pis(running=False) and not has_news(life),
+    "restore": lambda life: not has_news(life),
+    "rebuild": lambda life: not has_news(life),
     "upgrade": lambda life: life.server.can_upgrade,
     "renew_ca": lambda life: not life.pis(running=False),
-    "close_period": lambda life: not life.pis(running=False),
+    "close_period": lambda life: True,
     "deploy": has_news,
     "interrupt_deployment": has_news,
     "undo": can_undo,

@@ -20,7 +20,7 @@ class Pour:
     volume_ml: int
     values: dict[str, object]
     is_refunded: bool = False
-    may_be_lost: bool = False  # its only card was taken away
+    may_be_lost: bool = False  # its only card was taken away, and then a backup without it was restored
 
 
 @dataclass
@@ -96,5 +96,8 @@ class Model:
                       for name, value in expected.items() if stored[pour_id].get(name) != value]
         if self.charges:
             balances = dict(self.server.cluster.rows("SELECT first_name::int, (balance * 100)::bigint FROM guests"))
+            poured_ml = sum(int(str(row["volume_ml"])) for row in rows)
+            drawn_ml = self.server.cluster.one("SELECT sum(initial_volume_ml - current_volume_ml) FROM kegs")
+            found += [f"the kegs lack {drawn_ml} ml instead of {poured_ml}"] * (drawn_ml != poured_ml)
             found += [f"the balances are {balances} instead of {cents}"] * (balances != cents)
         return found

@@ -12,10 +12,12 @@ MAX_DEPTH = 2  # of advice that an advised command gives
 PAUSE_S = 6  # a little longer than a heartbeat
 COMMAND = re.compile(r"`((?:sudo )?(?:tapline-central|alembic upgrade) [^`]+)`"
                      r"|(?:^\s*|: +)((?:sudo )?tapline-central [^`\n]+)$", re.M)
-ADDED_FLAG = re.compile(r"\badd (--[a-z-]+)(?=[.,;]| to\b|$)", re.M)
+ADDED_FLAG = re.compile(r"\badd ((?: ?--lose \S+)+|--[a-z-]+(?=[.,;]| to\b|$))", re.M)
 # The operator learns that it is, when running Alembic has changed nothing.
 PAST_ALEMBIC = re.compile(r"If Alembic is past it, add (--assume-applied \w+)")
 BLANK = re.compile(r" [A-Z]+\b(?!-)")
+# The physical things that the operator can do, by the words that ask for them. Each gets the groups of its pattern.
+Chores = dict[str, Callable[..., None]]
 
 
 class DeadEnd(AssertionError):
@@ -23,9 +25,9 @@ class DeadEnd(AssertionError):
 
 
 class Operator:
-    def __init__(self, server: Server, chores: dict[str, Callable[[], None]]) -> None:
-        """`chores` are the physical things that the operator can do, by the words that ask for them."""
-        self.server, self.chores = server, chores
+    def __init__(self, server: Server, chores: Chores, last_resorts: Chores) -> None:
+        """Last resorts are those chores that the advice names in case its command doesn't help."""
+        self.server, self.chores, self.last_resorts = server, chores, last_resorts
 
     def advised_commands(self, text: str) -> list[str]:
         """Those that can be run as they are printed, apart from a reason, and a choice that costs the same."""
@@ -36,11 +38,14 @@ class Operator:
         return [command for command in dict.fromkeys(found)
                 if not BLANK.search(command) and not re.search("|".join(["write-off", *in_use]), command)]
 
-    def follow(self, text: str, depth: int = 0) -> None:
-        for words, chore in self.chores.items():
-            if re.search(words, " ".join(text.split())):
+    def do_chores(self, chores: Chores, text: str) -> None:
+        for words, chore in chores.items():
+            if found := re.search(words, " ".join(text.split())):
                 print(f"(the operator follows '{words}')", flush=True)
-                chore()
+                chore(*found.groups())
+
+    def follow(self, text: str, depth: int = 0) -> None:
+        self.do_chores(self.chores, text)
         for command in self.advised_commands(text):
             output = self.server.run(command)
             if depth < MAX_DEPTH and not re.match(r"tapline-central (status|devices$|deploy)", command):
@@ -61,8 +66,12 @@ class Operator:
             seen.add(state)
             advice = " ".join(output.text.split())
             offered = ADDED_FLAG.findall(advice) + (PAST_ALEMBIC.findall(advice) if fruitless else [])
-            flags = [flag for flag in offered if flag not in command]
+            # Pouring comes first, because --widen would hide that a pour doesn't end the wait.
+            has_to_pour = "Pour a beer" in advice and not fruitless
+            flags = [flag for flag in offered if flag not in command and not has_to_pour]
             command = " ".join([command, *dict.fromkeys(flags)])
             self.follow(output.text)
+            if fruitless > 1:
+                self.do_chores(self.last_resorts, output.text)
             time.sleep(0 if flags else PAUSE_S)
         raise DeadEnd(f"the advice of `{command}` doesn't lead out:\n{output.text}")
