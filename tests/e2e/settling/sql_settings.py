@@ -49,6 +49,7 @@ LAST_YEAR = datetime.date.today().year - 1
 SUMMER = datetime.datetime(LAST_YEAR, 7, 1, 16, 30, tzinfo=datetime.timezone.utc)
 WINTER = datetime.datetime(LAST_YEAR, 12, 1, 17, 30, tzinfo=datetime.timezone.utc)
 LOCAL_SALE, UTC_SALE = ("18:30", "1.00", "Europe/Berlin"), ("17:30", "2.00", "UTC")
+SETTLING = "reference/settling.md"
 
 
 def blocks(page, kind):
@@ -64,9 +65,9 @@ class Settling(unittest.TestCase):
         self.cluster.start()
         self.url = self.cluster.create_database()
         self.sql = self.cluster.rows
-        self.tables = "".join(blocks("reference/settling.md", "sql")) + HAPPY_BAR
+        self.tables = "".join(blocks(SETTLING, "sql")) + HAPPY_BAR
         self.sql(self.tables + UNUSUAL)
-        self.rules = blocks("reference/settling.md", "rules")[0].replace("(d.price_per_liter * 100)::bigint", "cents(i.at)")
+        self.rules = blocks(SETTLING, "rules")[0].replace("(d.price_per_liter * 100)::bigint", "cents(i.at)")
 
     def central(self, *words, code=0, old=False, **variables):
         done = subprocess.run([(old_program if old else program)("tapline-central"), *words, "--json"], text=True,
