@@ -121,6 +121,13 @@ const Rules& based_on(
     return *found;
 }
 
+/// Names are compared with the catalog's, which have no quotes.
+std::vector<std::string> catalog_names(std::string_view list) {
+    std::string unquoted(list);
+    std::erase(unquoted, '"');
+    return split_list(unquoted);
+}
+
 Right read_right(std::string_view text) {
     const auto space = std::min(text.find(' '), text.size());
     return {std::string(text.substr(0, space)), std::string(trimmed(text.substr(space)))};
@@ -144,15 +151,12 @@ Rules read_header(std::string_view head, std::string_view file, const std::vecto
             // What the base fits is told by its own question.
             rules.fits = {};
         } else if (const auto needs = value_of(line, "-- Needs:"); !needs.empty()) {
-            // Names are compared with the catalog's, which have no quotes.
-            std::string unquoted(needs);
-            std::erase(unquoted, '"');
-            const auto names = split_list(unquoted);
+            const auto names = catalog_names(needs);
             rules.needs.insert(rules.needs.end(), names.begin(), names.end());
         } else if (const auto right = value_of(line, "-- Right:"); !right.empty()) {
             rules.rights.push_back(read_right(right));
         } else if (const auto gone = value_of(line, "-- No Longer Needs:"); !gone.empty()) {
-            const auto names = split_list(gone);
+            const auto names = catalog_names(gone);
             obsolete.insert(obsolete.end(), names.begin(), names.end());
         } else if (line.starts_with("-- Added Column:")) {
             added_lines.emplace_back(value_of(line, "-- Added Column:"));

@@ -41,7 +41,7 @@ ALTER TABLE pours ADD glass text DEFAULT 'none', ADD "Size" int, ADD cold boolea
 SELECT string_agg(concat_ws(' ', glass, "Size", cold), ', ' ORDER BY client_tx_id) FROM pours
 )sql") == "it's 330 t, none 500");
 
-    add_rules("three", "two", "-- No Longer Needs: pours.glass, pours.Size");
+    add_rules("three", "two", R"(-- No Longer Needs: pours.glass, pours."Size")");
     session.run(R"sql(ALTER TABLE pours DROP glass, DROP "Size")sql");
     add("c", {{"cold", std::int64_t{0}}, {"glass", Text{"late"}}});
     deliver();
