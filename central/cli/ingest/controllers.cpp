@@ -93,11 +93,8 @@ std::vector<pki::Certificate> chain_of(const Context& context, const ControllerF
     }
     trust::Paths paths{tls.certificate, tls.key, tls.ca, {}};
     if (!flags.tls_directory.empty() || tls.certificate.empty()) {
-        const auto& named = flags.tls_directory.empty() ? tls.directory : flags.tls_directory;
-        std::error_code missing;
-        const auto beside = context.beside_config("tls");
-        const std::string usual = exists(beside, missing) ? beside.string() : default_tls_directory;
-        paths = trust::paths_in(named.empty() ? usual : named);
+        const std::string& named = flags.tls_directory;
+        paths = trust::paths_in(named.empty() ? context.tls_directory() : named);
     }
     auto chain = pki::Certificate::all_from_pem(trust::load(paths).server_chain);
     const auto address = trust::parse_address(flags.url);

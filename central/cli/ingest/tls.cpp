@@ -206,8 +206,7 @@ void add_tls_directory(Command& verb, TlsFlags& flags) {
 
 const TlsFlags& with_directory(const Context& context, TlsFlags& flags) {
     if (flags.directory.empty()) {
-        const std::string& configured = context.settings().tls.directory;
-        flags.directory = configured.empty() ? default_tls_directory : configured;
+        flags.directory = context.tls_directory();
     }
     return flags;
 }

@@ -61,6 +61,15 @@ std::filesystem::path Context::beside_config(const std::string& name) const {
     return std::filesystem::path(config_file()).replace_filename(name);
 }
 
+std::string Context::tls_directory() const {
+    if (const std::string configured = settings().tls.directory; !configured.empty()) {
+        return configured;
+    }
+    std::error_code missing;
+    const std::filesystem::path beside = beside_config("tls");
+    return exists(beside, missing) ? beside.string() : default_tls_directory;
+}
+
 std::optional<pg::DatabaseUrl> Context::stored_database() const {
     const std::string file = beside_config("database_url");
     const auto url = try_read_file(file);

@@ -93,6 +93,8 @@ struct Context {
     /// else the file. nullopt: none of them.
     [[nodiscard]] std::optional<pg::DatabaseUrl> find_database(const Settings& settings) const;
     [[nodiscard]] std::filesystem::path beside_config(const std::string& name) const;
+    /// tls.dir, else the directory that `setup` or `rebuild` has made, else the default.
+    [[nodiscard]] std::string tls_directory() const;
     /// The one that `setup` has stored for the service. sudo drops DATABASE_URL.
     [[nodiscard]] std::optional<pg::DatabaseUrl> stored_database() const;
     /// The named one, or else the stored one; Error{usage, "no_database"} where there is none.

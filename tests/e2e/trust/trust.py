@@ -3,8 +3,10 @@
 
 import json
 import os
+import pathlib
 import pwd
 import re
+import tempfile
 import unittest
 
 from lab import Stage, sql
@@ -61,6 +63,13 @@ class Trust(unittest.TestCase):
         os.chown(state, pwd.getpwnam("nobody").pw_uid, -1)
         stage.enroll("bar-1")
         self.assertEqual(os.stat(os.path.join(state, "identity.pem")).st_uid, pwd.getpwnam("nobody").pw_uid)
+
+    def test_tls_commands_find_the_directory_beside_the_settings(self):
+        with tempfile.TemporaryDirectory() as folder:
+            config = pathlib.Path(folder, "central.toml")
+            config.touch()
+            must("tapline-central", ["tls", "init", "--name", "beside.example", "--tls", f"{folder}/tls"])
+            self.assertIn("beside.example", must("tapline-central", ["tls", "show", "--config", str(config)]).stdout)
 
     def test_an_agent_without_an_address_goes_where_it_is_enrolled(self):
         state = self.stage_with().enroll("bar-1", 1)
