@@ -386,6 +386,10 @@ constexpr auto rows = std::to_array<ProblemType>({
      "as on an older SD card, install today's tap program on that Pi. Then stop the program and "
      "the agent, run this for its journal, and start both again:",
      "tapline-agent journal downgrade FILE -1 --writer-stopped"},
+    {"rollback_outdated",
+     notice,
+     "It is paused, and the taps keep pouring. To replace it, run this with your newest files:",
+     "tapline-central deploy"},
     {"rollout_paused",
      notice,
      "The taps keep pouring. To continue, run on the server:",

@@ -82,7 +82,8 @@ std::string rollout_next_step(const rollout::Overview& overview, const JournalsB
         );
     }
     if (overview.pause) {
-        return "Next: tapline-central rollout resume\n";
+        return overview.pause->is_outdated_rollback() ? "Next: tapline-central deploy\n"
+                                                      : "Next: tapline-central rollout resume\n";
     }
     if (overview.progress == Progress::running) {
         return "Each device starts when it next reports, usually within a minute.\nNext: "

@@ -30,6 +30,10 @@ struct Pause {
     std::string by{};  ///< empty after a failure
     std::string reason{};
     std::string failed_device{};  ///< empty if an operator paused
+
+    /// Central pauses only a rollback that a restore has brought back. Resuming it would downgrade
+    /// journals that were upgraded again since.
+    [[nodiscard]] bool is_outdated_rollback() const { return by == "central"; }
 };
 
 struct Rollout {

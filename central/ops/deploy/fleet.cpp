@@ -145,7 +145,8 @@ Result stop_if_paused(const Deployment& deployment) {
     const std::size_t unchanged = rollout::count_unchanged(plan, deployment.files);
     // Correcting a revision's file ends its rollout.
     const bool is_paused = std::ranges::any_of(plan.rollouts, [&](const rollout::Rollout& each) {
-        return each.pause && (each.is_rollback || plan.ordinal_of(each.target) <= unchanged);
+        return each.pause && !each.pause->is_outdated_rollback() &&
+               (each.is_rollback || plan.ordinal_of(each.target) <= unchanged);
     });
     return is_paused ? watch.stop() : Result();
 }

@@ -273,6 +273,9 @@ std::optional<Problem> rollout_problem(const std::optional<RolloutStatus>& statu
     }
     const rollout::Pause& pause = *status->overview.pause;
     const std::string& device = pause.failed_device;
+    if (pause.is_outdated_rollback()) {
+        return Problem{"rollback_outdated", "", status->paused_since};
+    }
     if (device.empty()) {
         return Problem{"rollout_paused", "", status->paused_since, pause.by, pause.reason};
     }

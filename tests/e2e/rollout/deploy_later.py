@@ -117,6 +117,17 @@ class SecondYear(PouringCase):
         self.deploy("--timeout 30s")
         self.assertEqual(self.rows("SELECT all_devices FROM tapline.rollout"), [(True,)])
 
+    def test_a_rollback_that_a_restore_has_brought_back_is_replaced_by_deploying(self):
+        self.add_glass()
+        # This is the rollout's row once central has seen that the devices followed a later one.
+        self.rows("UPDATE tapline.rollout SET target = '', is_rollback = true, paused_at = now(), pause_reason = 'x'")
+        for command in ("status --all", "rollout status"):
+            advice = self.shell(f"tapline-central {command} || true")
+            self.assertRegex(advice, "(?m)tapline-central deploy$")
+            self.assertNotIn("rollout resume", advice)
+        self.assertEqual((self.deploy("--widen"), self.have("glass")), ("done", [True] * 3))
+        self.assertNotIn("rollback", self.shell("tapline-central status --all || true"))
+
     def test_a_journal_with_an_undone_revision_is_a_problem_whose_advice_leads_out(self):
         self.add_glass()
         self.write_revision("journal", "foam", "ALTER TABLE pours ADD COLUMN foam_ml INTEGER;",
