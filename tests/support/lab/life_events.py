@@ -196,7 +196,9 @@ class Life:
         has_changes = not self.is_deploying and self.head() != self.deployed.commit
         output = self.operator.insist(DEPLOY, self.waits_for_a_pi)
         self.is_deploying = output.code != 0
-        self.before_deployment = self.deployed if has_changes and not self.is_deploying else None
+        # A revision that only Alembic applies is no deployment of tapline's.
+        is_undoable = has_changes and not self.is_deploying and "The plan for" in output.text
+        self.before_deployment = self.deployed if is_undoable else None
         if self.is_deploying:
             return
         if self.server.kind == "alembic":
