@@ -128,7 +128,7 @@ std::vector<std::string> Ledger::wrong_at_central(pg::Session& session) const {
         }
     }
     for (const auto& [id, entry] : tries_) {
-        if (entry.promised && !there.contains(id)) {
+        if (entry.promised && !entry.may_be_dismissed && !there.contains(id)) {
             wrong.add("lost", fmt::format("{} of device {}", id, entry.pour.device));
         }
     }
@@ -178,7 +178,9 @@ std::vector<std::string> Ledger::wrong_in(const JournalAfter& journal, pg::Sessi
     std::set<std::string> rows;
     for (const auto& id : file.rows("SELECT coalesce(client_tx_id, '') FROM pours")) {
         rows.insert(id);
-        if (!settled.contains(id) && !may_be_kept(id)) {
+        const auto tried = tries_.find(id);
+        const bool may_be_dismissed = tried != tries_.end() && tried->second.may_be_dismissed;
+        if (!settled.contains(id) && !may_be_kept(id) && !may_be_dismissed) {
             wrong.add("not sent", name + id);
         }
     }

@@ -52,6 +52,13 @@ class Ledger {
         ++promised_;
     }
 
+    /// A resent row of 0 ml is dismissed if its guest, keg or visit was lost.
+    void restored() {
+        for (auto& [id, entry] : tries_) {
+            entry.may_be_dismissed = entry.pour.volume_ml == 0;
+        }
+    }
+
     [[nodiscard]] bool is_promised(const std::string& id) const {
         return tries_.contains(id) && tries_.at(id).promised;
     }
@@ -81,6 +88,7 @@ class Ledger {
     struct Entry {
         PourTry pour;
         bool promised = false;
+        bool may_be_dismissed = false;
     };
 
     /// What a salvage may leave to an operator: its own note, and a pour that COMMIT never

@@ -323,6 +323,7 @@ void Storm::restore_central() {
     const bool failover = pick(2) == 1 && central_.journals_past_backup() > 2;
     log_.fault(0, failover ? "failover" : "central restored");
     central_.restore(!failover);
+    ledger_.restored();
     central_.hold_off();
     bar_.lose_since(central_.backup_time());
     // Staff are sometimes done before central starts, and sometimes after the taps have resent.
