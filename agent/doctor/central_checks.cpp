@@ -442,8 +442,10 @@ void send_findings(const service::Settings& settings, const Troubles& troubles) 
             "not_stored",
             "central didn't store the findings" +
                 (answer.status == 200 ? "" : ": " + printable(words_of(answer.body), 400)),
-            "check that central knows this device and has the revision t0009_page; pours are not "
-            "affected"
+            answer.status == 503
+                ? "try again in a minute. If it lasts, `tapline-central status` says why"
+                : "check that central knows this device and has the revision t0009_page; pours are "
+                  "not affected"
         );
     }
 }

@@ -18,7 +18,7 @@ from .existing_bar import BASELINE
 from .journals import sql
 from .live_tap import columns_of, insert_sql
 from .programs import ROOT, Central, Program, clean_environment, program
-from .waiting import PATIENCE, free_port, work_directory
+from .waiting import PATIENCE, free_port, wait_until, work_directory
 
 OLD_RELEASE = "ec4d1831"
 UPGRADING = f"managed@{OLD_RELEASE}"  # A managed bar that opens with the programs of that release.
@@ -194,7 +194,8 @@ class Pi:
 
     def report(self) -> None:
         """What its timer does. The card is the root, so that the Pi doesn't see its neighbours' programs."""
-        self.server.must(f"tapline-agent report {self.agent_options} --root {self.card}")
+        command = f"tapline-agent report {self.agent_options} --root {self.card}"
+        wait_until(lambda: self.server.run(command).code == 0, 60, f"{self.name} reports", 10)
 
     def record(self, card: str, volume_ml: int, odd_column: str) -> tuple[str, dict[str, object]] | None:
         """Returns the pour's id and its added values, or None if the journal refuses the program's INSERT."""
