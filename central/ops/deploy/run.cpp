@@ -277,9 +277,11 @@ const char* success_text(const Deployment& deployment) {
                                         : "This was a dry run, so nothing was changed.";
     }
     if (deployment.request.undo) {
-        return deployment.steps.empty() ? "Nothing of it is left to undo."
-                                        : "The revisions of the plan are undone. Fix or delete "
-                                          "their files before the next deployment.";
+        return deployment.steps.empty()
+                   ? "Nothing of it is left to undo."
+                   : "The revisions of the plan are undone. Fix or delete their files before the "
+                     "next deployment. Recent backups need those files, so also run "
+                     "`tapline-central backup take`.";
     }
     return deployment.state.manages_app ? "PostgreSQL and every journal have the newest revisions."
                                         : "Every journal has the newest revision.";

@@ -132,7 +132,9 @@ State read_state(
                 ErrorKind::refused,
                 "unknown_revision",
                 fmt::format("the database is at {}, which has no file here", joined(heads)),
-                "update your files and this program; `tapline-central current` says more"
+                "update your files and this program. If a restore has brought back a revision that "
+                "you had deleted, take its file from version control. `tapline-central current` "
+                "says more"
             );
         }
         revision::check_digests(ledger, part, heads);

@@ -55,6 +55,7 @@ class Deploy(PouringCase):
         self.assertEqual(self.deploy("--undo --taps-updated", 3), "would_be_lost")
         self.assertEqual(self.have("glass"), [True] * 3)
         self.deploy("--undo --taps-updated --lose public.pours.glass public.pours.foamy")
+        self.assertIn("`tapline-central backup take`", self.stdout)
         self.assertEqual(self.have("glass") + self.have("foamy"), [False] * 6)
         self.assertEqual(self.deploy("--undo"), "done")
         self.pour(0)

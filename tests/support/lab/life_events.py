@@ -216,11 +216,12 @@ class Life:
         assert self.before_deployment is not None
         undone, self.deployed, self.before_deployment = self.deployed, self.before_deployment, None
         self.columns = set(self.deployed.columns)
-        self.operator.insist(f"{DEPLOY} --undo")
+        output = self.operator.insist(f"{DEPLOY} --undo")
         for pour in self.model.pours.values():  # The plan has announced this loss.
             pour.values = {name: value for name, value in pour.values.items() if name in self.columns}
         if self.deployed.alembic_head:
             self.server.must(f"alembic downgrade {self.deployed.alembic_head}")
+        self.operator.follow(output.text.rpartition("are undone")[2])
         if self.dice.random() < 0.5:
             self.server.must(f"git reset -q --hard {self.deployed.commit}")
         else:
