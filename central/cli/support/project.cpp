@@ -64,7 +64,8 @@ fs::path read_project(const fs::path& folder) {
                 (folder / project_file).string(),
                 printable(directory)
             ),
-            "in that folder, run `tapline-central init --existing DIR`"
+            "create it, or name another one with `tapline-central init --existing DIR` in that "
+            "folder"
         );
     }
     return fs::proximate(folder / directory);

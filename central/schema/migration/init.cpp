@@ -65,12 +65,17 @@ std::vector<std::string> init_directory(const std::string& directory, bool only_
     write_embedded(
         app, only_records ? revision::embedded_recording() : revision::embedded_app(), written
     );
-    init_journal_directory(directory);
+    make_directories(fs::path(directory) / revision::user_lineage_name);
     return written;
 }
 
 void init_journal_directory(const std::string& directory) {
-    make_directories(fs::path(directory) / revision::user_lineage_name);
+    const fs::path journal = fs::path(directory) / revision::user_lineage_name;
+    make_directories(journal);
+    // Git keeps no empty directory, so a clone would lack the one that the project file names.
+    if (fs::is_empty(journal)) {
+        revision::write_new_file(journal, ".gitkeep", "");
+    }
 }
 
 }  // namespace tapline::migration

@@ -175,6 +175,7 @@ class SecondYear(PouringCase):
                            ("db/versions/first.py", FIRST_PY)):
             (self.project / name).write_text(text)
         self.commit("init migrations")
+        self.shell("git clone -q . ../clone && cd ../clone && tapline-central current")
         self.assertIn("Save this as", self.shell("touch db/versions/unreadable.py;"
                                                  " tapline-central revision --add-column glass:text"))
         self.shell("rm db/versions/unreadable.py migrations/journal/*")

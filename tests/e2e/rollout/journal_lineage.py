@@ -59,7 +59,7 @@ class Developer(LineageCase):
 
     def test_file_commands_include_the_lineage_and_database_commands_do_not(self):
         self.add_app()
-        (self.migrations / "journal").rmdir()
+        shutil.rmtree(self.migrations / "journal")
         file = self.write("glass", ADD, DROP, "--requires-central", "0001")["file"]
         heads = self.central("heads")["revisions"]
         self.assertEqual([each["lineage"] for each in heads], ["app", "tapline", "journal"])
@@ -84,7 +84,7 @@ class Developer(LineageCase):
                                        ("unknown_requirement", "other", "--requires-central", "typo"),
                                        ("usage", "other", "--requires-journal", "glass")):
             self.assertEqual(self.write(name, "", "", *arguments, expect=2)["error"]["kind"], kind)
-        self.assertEqual(os.listdir(self.migrations / "journal"), ["glass_test.sql"])
+        self.assertCountEqual(os.listdir(self.migrations / "journal"), [".gitkeep", "glass_test.sql"])
 
     def test_requirements_must_exist_and_not_wait_for_each_other(self):
         self.add_app()
