@@ -271,17 +271,18 @@ Result deploy_files(Deployment& deployment) {
                                     : Reviewer(deployment, changes).rehearse(deployment.steps);
 }
 
-const char* success_text(const Deployment& deployment) {
+std::string success_text(const Deployment& deployment) {
     if (deployment.request.dry_run) {
         return deployment.steps.empty() ? "No step is left to start."
                                         : "This was a dry run, so nothing was changed.";
     }
     if (deployment.request.undo) {
-        return deployment.steps.empty()
-                   ? "Nothing of it is left to undo."
-                   : "The revisions of the plan are undone. Fix or delete their files before the "
-                     "next deployment. Recent backups need those files, so also run "
-                     "`tapline-central backup take`.";
+        // The devices may have finished between two runs, so an empty plan gets the advice too.
+        return fmt::format(
+            "{} Fix or delete the files of its revisions before the next deployment. Recent "
+            "backups need those files, so also run `tapline-central backup take`.",
+            deployment.steps.empty() ? "Nothing of it is left to undo." : "The plan is undone."
+        );
     }
     return deployment.state.manages_app ? "PostgreSQL and every journal have the newest revisions."
                                         : "Every journal has the newest revision.";

@@ -58,6 +58,7 @@ class Deploy(PouringCase):
         self.assertIn("`tapline-central backup take`", self.stdout)
         self.assertEqual(self.have("glass") + self.have("foamy"), [False] * 6)
         self.assertEqual(self.deploy("--undo"), "done")
+        self.assertIn("`tapline-central backup take`", self.stdout)
         self.pour(0)
         self.shell("tapline-central upgrade")
         self.deploy("--timeout 0s", 6)
