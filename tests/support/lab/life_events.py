@@ -12,7 +12,7 @@ from functools import partial
 from .backend import STATUS, Backend, Endpoint
 from .journals import sql
 from .life_bar import CONFIRM, Output, Pi, Server, is_integer
-from .life_model import GUESTS, Model, Pour
+from .life_model import CENTS_PER_ML, GUESTS, Model, Pour, key
 from .life_operator import Operator
 from .live_tap import columns_of
 from .programs import program
@@ -40,7 +40,8 @@ class Life:
         self.operator = Operator(server, {
             "Update the program on every tap": self.update_all_programs,
             "systemctl restart tapline-report": self.report_everywhere,
-            r"Pour a beer|\b20\b[^.]*pours": lambda: self.pour_everywhere(POURS_AS_PROOF)
+            r"Pour a beer|\b20\b[^.]*pours": lambda: self.pour_everywhere(POURS_AS_PROOF),
+            r"Tap (\d+) Card (\w+) .*(tapline-central \S+ resolve \d+ --guest GUEST .*? WHY)": self.ask_staff,
         }, {r"(\S+) is left out of rollouts.*? (tapline-agent journal downgrade FILE -1 \S+)": self.run_on_stopped_pi})
         self.dice = random.Random(0)
         self.columns: set[str] = set()  # in the files
@@ -105,6 +106,12 @@ class Life:
     def update_all_programs(self) -> None:
         for pi in self.server.pis.values():
             pi.written_columns &= self.columns
+
+    def ask_staff(self, tap: str, card: str, command: str) -> None:
+        """They know who had the card, which keg was on the tap, and its price."""
+        keg = self.server.cluster.one("SELECT keg_id::text FROM taps WHERE tap_id = %s", (int(tap),))
+        self.server.run(command.replace("GUEST", key(1, self.model.cards[card])).replace("KEY", keg)
+                        .replace("MONEY", str(CENTS_PER_ML * 10)).replace("WHY", "advised"))
 
     def run_on_stopped_pi(self, name: str, command: str) -> None:
         [pi] = [pi for pi in self.pis() if pi.name == name]
@@ -221,7 +228,7 @@ class Life:
             pour.values = {name: value for name, value in pour.values.items() if name in self.columns}
         if self.deployed.alembic_head:
             self.server.must(f"alembic downgrade {self.deployed.alembic_head}")
-        self.operator.follow(output.text.rpartition("are undone")[2])
+        self.operator.follow(output.text.rpartition("Recent")[2])
         if self.dice.random() < 0.5:
             self.server.must(f"git reset -q --hard {self.deployed.commit}")
         else:
