@@ -41,6 +41,7 @@ class Life:
             "Update the program on every tap": self.update_all_programs,
             "systemctl restart tapline-report": self.report_everywhere,
             r"Pour a beer|\b20\b[^.]*pours": lambda: self.pour_everywhere(POURS_AS_PROOF),
+            "will start within about a minute": lambda: self.wait_for_pis(SENT_AFTER_APPROVAL_S),
             r"Tap (\d+) Card (\w+) .*(tapline-central \S+ resolve \d+ --guest GUEST .*? WHY)": self.ask_staff,
         }, {r"(\S+) is left out of rollouts.*? (tapline-agent journal downgrade FILE -1 \S+)": self.run_on_stopped_pi})
         self.dice = random.Random(0)
