@@ -71,8 +71,7 @@ Commands to change the schema:
   deploy       take PostgreSQL and the Pis to your newest revisions
   change       review, approve and undo the migrations of production
 
-`help COMMAND` explains a command, and `help --all` lists all of them.
-`help settings` explains central.toml.
+`help --all` lists every command. See also `help COMMAND` and `help settings`.
 )";
 
 constexpr const char* examples =
