@@ -46,7 +46,6 @@ class NewBar(container.Case):
     def setUp(self):
         machine = self.machine
         machine.write("/etc/hosts", "127.0.0.1 localhost central.example\n")
-        machine.write("/root/.gitconfig", "[user]\nname = owner\nemail = owner@example.org\n")
         machine.run("addgroup", "--system", "gpio")
         machine.write("/opt/mock/sitecustomize.py", MOCK_METER)
         machine.write("/etc/systemd/system/example-tap.service.d/mock.conf",

@@ -82,6 +82,8 @@ change::ChangeContext ChangeOptions::site(const Context& context) const {
     change::ChangeContext site;
     site.connect = context.connect_options();
     site.named_by = url.source;
+    site.is_service_database =
+        context.database_url_flag.empty() && !pg::database_url_from(context.environment);
     site.settings = settings.change;
     site.metrics = settings.metrics;
     site.backups = backups.directory.empty() ? settings.backup.directory : backups.directory;

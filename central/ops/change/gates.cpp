@@ -171,8 +171,8 @@ class GateEvaluator {
                         plan_.database,
                         plan_.cluster
                     )
-                  : "set DATABASE_URL to name the database, because the checklist relies on that "
-                    "variable"};
+                  : "leave out --database-url and the POSTGRES_* variables to use the database "
+                    "that `setup` stored, or name it in DATABASE_URL, which `sudo -E` passes on"};
     }
 
     [[nodiscard]] const char* how_to_finish_rollback(const std::string& step) const {

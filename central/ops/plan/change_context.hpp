@@ -20,7 +20,7 @@ namespace tapline::change {
 struct ChangeContext {
     pg::ConnectOptions connect;
     std::string named_by;  ///< what named the database: "DATABASE_URL", a file
-    /// `setup` has verified that central's service uses this database, whatever named it.
+    /// Central's own files named the database, or `setup` is about to store it there.
     bool is_service_database = false;
     Settings settings;
     std::string metrics;            ///< HOST:PORT of central's /metrics; empty: none

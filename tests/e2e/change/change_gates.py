@@ -50,6 +50,9 @@ class Gates(ChangeCase):
         self.good("environment", "production")
 
         self.only("database", "--database-url", self.stage.database_url, env={"DATABASE_URL": ""})
+        with open(self.stage.path("database_url"), "w", encoding="utf-8") as file:
+            file.write(self.stage.database_url)
+        self.assertTrue(self.good("change", "run", "--gates", env={"DATABASE_URL": ""})["open"], "as under sudo")
 
         readme = os.path.join(self.files, "README")
         with open(readme, "w", encoding="utf-8") as file:
