@@ -52,6 +52,14 @@ class FilePlanner {
         return moved_url(url, server_, source_.manifest.database);
     }
 
+    /// Such a setting must stay as it is, because a copy of the file would miss its renewals.
+    [[nodiscard]] bool names_server_certificate(const std::string& key) const {
+        const backup::BundledFile* stored = source_.bundle.find(FileKind::config, "central.toml");
+        return stored != nullptr && source_.bundle.find(FileKind::tls, "server.pem") != nullptr &&
+               ConfigFile::parse(stored->content, "the backup's central.toml").text(key) ==
+                   "server.pem";
+    }
+
     void add(const backup::BundledFile& file) {
         const std::string& name = file.name;
         const fs::path beside = layout_.beside_config(name);
@@ -74,7 +82,7 @@ class FilePlanner {
                 }
                 break;
             case FileKind::named:
-                if (has_item(file_settings, name)) {
+                if (has_item(file_settings, name) && !names_server_certificate(name)) {
                     plan_.files[beside] = {file.content, Readers::service};
                 }
                 break;

@@ -63,6 +63,21 @@ TEST_CASE("Rebuild.NoPathOfTheBackupIsWrittenTo") {
     CHECK(plan.files.at(layout.config).readers == Readers::service);
 }
 
+TEST_CASE("Rebuild.ThePageKeepsUsingTheServersRenewedCertificate") {
+    using backup::FileKind;
+    const std::filesystem::path home = "/nonexistent/tapline";
+    const Layout layout{home / "central.toml", home / "tls", home / "b", home / "c", home / "r"};
+    Source source{backup::Store("/"), {}};
+    source.bundle.files = {
+        {FileKind::config, "central.toml", "/old", "page.key='server.pem'"},
+        {FileKind::tls, "server.pem", "/old", "pem"},
+        {FileKind::named, "page.key", "/old", "pem"}};
+    const FilePlan plan = plan_files(source, layout, url_of("db/bar"), "");
+    CHECK_FALSE(plan.files.contains(home / "page.key"));
+    auto config = ConfigFile::parse(plan.files.at(layout.config).content, "");
+    CHECK(config.text("page.key") == "server.pem");
+}
+
 TEST_CASE("Rebuild.ARecreatedRootHasTheNameThatItsDevicesKnow") {
     const UtcTime now = SystemClock().now_utc();
     const auto first = trust::make_authority(pki::Key::generate(), now);
