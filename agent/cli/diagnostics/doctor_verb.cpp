@@ -17,6 +17,7 @@
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/doctor/doctor.hpp"
 #include "agent/doctor/problems.hpp"
+#include "agent/service/living.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {
@@ -98,7 +99,12 @@ ReportOutcome report_on_schedule(doctor::Scope scope, const service::Settings& s
     const auto serving = doctor::check_serving(scope, settings.journals);
     const RuntimeFile file("last-check", scope.environment);
     ReportTrigger trigger(file.read());
-    const auto decision = trigger.decide(serving, std::chrono::seconds(report_uptime_s()));
+    // Otherwise central would still call the agent stopped for ten minutes after its start.
+    auto watched = serving;
+    if (service::living_agents(settings.status_file, scope.environment).empty()) {
+        watched.push_back({"status", doctor::Verdict::fail, ""});
+    }
+    const auto decision = trigger.decide(watched, std::chrono::seconds(report_uptime_s()));
     // Without a memory, no later run could confirm a fault.
     if (file.write(trigger.save()) && decision == ReportTrigger::Decision::skip) {
         return {doctor::problems_of(serving), false};

@@ -9,7 +9,7 @@ import unittest
 from lab import free_port, program, run_command, wait_until
 from lab.backend import STATUS, Backend
 from lab.handover_case import HandoverCase
-from lab.pi import ENDPOINT_UNIT, TAP_UNIT
+from lab.pi import AGENT_UNIT, ENDPOINT_UNIT, TAP_UNIT
 from planting.journals import see
 
 CODES = {"backend", "tap_program", "endpoint", "second_sender"}
@@ -75,6 +75,11 @@ class Serving(HandoverCase):
         self.assertEqual(self.at_central(), {"tap_program": ("critical", self.journal)})
         self.pi.restart_tap()
         self.assertEqual((run(), self.at_central()), (True, {}))
+        self.pi.systemctl("stop", AGENT_UNIT)
+        self.assertEqual((run(), run()), (False, True))
+        self.pi.systemctl("start", AGENT_UNIT)
+        wait_until(lambda: self.ask("status")["journals"][0]["state"] == "idle", 30, "the agent is back")
+        self.assertEqual((run(), run()), (True, False))
 
     def test_a_program_that_bypasses_the_endpoint_is_critical(self) -> None:
         self.hand_over()
