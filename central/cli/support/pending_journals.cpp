@@ -1,16 +1,32 @@
 #include "central/cli/support/pending_journals.hpp"
 
+#include <algorithm>
 #include <iostream>
 
 #include <fmt/format.h>
 
 #include "central/cli/support/project.hpp"
+#include "central/db/settling_rules/choose.hpp"
 #include "central/ops/deploy/store.hpp"
 #include "central/schema/revision/lineages/journal_lineage.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {
+
+namespace {
+
+bool would_repeat_undone(pg::Session& session, const rollout::Publication& files) {
+    if (!bar::has_rollout_tables(session)) {
+        return false;
+    }
+    const deploy::LastDeployment last = deploy::last_deployment(session);
+    return last.is_undone && std::ranges::any_of(last.steps, [&files](const deploy::Step& step) {
+               return deploy::find_file(files, step, step.target) != nullptr;
+           });
+}
+
+}  // namespace
 
 PendingJournals read_pending_journals(pg::Session& session, const std::string& directory) {
     PendingJournals pending;
@@ -24,11 +40,16 @@ PendingJournals read_pending_journals(pg::Session& session, const std::string& d
         pending.messages =
             deploy::pending_journal_revisions(files, deploy::read_released(session, files));
         if (!pending.messages.empty()) {
+            const std::string command =
+                "`tapline-central deploy" +
+                (root == find_project_directory() ? "" : revision::directory_option(root)) + "`";
             pending.text = fmt::format(
-                "journal: {} pending ({}); run `tapline-central deploy{}`",
+                "journal: {} pending ({}); {}",
                 pending.messages.size(),
                 first_few(pending.messages, 3),
-                root == find_project_directory() ? "" : revision::directory_option(root)
+                would_repeat_undone(session, files)
+                    ? command + " would repeat the deployment that was undone"
+                    : "run " + command
             );
         }
     } catch (const Error& error) {

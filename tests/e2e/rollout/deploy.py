@@ -57,6 +57,7 @@ class Deploy(PouringCase):
         self.deploy("--undo --taps-updated --lose public.pours.glass public.pours.foamy")
         self.assertIn("`tapline-central backup take`", self.stdout)
         self.assertEqual(self.have("glass") + self.have("foamy"), [False] * 6)
+        self.assertIn("would repeat the deployment that was undone", self.shell("tapline-central current"))
         self.assertEqual(self.deploy("--undo"), "done")
         self.assertIn("`tapline-central backup take`", self.stdout)
         self.pour(0)
