@@ -197,7 +197,7 @@ class Repository:
                 package = read_package(self.root / name)
                 require_digest(self.root / name, package.content, digest)
                 packages.append(package)
-        return sorted(packages)
+        return sorted(set(packages))  # A package for all architectures is in each index.
 
     def require_key(self, key: str) -> None:
         if not self.keyring.exists():

@@ -154,6 +154,13 @@ class AptWaves(unittest.TestCase):
         rest.install("--allow-downgrades", "tapline-agent=0.1.0")
         self.assertEqual(rest.installed(), "0.1.0")
 
+    def test_a_copied_wave_lists_a_package_for_all_architectures_once(self):
+        self.build("0.1.0", "all", name="tapline-copy")
+        self.publish("canary")
+        self.publish("rest", "--from", "canary")
+        (index,) = self.repository.glob("dists/rest/main/binary-armhf/by-hash/SHA256/*")
+        self.assertEqual(index.read_text().count("Package: tapline-copy"), 1)
+
     def test_a_pi_changes_its_wave_and_its_time_and_leaves_by_its_package(self):
         pi = Pi(self.repository, "canary")
         timer = pi.root / "etc/systemd/system/apt-daily-upgrade.timer.d/tapline.conf"
