@@ -222,7 +222,12 @@ class MachineChecks {
         const bool is_complete = bundle && !bundle->sealed_to.empty() &&
                                  bundle->missing.size() <= (bundle->has_passwords ? 0U : 1U);
         // Without a key, the check of the key says what is missing.
-        if (key && !is_complete) {
+        if (key && bundle && bundle->sealed_to.empty()) {
+            // The backup's own list would advise making the key, which exists by now.
+            report_.add_finding(
+                id_, "backup_incomplete", "The backup " + manifest.id + " holds no secrets."
+            );
+        } else if (key && !is_complete) {
             const std::string lacks =
                 bundle ? first_few(bundle->missing, 5, "; ") : "all but the database";
             report_.add_finding(
