@@ -47,7 +47,8 @@ Uncommitted uncommitted_files(const std::string& directory) {
     for (std::string line; std::getline(lines, line);) {
         // Ignored ones count where they are revisions.
         if (!line.starts_with("!!") || line.ends_with(".sql") || line.ends_with('/')) {
-            uncommitted.files.push_back(printable(line, 80));
+            constexpr std::size_t status_columns = 3;
+            uncommitted.files.push_back(printable(line.substr(status_columns), 80));
         }
     }
     return uncommitted;

@@ -157,7 +157,7 @@ class Guidance(ChangeCase):
         self.git("commit", "-qm", "baseline")
         self.git("clean", "-fq")
         self.write("aaaa", NOTE)
-        self.assertRegex(self.text(*plan), r"NO files .*aaaa\.sql")
+        self.assertRegex(self.text(*plan), r"NO files .*: \S*aaaa\.sql")
         shutil.rmtree(os.path.join(self.files, ".git"))
         with open(os.path.join(self.files, ".git"), "w", encoding="utf-8") as file:
             file.write("gitdir: nowhere\n")  # or git might find a repository further up
