@@ -244,7 +244,9 @@ json tell_wear(const std::vector<service::AgentStatus>& agents, bool as_json) {
             {"bytes_per_idle_hour", bytes_per_hour},
             {"syncs_per_idle_hour", syncs_per_hour},
         });
-        if (!as_json && wear.pours > 0) {
+        // What the agent writes at its start would dominate the average of fewer pours.
+        constexpr int min_pours = 20;
+        if (!as_json && wear.pours >= min_pours) {
             print_safely("{}\n", agent.name);
             print_field(
                 "SD card",
