@@ -82,10 +82,12 @@ class IdleCard(unittest.TestCase):
             agent = stage.add_agent(journal)
             agent.start()
             before = card.sectors()
-            stage.add_tap(journal, count=20, rate=20).run()
-            stage.finish_taps()
-            wait_until(lambda: stage.settled() == 20 and unmarked(journal) == 0, 60, "every pour is settled")
             status_file = stage.path(f"{agent.name}.status")
+            for count, total in ((19, 19), (1, 20)):
+                stage.add_tap(journal, count=count, rate=20).run()
+                stage.finish_taps()
+                self.assertEqual("KB for each pour" in self.status_after(total, status_file), total == 20)
+            wait_until(lambda: stage.settled() == 20 and unmarked(journal) == 0, 60, "every pour is settled")
             card.rest()
             wait_until(lambda: self.wal_pages(status_file) == 0, 60, "the WAL is copied back")
             ages = journal + ".tapline.ages"
@@ -117,6 +119,16 @@ class IdleCard(unittest.TestCase):
                 return json.load(file)["journals"][0]["wal_pages"]
         except json.JSONDecodeError:  # half-written
             return None
+
+    def status_after(self, pours, status_file):
+        command = ["status", "--status-file", status_file]
+
+        def counted():
+            wear = json.loads(run_command("tapline-agent", [*command, "--json"]).stdout)["wear"]
+            return wear and wear[0]["pours"] == pours
+
+        wait_until(counted, 60, f"the agent has counted {pours} pours")
+        return run_command("tapline-agent", command).stdout
 
     def wear(self, status_file):
         """Idle time counts from 15 s after the last pour on, from one heartbeat to another."""
