@@ -124,7 +124,9 @@ class Offsite(ChangeCase):
     def test_a_new_destination_or_key_gets_a_copy_that_can_rebuild(self):
         keyless = self.good("backup", "take")["backup"]
         self.good("backup", "key", self.key)
-        self.assertNotIn("backup key", self.start("doctor").stdout)
+        advice = " ".join(self.start("doctor").stdout.split())
+        self.assertIn(f"{keyless} holds no secrets", advice)
+        self.assertNotIn("backup key", advice)
         self.configure("true {file}")
         self.assertIn("ca.key", self.good("backup", "copy")["missing"][0])
         self.configure(self.rsync)
