@@ -121,7 +121,7 @@ jobs:
           cd "$RUNNER_TEMP/evidence"
           report() { sudo -E tapline-central change report ${CHANGE:+"$CHANGE"} "$@"; }
           sudo -E tapline-central audit verify | tee audit.txt
-          sudo -E tapline-central rollout log > rollouts.txt
+          sudo -E tapline-central rollout log | tee rollouts.txt
           # One person needs no change to migrate only the journals.
           grep -q '^0 changes' audit.txt && exit 0
           report --html > report.html
