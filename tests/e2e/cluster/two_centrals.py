@@ -15,6 +15,7 @@ from lab.stage import Stage
 from lab.waiting import free_port, wait_until
 
 SHORT = "two_centrals.test_a_device_renews_once_although_the_new_ca_reaches_one_central_late"
+NEW_SERVER = ("backup", "no_copy_command", "no_recovery_key")
 RENEWALS = "SELECT count(*) FROM tapline.certificate WHERE origin = 'renewed'"
 
 
@@ -54,7 +55,7 @@ class TwoCentrals(unittest.TestCase):
             self.stage.wait_quiet()
 
     def kinds(self) -> set[str]:
-        return {one["kind"] for one in self.stage.verb("fleet")["problems"]} - {"backup"}
+        return {one["kind"] for one in self.stage.verb("fleet")["problems"] if one["code"] not in NEW_SERVER}
 
     def test_a_device_renews_once_although_the_new_ca_reaches_one_central_late(self) -> None:
         agent = self.device("bar-1")

@@ -90,9 +90,10 @@ class Demo(unittest.TestCase):
         days = self.paste(enter, 'psql "$DATABASE_URL" -XAtc "SELECT count(DISTINCT poured_at::date) FROM pours"')
         self.assertGreaterEqual(int(days), 14)
         reconnect = commands.pop(commands.index("  rm club-2.offline"))
-        status, *prepare, roll_out, _ = commands
+        status, takings, *prepare, roll_out, _ = commands
         self.assertIn("All is well.", self.paste(enter, *(line for line in prepare if "tapline-agent" in line)))
         self.assertIn("club-2 is silent", self.paste(enter, f"{status} || test $? = 5"))
+        self.assertIn("club-2 may still hold pours", self.paste(enter, f"{takings} 2>&1 || test $? = 1"))
         self.assertIn("gets back 43.20", self.paste(enter, *prepare))
         self.assertRegex(self.paste(enter, f"{roll_out} || test $? = 6"), r"offline.*\n +club-2")
         self.paste(enter, reconnect)

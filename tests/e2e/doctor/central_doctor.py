@@ -135,7 +135,7 @@ class CentralDoctor(unittest.TestCase):
         self.configure(f'page.listen = "127.0.0.1:{port}"\npage.database_url = "{stage.database_url}"')
         self.restart_central()
         page = dict(Visitor(port).get("/").needs())
-        self.assertEqual(set(page), {"backup", "wal_archive"})
+        self.assertEqual(set(page), {"wal_archive"})
         self.assertIn(self.found["wal_archive"]["what_to_do"], page["wal_archive"])
         self.set_postgres("archive_command", "true")
         self.sql("SELECT pg_logical_emit_message(false, '', ''), pg_switch_wal()")
@@ -233,7 +233,7 @@ class CentralDoctor(unittest.TestCase):
         self.expect(5, "ca_certificate", "server_certificate")
         os.remove(stage.path("tls/server.pem"))
         self.configure("colour = 1")
-        self.assertLess({"config", "tls_files"}, self.examine())
+        self.expect(5, "config", "tls_files")
 
     @only_long(SHORT)
     def test_a_disk_that_fills(self) -> None:

@@ -8,6 +8,7 @@ import unittest
 from lab import wait_until
 from lab.change_case import WORD, revision
 from lab.long_run import only_long
+from lab.programs import run_command
 from lab.rekey_case import KEYS, SMALL, RekeyCase, Till
 
 SHORT = "rekey_in_place.keys_sequences_and_views_are_widened_and_go_back"
@@ -108,7 +109,8 @@ class InPlace(RekeyCase):
         self.refused("key_refused", *WRITE, "taps", "--dir", self.files)
         self.write_phases(KEYS, "--in-place")
         self.commit()
-        self.refused("lint", *self.moving("upgrade", "bigint1"))
+        linted = run_command("tapline-central", ["lint", "bigint1", "--dir", self.files])
+        self.assertEqual((linted.returncode, "table_rewrite" in linted.stdout), (1, True), linted)
         self.good("environment", "production")
         self.settings("lock_limit_ms = 30000\n[fleet]\nheartbeat_s = 5\n")
         schema, tap, till = self.dump(), self.pouring(self.serve().url), Till(self, "id")
