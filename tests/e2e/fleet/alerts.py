@@ -198,7 +198,7 @@ class Alerts(unittest.TestCase):
         stage.verb("bars", "set", BAR, "--time-zone", "UTC", "--hours", "closed")
         self.silence()
         self.wait_for_check()
-        self.assertIn("pending  silent north-1", self.command("status", 0))
+        self.assertNotIn("silent", self.command("status", 0))
         stage.central.stop()
         stage.verb("bars", "set", BAR, "--hours", "daily 00:00-24:00")
         stage.cluster.rows("UPDATE tapline.alert_check SET checked_at = now() - interval '1 hour'")

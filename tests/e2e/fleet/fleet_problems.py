@@ -97,7 +97,8 @@ class Problems(PageCase):
         Sender(self.stage.central, "pi").pour(card_uid="DEADBEEF")
         self.stage.central.stop()
         self.good("downgrade", "t0008_rules")
-        self.assertEqual([one["kind"] for one in self.good("fleet")["problems"]], ["backup", "quarantine"])
+        self.assertEqual([one["kind"] for one in self.good("fleet")["problems"]],
+                         ["backup", "no_copy_command", "quarantine"])
 
 
 if __name__ == "__main__":
