@@ -41,7 +41,9 @@ BACKUP, BACKUPS = "tapline-backup.service", "tapline-backup.timer"
 ENDPOINT, SOCKET = "tapline-endpoint.service", "tapline-endpoint.socket"
 REPORT = "tapline-report.service"
 # The unit reports at the latest in its second run after a boot, which the removal imitates.
-WHOLE_REPORT = ("sh", "-c", f"rm -f /run/tapline-report/last-check && systemctl start {REPORT} && systemctl start {REPORT}")
+# systemd allows five starts in ten seconds, and reset-failed begins that count anew.
+WHOLE_REPORT = ("sh", "-c", f"rm -f /run/tapline-report/last-check && systemctl reset-failed {REPORT} && "
+                            f"systemctl start {REPORT} && systemctl start {REPORT}")
 ENDPOINT_URL = "http://127.0.0.1:8471"
 SETTINGS = """# by hand
 first_retry_spread_s = 0
