@@ -16,7 +16,8 @@ CREATE TABLE aliases (id integer);
 CREATE FUNCTION alias(n integer) RETURNS integer LANGUAGE plpgsql IMMUTABLE
     AS 'BEGIN RETURN (TABLE public.aliases); END';
 CREATE INDEX notes_alias ON notes (alias(id));"""
-UNRESTORABLE = f"""{FUNCTIONS} {UNQUALIFIED}
+# From PostgreSQL 17 on, CREATE INDEX ignores search_path, so its function loses the schema only afterwards.
+UNRESTORABLE = f"""{FUNCTIONS}
 CREATE FUNCTION short(t text) RETURNS text LANGUAGE sql IMMUTABLE AS 'SELECT left(plain(t), 2)';
 CREATE TABLE sizes AS SELECT * FROM unnest('{{Pint,Half}}'::text[]) AS name;
 CREATE FUNCTION is_listed(t text) RETURNS boolean LANGUAGE sql AS 'SELECT EXISTS (SELECT FROM sizes WHERE name = t)';
@@ -25,6 +26,7 @@ CREATE TABLE mugs (size text CHECK (is_listed(size)), old text CONSTRAINT listed
 COMMENT ON CONSTRAINT mugs_size_check ON mugs IS 'known sizes';
 INSERT INTO mugs VALUES ('Pint', 'Half');
 CREATE INDEX mugs_search ON mugs (searchable(size));
+{UNQUALIFIED}
 CREATE FUNCTION known(t text) RETURNS text LANGUAGE sql IMMUTABLE AS 'SELECT t FROM public.sizes WHERE name = t';
 CREATE TABLE labels AS SELECT 'Half' AS size UNION SELECT 'Yard';
 CREATE UNIQUE INDEX one_each ON labels (coalesce(known(size), ''));

@@ -9,6 +9,7 @@ import subprocess
 import unittest
 from contextlib import closing
 
+from lab.cluster import server_programs
 from lab.existing_bar import BASELINE, CONFIRM
 from lab.programs import clean_environment, program
 from lab.tenant_bar import TenantBar
@@ -157,8 +158,8 @@ class ExpectedSchema(TenantBar):
         (project := self.home / "project").mkdir()
         environment = clean_environment({
             "DATABASE_URL": self.url, "TAPLINE_CENTRAL_CONFIG": str(self.config), "GIT_CONFIG_GLOBAL": os.devnull,
-            "PATH": os.path.dirname(program("tapline-central")) + ":/usr/bin:/bin", "EMAIL": "lab@example.org",
-            "GIT_AUTHOR_NAME": "lab", "GIT_COMMITTER_NAME": "lab"})
+            "PATH": f"{os.path.dirname(program('tapline-central'))}:{server_programs()}:/usr/bin:/bin",
+            "EMAIL": "lab@example.org", "GIT_AUTHOR_NAME": "lab", "GIT_COMMITTER_NAME": "lab"})
 
         def shell(script):
             return subprocess.run(["sh", "-ec", script], cwd=project, env=environment, capture_output=True, text=True,
