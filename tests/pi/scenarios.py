@@ -35,7 +35,7 @@ class Pouring(PouringCase):
     def test_an_owners_checks_pass_and_power_cuts_lose_nothing(self):
         self.follow_tutorial()
         doctor, bench, test_pour, after_the_cut = manual("first-pi.md")
-        self.assertRegex(self.pi.run(doctor, codes=range(1, 7)), "fail.* clock_year")
+        self.assertRegex(self.pi.run(doctor, codes=range(1, 7)), "warn.* clock_year")
         assert_shows(manual("first-pi.md", "text")[0], self.pi.run(bench))
         self.pi.run(test_pour)
         self.stage.oracle.expect_quarantine("test_pour")
