@@ -236,6 +236,15 @@ void JournalHealth::note_failure(const Error& failure) {
         damage_ = failure.what();
         context_.loop.wake_loop();
     }
+    // SQLite opens a file read-only if it can't write it at that moment, and never tries again.
+    // While central is away, the loop writes nothing and so wouldn't notice. A refusal that comes
+    // too soon can be ignored, because the work is retried.
+    const auto now = context_.clock.now_mono();
+    if (failure.code() == "cannot_open" && now >= reopen_not_before_) {
+        write_refused_ = true;
+        reopen_not_before_ = now + context_.options.reopen_pause;
+        context_.loop.wake_loop();
+    }
 }
 
 void JournalHealth::throw_if_damaged() const {
@@ -248,6 +257,7 @@ void JournalHealth::throw_if_damaged() const {
 
 void JournalHealth::opened(bool check_now) {
     damage_.clear();
+    write_refused_ = false;
     check_at_ =
         context_.clock.now_mono() + (check_now ? 0ms : context_.options.mending.first_check);
     check_.notify();

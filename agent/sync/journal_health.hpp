@@ -35,6 +35,10 @@ class JournalHealth {
 
     [[nodiscard]] bool is_damaged() const { return !damage_.empty(); }
 
+    [[nodiscard]] bool needs_reopen() const {
+        return write_refused_ && context_.states.is(FileState::open);
+    }
+
     [[nodiscard]] bool is_read_only() const { return read_only_; }
 
     [[nodiscard]] bool may_migrate() const {
@@ -58,6 +62,8 @@ class JournalHealth {
     Signal check_{context_.clock};
     MonoTime card_check_at_;
     bool read_only_ = false;
+    bool write_refused_ = false;  ///< by the connection that is open
+    MonoTime reopen_not_before_ = MonoTime::min();
     MonoTime check_at_;
     MonoTime odd_check_at_ = MonoTime::min();  ///< suggests_damage() is false until then
     std::string damage_;                       ///< what the check found in the file that is open

@@ -24,7 +24,7 @@ class SyncLoop {
 
     virtual void report_error(SyncState state, const Error& failure) = 0;
     virtual void status_changed() = 0;
-    /// Ends a wait for pours.
+    /// Ends a wait for pours, and also a pause if the file has to be reopened.
     virtual void wake_loop() = 0;
     virtual void request_hello() = 0;
     /// The time that the watchdog allows for a step with one request.

@@ -173,6 +173,10 @@ asio::awaitable<void> Syncer::round() {
         co_await close_file();
         co_await pause(swap_pause);
     }
+    // There is no pause in between, because only an open journal's pours survive its removal.
+    if (health_.needs_reopen() && !health_.is_damaged()) {
+        co_await close_file();
+    }
     if (!states_.has_file()) {
         progress_.step("open", disk_limit);
         co_await open();
@@ -387,7 +391,8 @@ asio::awaitable<void> Syncer::pause(std::chrono::milliseconds duration) {
     if (replaced_.awaits_copy()) {
         co_await replaced_.wait_for_copy(until, stop_);
     } else {
-        while (states_.running() && states_.is(before) && clock_.now_mono() < until) {
+        while (states_.running() && states_.is(before) && !health_.needs_reopen() &&
+               clock_.now_mono() < until) {
             static_cast<void>(co_await stop_.wait(until - clock_.now_mono()));
         }
     }

@@ -157,7 +157,10 @@ class Syncer final : private SyncLoop {
 
     void status_changed() override { on_change_(); }
 
-    void wake_loop() override { rows_.notify(); }
+    void wake_loop() override {
+        rows_.notify();
+        stop_.notify();
+    }
 
     [[nodiscard]] SyncContext context() {
         return {*this, options_, clock_, store_, status_, states_, progress_, storage_backoff_};

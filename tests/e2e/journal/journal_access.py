@@ -5,12 +5,13 @@ import os
 import pwd
 import shutil
 import signal
+import sqlite3
 import subprocess
 import unittest
 
-from lab import Stage, program, run_command, sql
+from lab import Stage, free_port, program, run_command, sql
 from lab.doctor_case import IS_ROOT, may_mount
-from lab.programs import TapSim, adopt, clean_environment
+from lab.programs import Agent, TapSim, adopt, clean_environment
 from lab.waiting import freeze, wait_until, work_directory
 
 OWNER = "nobody" if IS_ROOT else None
@@ -171,6 +172,49 @@ class JournalAccess(unittest.TestCase):
         out = os.path.join(self.directory, "saved.jsonl")
         self.assertEqual(self.verb("journal", "export", journal, "-o", out, code=0)["rows"], 12)
         self.assertEqual(self.verb("journal", "stats", journal, code=0)["all"]["rows"], 12)
+
+
+class ReadOnlyConnection(unittest.TestCase):
+    """SQLite opens a -wal or -shm read-only if it can't write it just then, as when root has made it and not yet given it
+    to the journal's owner. A read-only mount of the file makes that moment last."""
+
+    def check_reopens(self, suffix):
+        directory = work_directory()
+        self.addCleanup(shutil.rmtree, directory)
+        if not IS_ROOT or not may_mount(directory):
+            self.skipTest("a read-only file needs a mount")
+        journal = os.path.join(directory, "local_journal.db")
+        TapSim(directory, journal, "create", release="gen8", create=True).run()
+        adopt(journal)
+        # An open connection keeps both files, and their contents valid.
+        reader = sqlite3.connect(journal)
+        self.addCleanup(reader.close)
+        reader.execute("SELECT count(*) FROM pours").fetchall()
+
+        def start_without_central(name):
+            agent = Agent(directory, journal, f"http://127.0.0.1:{free_port()}", name, retry_cap_ms=600_000)
+            agent.command += ["--retry-base-ms", "600000"]
+            self.addCleanup(agent.stop)
+            agent.start()
+            wait_until(lambda: "away" in agent.log_text(), 30, agent.log_tail)
+            return agent
+
+        # The first agent records this boot, so the second has nothing to write until its long pause has begun.
+        start_without_central("first").stop()
+        subprocess.run(["mount", "--bind", "-o", "ro", journal + suffix, journal + suffix], check=True)
+        try:
+            agent = start_without_central("second")
+        finally:
+            subprocess.run(["umount", "--lazy", journal + suffix], check=True)
+        TapSim(directory, journal, count=1).run()
+        wait_until(lambda: reader.execute("SELECT status FROM pours").fetchall() == [("held",)], 30, agent.log_tail)
+        self.assertIn("readonly database", agent.log_text())
+
+    def test_the_tap_pours_on_without_central_once_the_wal_is_writable(self):
+        self.check_reopens("-wal")
+
+    def test_the_tap_pours_on_without_central_once_the_shm_is_writable(self):
+        self.check_reopens("-shm")
 
 
 class StoppedAgent(unittest.TestCase):

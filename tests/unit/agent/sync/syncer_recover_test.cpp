@@ -127,3 +127,26 @@ TEST_CASE("Syncer: a copy that is put back is opened as soon as it is whole") {
     bar.run(250ms);
     CHECK(bar.file.opens == 1);
 }
+
+TEST_CASE("Syncer: without central, a journal that refuses writes is reopened every few seconds") {
+    Bar bar;
+    bar.central.always = Fault::drop;
+    bar.start();
+    bar.run(120s, 100ms);
+    bar.file.write_failure.emplace(ErrorKind::refused, "cannot_open", "it is read-only", "");
+    bar.pour();
+    bar.run(1s);
+    CHECK(bar.file.opens == 2);
+
+    // The pours of a file that is removed can be saved only while it is open.
+    for (int step = 0; step < 600; ++step) {
+        bar.run(100ms, 100ms);
+        REQUIRE(bar.store.peek() != nullptr);
+    }
+    CHECK(bar.file.opens >= 10);
+    CHECK(bar.file.opens <= 14);
+
+    bar.file.write_failure.reset();
+    bar.run(2s);
+    CHECK(bar.file.count("held") == 1);
+}
