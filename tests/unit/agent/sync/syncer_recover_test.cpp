@@ -129,7 +129,11 @@ TEST_CASE("Syncer: a copy that is put back is opened as soon as it is whole") {
 }
 
 TEST_CASE("Syncer: without central, a journal that refuses writes is reopened every few seconds") {
-    Bar bar;
+    // The pause after a failed request is long, so the refused write has to end it.
+    auto with = tapline::test::options();
+    with.backoff.base = 1h;
+    with.backoff.cap = 1h;
+    Bar bar(with);
     bar.central.always = Fault::drop;
     bar.start();
     bar.run(120s, 100ms);
