@@ -2,10 +2,13 @@
 # ctest: quick busy
 
 import pathlib
+import re
+import subprocess
 import tempfile
 import unittest
 
 from lab.interface import find_flags, find_in_sources, find_names, find_settings, lost_keys, missing, read_record
+from lab.programs import ROOT
 from lab.tour import Tour
 
 RECORD = read_record()
@@ -14,6 +17,19 @@ RECORD = read_record()
 class Declared(unittest.TestCase):
     def test_every_command_has_its_flags(self):
         self.assertEqual(missing(RECORD, "flags", find_flags()), [])
+
+    def test_the_scripts_of_the_continuous_copy_have_their_commands_and_flags(self):
+        found = {}
+        for name in ("restore", "tapline-copy"):
+            usage = subprocess.check_output([f"{ROOT}/systemd/copy/{name}", "--help"], text=True)
+            found[f"script {name}"] = set(re.findall(r"--[\w-]+", usage) + re.findall(rf"(?m)^{name} (\w+)", usage))
+        self.assertEqual(missing(RECORD, "script", found), [])
+
+    def test_packages_and_units_keep_their_names(self):
+        rules = pathlib.Path(ROOT, "cmake/packages/cpack.cmake").read_text(encoding="utf-8")
+        found = {"packages for Debian": set(re.findall(r"CPACK_DEBIAN_\w+_PACKAGE_NAME ([\w-]+)", rules)),
+                 "units of systemd": {file.name for file in pathlib.Path(ROOT, "systemd").iterdir()}}
+        self.assertEqual(missing(RECORD, "packages", found) + missing(RECORD, "units", found), [])
 
     def test_every_setting_is_read(self):
         with tempfile.TemporaryDirectory() as directory:

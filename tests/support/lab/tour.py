@@ -125,7 +125,7 @@ class Tour(PageCase):
         self.journal_id = self.stage.cluster.one("SELECT journal_id::text FROM tapline.journal WHERE controller = 'pi'")
         image = self.run_central(f"controllers token create {stage.central.url} --devices 2")["id"]
         self.run_central("controllers token list", f"controllers token revoke {image}",
-                         "controllers taps pi --tap 1 --tap 2", "controllers list",
+                         "controllers taps pi --tap 1 --tap 2", "controllers list", "devices clock-seen pi",
                          "controllers bar North pi", "controllers approve --all", "controllers forks --all",
                          f"controllers forks grant {self.journal_id} --side 1 --reason none", "bars list",
                          "bars remove South", "fleet", "alerts status", "alerts test", "doctor", "doctor forget gone",
