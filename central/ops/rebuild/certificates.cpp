@@ -33,15 +33,22 @@ void check_ca_key(const std::string& key, const std::string& roots_pem) {
     }
 }
 
-void check_named_files(ConfigFile& config, const FilePlan& plan, setup::Problems& problems) {
+void check_named_files(
+    ConfigFile& config, const Layout& layout, const FilePlan& plan, setup::Problems& problems
+) {
+    const std::filesystem::path server = trust::paths_in(layout.tls).certificate;
     for (const char* key : file_settings) {
-        if (const std::string file = config.text(key).value_or("");
-            !file.empty() && !plan.content(file)) {
+        const std::string file = config.text(key).value_or("");
+        // A bare name is one of the service's credentials. The server's certificate may still have
+        // to be issued, and is checked by itself.
+        const std::filesystem::path path = layout.tls / file;
+        const bool is_server_certificate = path == server && !config.has("tls.cert");
+        if (!file.empty() && !is_server_certificate && !plan.content(path)) {
             setup::add_problem(
                 problems,
                 "tls_files",
                 fmt::format("{} names {}, which is missing", key, printable(file)),
-                "put that file in place"
+                "put that file at " + printable(path.string())
             );
         }
     }
@@ -57,7 +64,7 @@ std::vector<std::string> check_certificates(
     setup::Problems& problems
 ) {
     ConfigFile config = ConfigFile::parse(plan.content(layout.config).value_or(""), "central.toml");
-    check_named_files(config, plan, problems);
+    check_named_files(config, layout, plan, problems);
     const trust::Paths paths = trust::paths_in(layout.tls);
     const auto key = plan.content(paths.ca_key);
     const auto roots = plan.content(paths.ca);

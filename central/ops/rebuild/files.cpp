@@ -52,12 +52,11 @@ class FilePlanner {
         return moved_url(url, server_, source_.manifest.database);
     }
 
-    /// Such a setting must stay as it is, because a copy of the file would miss its renewals.
+    /// Such a setting must follow that file, because a copy of it would miss its renewals.
     [[nodiscard]] bool names_server_certificate(const std::string& key) const {
-        const backup::BundledFile* stored = source_.bundle.find(FileKind::config, "central.toml");
-        return stored != nullptr && source_.bundle.find(FileKind::tls, "server.pem") != nullptr &&
-               ConfigFile::parse(stored->content, "the backup's central.toml").text(key) ==
-                   "server.pem";
+        const backup::BundledFile* named = source_.bundle.find(FileKind::named, key);
+        const backup::BundledFile* server = source_.bundle.find(FileKind::tls, "server.pem");
+        return named != nullptr && server != nullptr && named->content == server->content;
     }
 
     void add(const backup::BundledFile& file) {
@@ -113,6 +112,10 @@ class FilePlanner {
         for (const char* key : file_settings) {
             if (plan_.files.contains(layout_.beside_config(key))) {
                 set_path(key, layout_.beside_config(key), false);
+            } else if (names_server_certificate(key) && old.text(key) != "server.pem") {
+                set_path(
+                    key, layout_.is_packaged ? "server.pem" : layout_.tls / "server.pem", false
+                );
             }
         }
         const bool has_tls = source_.needs_certificates() || plan_.content(layout_.tls / "ca.pem");
