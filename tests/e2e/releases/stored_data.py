@@ -4,7 +4,10 @@
 import contextlib
 import json
 import pathlib
+import re
 import shutil
+import sqlite3
+import ssl
 import subprocess
 import unittest
 
@@ -12,7 +15,9 @@ from lab import Agent, Central, Cluster, Stage, run_command, sql, unmarked, wait
 from lab.backend import write_pour
 from lab.books_case import ACCOUNTS
 from lab.change_case import WORD, ChangeCase
+from lab.page_case import Visitor
 from lab.programs import ROOT, clean_environment, must
+from lab.waiting import free_port
 
 ARRIVED = "SELECT (SELECT count(*) FROM pours) + (SELECT count(*) FROM tapline.quarantine WHERE state = 'waiting')"
 DEVICE = {"TAPLINE_TEST_FINGERPRINT": "stored", "TAPLINE_REVISION_PROBATION_S": "0"}
@@ -20,13 +25,15 @@ CONFIRM = ("--confirm", WORD)
 
 
 class StoredCase(unittest.TestCase):
+    ROLE = f"{Stage.GATEWAY_ROLE} LOGIN"  # The dumps name it.
+
     def unpack(self, release):
         self.home = pathlib.Path(work_directory())
         self.addCleanup(shutil.rmtree, self.home)
         subprocess.run(["tar", "--extract", "--no-same-owner", "--file", f"{ROOT}/tests/releases/{release}.tar.xz"],
                        cwd=self.home, check=True)
         self.cluster = self.enterContext(Cluster())
-        self.cluster.rows(f"CREATE ROLE {Stage.GATEWAY_ROLE} LOGIN", database="postgres")
+        self.cluster.rows(f"CREATE ROLE {self.ROLE}", database="postgres")
         for dump in (self.home / "databases").iterdir():
             subprocess.run(["psql", "-Xq", "-v", "ON_ERROR_STOP=1", "--file", dump,
                             self.cluster.create_database(dump.stem)], check=True, stdout=subprocess.DEVNULL)
@@ -34,9 +41,11 @@ class StoredCase(unittest.TestCase):
             f'[backup]\ndir = "{self.home}/backups"\n[change]\ndir = "{self.home}/changes"\n{ChangeCase.SETTINGS}')
         self.journal = str(self.home / "journal.db")
 
+    def environment(self, database):
+        return {"DATABASE_URL": self.cluster.url(database), "TAPLINE_CENTRAL_CONFIG": f"{self.home}/central.toml"}
+
     def run_json(self, name, words, codes=(0,), database="bar"):
-        done = run_command(name, [*map(str, words), "--json"], timeout_s=120, env={
-            "DATABASE_URL": self.cluster.url(database), "TAPLINE_CENTRAL_CONFIG": f"{self.home}/central.toml"})
+        done = run_command(name, [*map(str, words), "--json"], timeout_s=120, env=self.environment(database))
         self.assertIn(done.returncode, codes, f"{words}\n{done.stdout}{done.stderr}")
         return json.loads(done.stdout)
 
@@ -51,6 +60,13 @@ class StoredCase(unittest.TestCase):
         central = self.start(Central(str(self.home), self.cluster.url("bar")))
         agent = self.start(Agent(str(self.home), self.journal, central.url, "pi", env=DEVICE))
         wait_until(lambda: unmarked(self.journal) == 0, 60, agent.log_tail)
+
+    def enter_project(self):
+        self.enterContext(contextlib.chdir(self.home / "project"))
+        subprocess.run("git init -q && git add . && git -c user.name=test -c user.email=test@localhost commit -qm all",
+                       shell=True, check=True, env=clean_environment({"GIT_CONFIG_GLOBAL": "/dev/null"}))
+        self.central("environment", "production")
+        self.central("change", "transfer", "--reason", "restored for a test", *CONFIRM)
 
     def check_accounts(self):
         self.assertEqual(dict(self.cluster.rows(ACCOUNTS)), json.loads((self.home / "accounts.json").read_text()))
@@ -120,16 +136,33 @@ class StoredData(StoredCase):
         self.check_rules_and_key_conversion()
         self.check_user_revision_period_and_copies()
 
+    def test_2e3f6555(self):
+        self.check_release("2e3f6555")
+        self.check_rules_and_key_conversion()
+        self.check_user_revision_period_and_copies()
+
     def test_a_change_of_ec4d1831_is_undone_by_restoring_its_backup(self):
-        self.unpack("ec4d1831")
+        self.check_undo_by_restore("ec4d1831")
+
+    def test_a_change_of_2e3f6555_is_undone_by_restoring_its_backup(self):
+        self.check_undo_by_restore("2e3f6555")
+
+    def check_undo_by_restore(self, release):
+        self.unpack(release)
         self.central("change", "transfer", "--reason", "restored for a test", *CONFIRM)
         undo = ("change", "undo", "--restore", "--revisions", self.home / "migrations", "--spread", "0", *CONFIRM)
         self.assertEqual(self.central(*undo)["way"], "restore")
         self.check_database()
         self.check_unsent_pours_arrive_once()
 
-    def test_pours_that_the_backend_booked_are_not_charged_again(self):
-        self.unpack("ec4d1831.outage")
+    def test_pours_that_the_backend_booked_beside_ec4d1831_are_not_charged_again(self):
+        self.check_outage("ec4d1831")
+
+    def test_pours_that_the_backend_booked_beside_2e3f6555_are_not_charged_again(self):
+        self.check_outage("2e3f6555")
+
+    def check_outage(self, release):
+        self.unpack(f"{release}.outage")
         self.central("upgrade", "--lineage", "tapline")
         self.assertEqual(unmarked(self.journal), 1)
         self.deliver()
@@ -155,13 +188,12 @@ class StoredData(StoredCase):
 class StoredDeployments(StoredCase):
     """No command gets --dir, so each depends on the stored project file."""
 
-    def reopen(self, archive):
-        self.unpack(archive)
-        self.enterContext(contextlib.chdir(self.home / "project"))
-        subprocess.run("git init -q && git add . && git -c user.name=test -c user.email=test@localhost commit -qm all",
-                       shell=True, check=True, env=clean_environment({"GIT_CONFIG_GLOBAL": "/dev/null"}))
-        self.central("environment", "production")
-        self.central("change", "transfer", "--reason", "restored for a test", *CONFIRM)
+    RELEASE = "ec4d1831"
+    AFTER_RETIRING = ["foam_ml"]  # The added columns of a journal once `glass` is retired.
+
+    def reopen(self, state):
+        self.unpack(f"{self.RELEASE}.{state}")
+        self.enter_project()
         self.check_accounts()
         self.journals = [str(self.home / f"journal{tap}.db") for tap in (1, 2)]
         self.start_central()
@@ -191,12 +223,15 @@ class StoredDeployments(StoredCase):
                   *(sql(journal, "SELECT name FROM pragma_table_info('pours')") for journal in self.journals)]
         return [[name for name in ("glass", "foam_ml") if (name,) in columns] for columns in tables]
 
+    def journal_revisions(self):
+        return [self.run_json("tapline-agent", ["journal", "current", file])["user_revision"] for file in self.journals]
+
     def foam_values(self):
         wait_until(lambda: not any(map(unmarked, self.journals)), 60, "every pour is acknowledged")
         return self.cluster.one("SELECT array_agg(foam_ml ORDER BY foam_ml) FROM pours WHERE foam_ml > 0")
 
     def test_a_finished_deployment_fills_its_columns_and_can_be_undone(self):
-        self.reopen("ec4d1831.deployed")
+        self.reopen("deployed")
         history = self.run_json("tapline-agent", ["history", "--state-dir", self.home / "bar-1.state"])
         self.assertEqual([event["kind"] for event in history["events"]], ["start", "warning", "stop"])
         self.assertEqual(self.added_columns(), [["glass", "foam_ml"]] * 3)
@@ -214,17 +249,197 @@ class StoredDeployments(StoredCase):
         self.check_every_pour_is_charged_once()
 
     def test_a_waiting_deployment_goes_on_when_its_device_returns(self):
-        self.reopen("ec4d1831.deploying")
-        self.assertEqual(self.added_columns(), [["glass", "foam_ml"], ["foam_ml"], ["glass", "foam_ml"]])
+        self.reopen("deploying")
+        self.assertEqual(self.added_columns(), [["glass", "foam_ml"], self.AFTER_RETIRING, ["glass", "foam_ml"]])
+        migrated, absent = self.journal_revisions()
+        self.assertNotEqual(migrated, absent)
         deploy = ("deploy", "--taps-updated", "--widen", "--contract", *CONFIRM)
         self.start_device(1)
         self.assertEqual(self.central(*deploy, "--timeout", "0s", codes=(6,))["reason"], "devices")
         self.start_device(2)
         self.assertEqual(self.foam_values(), [7, 7, 9])
         self.assertEqual(self.central(*deploy)["outcome"], "done")
-        self.assertEqual(self.added_columns(), [["foam_ml"]] * 3)
+        self.assertEqual(self.added_columns(), [["foam_ml"], self.AFTER_RETIRING, self.AFTER_RETIRING])
+        self.assertEqual(self.journal_revisions(), [migrated] * 2)
         self.assertEqual(self.central("check")["findings"], [])
         self.check_every_pour_is_charged_once()
+
+
+class DeploymentsOf2e3f6555(StoredDeployments):
+    RELEASE = "2e3f6555"
+    AFTER_RETIRING = ["glass", "foam_ml"]  # This release's revision leaves a retired column in the journals.
+
+
+class StoredOwnTable(StoredCase):
+    """The rows have 100 to 600 ml. The program had sent the first itself, and the agent the next two. The last one
+    isn't finished."""
+
+    def check_charged(self, *volumes_ml):
+        def charged():
+            return tuple(ml for ml, in self.cluster.rows("SELECT volume_ml FROM pours ORDER BY 1"))
+
+        wait_until(lambda: len(charged()) >= len(volumes_ml), 60, lambda: f"{volumes_ml} arrive, not {charged()}")
+        self.assertEqual(charged(), volumes_ml)
+        self.assertEqual(self.central("quarantine", "list")["quarantine"], [])
+
+    def dispense(self, litres):
+        sql(self.journal, "INSERT INTO dispenses (faucet, card, litres, finished)"
+                          " SELECT 1, card, ?, datetime('now') FROM dispenses LIMIT 1", (litres,))
+
+    def test_unsent_unfinished_and_new_rows_arrive_once(self):
+        self.unpack("2e3f6555.own_table")
+        self.central("upgrade", "--lineage", "tapline")
+        self.check_accounts()
+        self.dispense(0.7)  # The program goes on writing while its agent is being upgraded.
+        self.deliver()
+        self.check_charged(200, 300, 400, 500, 700)
+        # An update of a row that is dealt with must copy nothing. The new row shows that the agent has got past it.
+        sql(self.journal, "UPDATE dispenses SET sent = 1, finished = coalesce(finished, datetime('now'))")
+        self.dispense(0.8)
+        self.check_charged(200, 300, 400, 500, 600, 700, 800)
+        # As Alembic's batch mode does it, which drops the table's triggers.
+        [(create,)] = sql(self.journal, "SELECT sql FROM sqlite_master WHERE name = 'dispenses'")
+        with contextlib.closing(sqlite3.connect(self.journal, timeout=20)) as connection:
+            connection.executescript(f"""BEGIN IMMEDIATE; {create.replace("dispenses", "rebuilt")};
+                INSERT INTO rebuilt SELECT * FROM dispenses; DROP TABLE dispenses;
+                ALTER TABLE rebuilt RENAME TO dispenses; COMMIT""")
+        self.dispense(0.9)
+        self.check_charged(200, 300, 400, 500, 600, 700, 800, 900)
+        self.central("reconcile")
+
+
+class StoredInterruption(StoredCase):
+    """The guest has paid for 100 ml, at 50 cents per ml. The tap then lost power at 320 ml, and that pour waits."""
+
+    def setUp(self):
+        self.unpack("2e3f6555.interrupted")
+        self.central("upgrade", "--lineage", "tapline")
+        self.assertEqual(self.cluster.rows("SELECT active_tap_id FROM visits"), [(1,)])
+        [self.waiting] = self.central("quarantine", "list", codes=(0, 1, 5))["quarantine"]
+        self.assertEqual(self.waiting["code"], "interrupted")
+
+    def deliver_the_taps_row(self):
+        """As from a salvaged card."""
+        write_pour(self.journal, self.cluster.one("SELECT card_uid FROM visits"), 320, client_tx_id="power-cut",
+                   short_id="POWERCUT")
+        self.deliver()
+
+    def check_charged_once_and_free(self):
+        self.assertEqual(self.cluster.rows("SELECT volume_ml FROM pours ORDER BY 1"), [(100,), (320,)])
+        guest = self.cluster.rows("SELECT balance * 100, active_tap_id FROM guests JOIN visits USING (guest_id)")
+        self.assertEqual(guest, [(50_000 - 50 * 420, None)])
+        self.assertEqual(self.central("quarantine", "list")["quarantine"], [])
+        self.central("reconcile")
+
+    def test_it_is_charged_once_although_the_taps_row_arrives_later(self):
+        resolve = ("quarantine", "resolve", self.waiting["id"], "--reason", "power cut")
+        self.central(*resolve)
+        self.check_charged_once_and_free()
+        self.central(*resolve, codes=range(6))
+        self.deliver_the_taps_row()
+        self.check_charged_once_and_free()
+
+    def test_the_taps_row_replaces_it(self):
+        self.deliver_the_taps_row()
+        self.central("quarantine", "retry", "--all")  # Central would do that within a minute.
+        self.check_charged_once_and_free()
+
+
+class StoredSetup(StoredCase):
+    """The recording bar that `setup` made with the package's paths. Commands find the database by its stored URL."""
+
+    ROLE = "tapline LOGIN CREATEDB"
+    SEALED = [(100, None), (200, 90), (300, 135)]
+    ALL = [*SEALED, (400, 180), (500, 225)]
+
+    def setUp(self):
+        self.unpack("2e3f6555.setup")
+        for database in ("bar", "bar_tapline_changes"):
+            self.cluster.rows(f"ALTER DATABASE {database} OWNER TO tapline", database="postgres")
+        self.etc, self.state = self.home / "etc/tapline", self.home / "var/lib/tapline-central"
+        self.config, self.port, self.page_port = self.etc / "central.toml", free_port(), free_port()
+        # Only addresses and folders change, because a test can't have those of the package.
+        self.replace(self.config, {
+            '\nlisten = "0.0.0.0:8444"': f'\nlisten = "127.0.0.1:{self.page_port}"',
+            '"0.0.0.0:8443"': f'"127.0.0.1:{self.port}"', "/srv/": f"{self.home}/",
+            r"\[backup]": f'[backup]\ndir = "{self.state}/backups"',
+            r"\[change]": f'[change]\ndir = "{self.state}/changes"'})
+        self.replace(self.etc / "database_url", {r"\?.*": "?" + self.cluster.url().partition("?")[2]})
+
+    def replace(self, file, replacements):
+        text = file.read_text()
+        for pattern, replacement in replacements.items():
+            text, count = re.subn(pattern, replacement, text)
+            self.assertTrue(count, pattern)
+        file.write_text(text)
+
+    def environment(self, database):
+        return {"TAPLINE_CENTRAL_CONFIG": str(self.config)}
+
+    def serve(self):
+        """As the unit does. The stored certificates expire, so there is a new CA, and the device enrols again."""
+        tls, credentials, state = self.etc / "tls", self.home / "credentials", str(self.home / "new.state")
+        self.central("tls", "show", "--dir", tls, codes=(0, 1))
+        shutil.rmtree(tls)
+        self.central("tls", "init", "--name", "127.0.0.1", "--dir", tls)
+        shutil.copytree(tls, credentials)
+        shutil.copy(self.etc / "database_url", credentials)
+        server = Central(str(self.home), port=self.port, tls=str(tls))
+        server.command[2:] = ["--config", str(self.config)]
+        server.env = {"CREDENTIALS_DIRECTORY": str(credentials)}
+        self.start(server).wait_ready()
+        token = self.central("devices", "enroll", "bar-1", "--tls", tls, "--yes")["token"]
+        must("tapline-agent", ["enroll", server.url, "--state-dir", state], stdin=token + "\n", env=DEVICE)
+        agent = self.start(Agent(str(self.home), self.journal, server.url, "bar-1", env=DEVICE, state_dir=state))
+        wait_until(lambda: unmarked(self.journal) == 0, 60, agent.log_tail)
+
+    def upgrade(self):
+        """Follows docs/upgrading.md, once the copy is this server's production database."""
+        self.enter_project()
+        self.central("change", "apply", "--lineage", "tapline", "--spread", "0", *CONFIRM)
+
+    def recorded(self, database="bar"):
+        return self.cluster.rows("SELECT volume_ml, pulses FROM pour_log ORDER BY 1", database=database)
+
+    def test_it_serves_taps_and_its_page_with_its_own_settings(self):
+        self.serve()
+        self.assertEqual(self.recorded(), self.ALL)
+        visitor = Visitor(self.page_port, ssl.create_default_context(cafile=self.etc / "tls/ca.pem"))
+        self.assertNotEqual(visitor.get("/pours").status, 200)
+        visitor.log_in("anna")
+        self.assertEqual(visitor.get("/pours").status, 200)
+        self.assertIn("bar-1", visitor.get("/devices").text())
+        self.upgrade()
+        self.assertEqual(self.central("check")["findings"], [])
+        self.assertFalse(self.central("status", codes=range(6))["charges"])
+        self.central("reconcile", "--journal", "all")
+        # The stored key opens what the stored public key seals today, and the stored command copies.
+        sealed = self.home / f"offsite/{self.central('backup', 'take')['backup']}.sealed"
+        self.assertEqual(self.restore(sealed), self.ALL)
+
+    def test_its_deployment_can_be_undone(self):
+        self.enter_project()
+        # A device keeps a column until enough pours show that its tap no longer writes it.
+        for _ in range(50):
+            write_pour(self.journal, None, 10)
+        self.serve()
+        undo = ("deploy", "--undo", "--taps-updated", "--lose", "public.pour_log.pulses", *CONFIRM)
+        self.assertEqual(self.central(*undo)["outcome"], "done")
+        self.assertNotIn("pulses", self.cluster.one("SELECT to_jsonb(p) FROM pour_log p LIMIT 1"))
+        self.assertNotIn(("pulses",), sql(self.journal, "SELECT name FROM pragma_table_info('pours')"))
+        self.assertEqual(self.cluster.rows("SELECT count(*), sum(volume_ml) FROM pour_log"), [(55, 2000)])
+
+    def restore(self, sealed):
+        """Returns its pours. The server's own backups play no part."""
+        there = ("--backups", self.home / "unsealed")
+        self.central("backup", "unseal", sealed, "--recovery-key", self.home / "recovery.key", *there)
+        self.central("backup", "restore", sealed.stem, "--into", "restored", *there)
+        return self.recorded("restored")
+
+    def test_its_sealed_backup_is_restored(self):
+        shutil.rmtree(self.state)
+        [sealed] = (self.home / "offsite").iterdir()
+        self.assertEqual(self.restore(sealed), self.SEALED)
 
 
 if __name__ == "__main__":
