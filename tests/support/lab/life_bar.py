@@ -21,8 +21,9 @@ from .programs import ROOT, Central, Program, clean_environment, program
 from .waiting import PATIENCE, free_port, wait_until, work_directory
 
 OLD_RELEASE = "ec4d1831"
-UPGRADING = f"managed@{OLD_RELEASE}"  # A managed bar that opens with the programs of that release.
-KINDS = ("managed", "alembic", "owner", "recording", UPGRADING)
+# These managed bars open with the programs of the release that they name.
+UPGRADING = (f"managed@{OLD_RELEASE}", "managed@2e3f6555")
+KINDS = ("managed", "alembic", "owner", "recording", *UPGRADING)
 CONFIRM = "--confirm bar-PROD-OK"
 COMMAND_LIMIT_S = 300
 SERVER_SETTINGS = """alerts.ignore = ["clock_synchronized"]  # The test's machine may have no time server.
@@ -61,7 +62,7 @@ class Server:
         self.central = Central(str(self.home), port=self.port, tls=str(self.config.parent / "tls"),
                                config=str(self.config))
         self.pis: dict[int, Pi] = {}
-        self.can_upgrade = kind == UPGRADING
+        self.can_upgrade = kind in UPGRADING
 
     @property
     def url(self) -> str:
@@ -69,12 +70,13 @@ class Server:
 
     @property
     def is_old(self) -> bool:
-        """Also true if TAPLINE_BIN names the programs of the old release."""
+        """The programs are those of OLD_RELEASE, which lacks much. Also true if TAPLINE_BIN names them."""
         return os.path.basename(self.programs).startswith(OLD_RELEASE)
 
     def set_up(self) -> None:
         if self.can_upgrade:
-            self.programs = subprocess.run([f"{ROOT}/tests/support/old_release", OLD_RELEASE], check=True, text=True,
+            release = self.kind.partition("@")[2]
+            self.programs = subprocess.run([f"{ROOT}/tests/support/old_release", release], check=True, text=True,
                                            stdout=subprocess.PIPE).stdout.strip()
         self.cluster.start()
         rights = "CREATEDB" if self.kind == "owner" else "SUPERUSER"
