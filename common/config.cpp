@@ -10,6 +10,7 @@
 #include <toml++/toml.h>
 
 #include "common/config_filter.hpp"
+#include "common/config_layout.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/quantity.hpp"
@@ -39,15 +40,15 @@ toml::table parse_toml(std::string_view text, const std::string& name) {
     return toml::parse(text, name);
 }
 
-using TomlValue = std::variant<std::string, std::int64_t, bool, std::vector<std::string>>;
-
 /// One key of the file; without a value: why it can't have this one, and what to write.
 struct Found {
     std::string path;
     int line = 0;
-    std::optional<TomlValue> value;
+    std::optional<ConfigValue> value;
     std::string wrong;
     std::string hint;
+    const toml::node* node = nullptr;
+    bool has_own_line = true;
 };
 
 Found read_list(Found found, const toml::array& array) {
@@ -86,8 +87,14 @@ void gather(const toml::table& level, const std::string& prefix, std::vector<Fou
         Found found;
         found.path = prefix + std::string(key.str());
         found.line = static_cast<int>(node.source().begin.line);
+        found.node = &node;
+        found.has_own_line = !level.is_inline() && !node.is_array_of_tables();
         if (const auto* inner = node.as_table()) {
+            const std::size_t first = all.size();
             gather(*inner, found.path + ".", all);
+            for (std::size_t i = first; i < all.size(); ++i) {
+                all[i].has_own_line = all[i].has_own_line && found.has_own_line;
+            }
         } else {
             all.push_back(read_value(std::move(found), node));
         }
@@ -125,6 +132,31 @@ std::string with_quotes(std::string_view line) {
     return list ? fmt::format("{} = [\"…\", \"…\"]", key) : fmt::format("{} = \"…\"", key);
 }
 
+/// Returns what is wrong with the line, and the hint.
+std::pair<std::string, std::string> explain(
+    const toml::parse_error& failure, std::string_view line
+) {
+    const std::string what(failure.description());
+    // toml++ has no codes for its errors.
+    if (what.find("redefine") != std::string::npos) {
+        return {what, "the file has this table or key already, so remove the lines that repeat it"};
+    }
+    if (const std::string meant = printable(with_quotes(line), 100); !meant.empty()) {
+        const std::string_view value = line.substr(line.find('=') + 1);
+        if (const auto flag = parse_boolean(trimmed(value.substr(0, value.find('#'))))) {
+            return {
+                "TOML knows only true and false",
+                fmt::format("write it as {}= {}", meant.substr(0, meant.find('=')), *flag)};
+        }
+        return {"a string needs quotes", "write it as " + meant};
+    }
+    const bool open_quote = std::count(line.begin(), line.end(), '"') % 2 != 0;
+    return {
+        what,
+        open_quote ? "a quote is missing: texts are written as \"…\""
+                   : "correct the line; the file is TOML 1.0"};
+}
+
 /// Empties this line (from 1), or the next one above that isn't empty: the end of the file is where
 /// an open quote is noticed.
 void leave_out(std::string& text, std::size_t line) {
@@ -157,7 +189,93 @@ void filter_table(
     }
 }
 
+/// toml++ counts characters from 1, and leaves out a byte order mark.
+std::size_t offset_of(std::string_view text, const toml::source_position& position) {
+    std::size_t offset = text.starts_with(toml_byte_order_mark) ? toml_byte_order_mark.size() : 0;
+    for (std::size_t line = 1; line < position.line; ++line) {
+        offset = std::min(text.find('\n', offset), text.size() - 1) + 1;
+    }
+    for (std::size_t column = 1; column < position.column && offset < text.size(); ++column) {
+        do {
+            ++offset;
+        } while (offset < text.size() && (static_cast<unsigned char>(text[offset]) & 0xC0U) == 0x80
+        );
+    }
+    return offset;
+}
+
+WrittenSetting locate(std::string_view text, const Found& found) {
+    const toml::source_region& source = found.node->source();
+    WrittenSetting setting{
+        found.path,
+        found.value,
+        offset_of(text, source.begin),
+        offset_of(text, source.end),
+        found.has_own_line};
+    const toml::array* items = found.has_own_line ? found.node->as_array() : nullptr;
+    std::size_t gap = setting.begin;
+    for (std::size_t i = 0; items != nullptr && i <= items->size(); ++i) {
+        const bool is_last = i == items->size();
+        const std::size_t end = is_last ? setting.end : offset_of(text, (*items)[i].source().begin);
+        for (const std::string& line : split_at(text.substr(gap, end - gap), '\n')) {
+            if (const std::size_t hash = line.find('#'); hash != std::string::npos) {
+                setting.comments.emplace_back(trimmed(line.substr(hash)));
+            }
+        }
+        gap = is_last ? end : offset_of(text, (*items)[i].source().end);
+    }
+    return setting;
+}
+
+/// Overwrites what follows `=` in this line with TOML of the same length that no setting takes.
+/// Returns false if there is nothing to overwrite, or if that has been tried.
+bool mask_value(std::string& text, const toml::source_position& position) {
+    const std::size_t begin = offset_of(text, {position.line, 1});
+    const std::string_view line = line_of(std::string_view(text).substr(begin), 1);
+    const std::string_view rest = line.substr(std::min(line.find('='), line.size() - 1) + 1);
+    const std::string_view value = trimmed(rest.substr(0, rest.find(" #")));
+    if (value.size() < 3) {
+        return false;
+    }
+    const std::string mask = "[0" + std::string(value.size() - 3, ' ') + "]";
+    const bool is_new = value != mask;
+    text.replace(static_cast<std::size_t>(value.data() - text.data()), value.size(), mask);
+    return is_new;
+}
+
 }  // namespace
+
+std::vector<WrittenSetting> written_settings(const std::string& text, const std::string& name) {
+    std::string masked = text;
+    for (std::size_t masks = 0; masks <= max_lines_left_out; ++masks) {
+        try {
+            const toml::table table = parse_toml(masked, name);
+            std::vector<Found> all;
+            gather(table, "", all);
+            std::vector<WrittenSetting> settings;
+            settings.reserve(all.size());
+            for (const Found& found : all) {
+                settings.push_back(locate(masked, found));
+            }
+            std::ranges::sort(settings, {}, &WrittenSetting::begin);
+            return settings;
+        } catch (const toml::parse_error& failure) {
+            if (!mask_value(masked, failure.source().begin)) {
+                break;
+            }
+        }
+    }
+    // This throws the error that every command reports for the file.
+    static_cast<void>(ConfigFile::parse(text, name));
+    return {};
+}
+
+std::optional<bool> parse_boolean(std::string_view word) {
+    const std::string lower = lower_case(word);
+    const bool is_true = lower == "true" || lower == "yes" || lower == "on";
+    const bool is_false = lower == "false" || lower == "no" || lower == "off";
+    return is_true || is_false ? std::optional(is_true) : std::nullopt;
+}
 
 std::string filtered_config(
     std::string_view text, const std::function<bool(const std::string&)>& keep
@@ -255,20 +373,8 @@ void ConfigFile::take(std::string_view text) {
             gather(table, "", all.emplace());
         } catch (const toml::parse_error& failure) {
             const std::size_t line = failure.source().begin.line;
-            const std::string wrong(line_of(rest, line));
-            const auto meant = with_quotes(wrong);
-            const bool open_quote = std::count(wrong.begin(), wrong.end(), '"') % 2 != 0;
-            tell(
-                fmt::format(
-                    "{}:{}: {}",
-                    name_,
-                    line,
-                    meant.empty() ? failure.description() : "a string needs quotes"
-                ),
-                !meant.empty() ? fmt::format("write it as {}", printable(meant, 100))
-                : open_quote   ? "a quote is missing: texts are written as \"…\""
-                               : "correct the line; the file is TOML 1.0"
-            );
+            const auto [what, hint] = explain(failure, line_of(rest, line));
+            tell(fmt::format("{}:{}: {}", name_, line, what), hint);
             leave_out(rest, line);
         }
     }
@@ -297,7 +403,9 @@ ConfigFile::Entry* ConfigFile::find(const std::string& key) {
 }
 
 void ConfigFile::mistyped(const std::string& key, const Entry& entry, const std::string& expected) {
-    tell(fmt::format("{}:{}: {} must be {}", name_, entry.line, key, expected), "correct the line");
+    tell(
+        fmt::format("{}:{}: {} must be {}", name_, entry.line, key, expected), "correct the value"
+    );
 }
 
 std::optional<std::string> ConfigFile::text(const std::string& key) {

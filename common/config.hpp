@@ -21,11 +21,16 @@ namespace tapline {
 using Environment = std::function<std::optional<std::string>(const std::string& name)>;
 [[nodiscard]] Environment process_environment();
 
+using ConfigValue = std::variant<std::string, std::int64_t, bool, std::vector<std::string>>;
+
+enum class SettingType { text, integer, boolean, list };
+
 /// A key with what `help settings` says about it.
 struct Setting {
     std::string key;
     std::string meaning;
     std::string default_text{};  ///< only if the variable's own value doesn't show the default
+    SettingType type = SettingType::text;  ///< load() fills it in
 };
 
 /// One TOML file whose every key must be asked for. Wrong type, unknown key, bad syntax:
@@ -62,6 +67,8 @@ class ConfigFile {
     /// described.
     [[nodiscard]] std::string help_text() const;
 
+    [[nodiscard]] const std::vector<Setting>& described() const { return described_; }
+
     /// Whether it stands in the file, whatever its value; doesn't mark it as known.
     [[nodiscard]] bool has(const std::string& key) const { return entries_.contains(key); }
 
@@ -76,7 +83,7 @@ class ConfigFile {
 
   private:
     struct Entry {
-        std::variant<std::string, std::int64_t, bool, std::vector<std::string>> value;
+        ConfigValue value;
         int line = 0;
         bool used = false;
     };

@@ -12,7 +12,8 @@ namespace tapline {
 
 namespace {
 
-Setting with_default(Setting setting, const std::string& text) {
+Setting with_default(Setting setting, SettingType type, const std::string& text) {
+    setting.type = type;
     if (setting.default_text.empty()) {
         setting.default_text = text.empty() ? "none" : text;
     }
@@ -22,17 +23,19 @@ Setting with_default(Setting setting, const std::string& text) {
 }  // namespace
 
 void ConfigFile::load(const Setting& setting, std::string& value) {
-    describe(with_default(setting, value.empty() ? "" : '"' + value + '"'));
+    describe(with_default(setting, SettingType::text, value.empty() ? "" : '"' + value + '"'));
     value = text(setting.key).value_or(value);
 }
 
 void ConfigFile::load(const Setting& setting, bool& value) {
-    describe(with_default(setting, value ? "true" : "false"));
+    describe(with_default(setting, SettingType::boolean, value ? "true" : "false"));
     value = boolean(setting.key).value_or(value);
 }
 
 void ConfigFile::load(const Setting& setting, std::vector<std::string>& value) {
-    describe(with_default(setting, value.empty() ? "" : "[\"" + joined(value, "\", \"") + "\"]"));
+    describe(with_default(
+        setting, SettingType::list, value.empty() ? "" : "[\"" + joined(value, "\", \"") + "\"]"
+    ));
     auto found = texts(setting.key);
     if (has(setting.key)) {
         value = std::move(found);
@@ -41,12 +44,13 @@ void ConfigFile::load(const Setting& setting, std::vector<std::string>& value) {
 
 void ConfigFile::load(Setting setting, std::int64_t& value, std::int64_t min, std::int64_t max) {
     setting.meaning += fmt::format(" ({} to {})", min, max);
-    describe(with_default(setting, std::to_string(value)));
+    describe(with_default(setting, SettingType::integer, std::to_string(value)));
     value = integer(setting.key, min, max).value_or(value);
 }
 
 void ConfigFile::describe(Setting setting) {
-    described_.push_back(with_default(std::move(setting), ""));
+    const SettingType type = setting.type;
+    described_.push_back(with_default(std::move(setting), type, ""));
 }
 
 std::string ConfigFile::help_text() const {
@@ -54,7 +58,7 @@ std::string ConfigFile::help_text() const {
         TAPLINE_CHECK(std::ranges::count(described_, key, &Setting::key) == 1);
     }
     std::string text;
-    for (const auto& [key, meaning, default_text] : described_) {
+    for (const auto& [key, meaning, default_text, type] : described_) {
         text += fmt::format("{} (default: {})\n    {}\n", key, default_text, meaning);
     }
     return text;

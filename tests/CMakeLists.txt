@@ -122,7 +122,7 @@ endforeach()
 if(TAPLINE_CENTRAL)
     foreach(folder IN ITEMS ingest/fleet ingest/gateway ingest/reconcile ingest/settle schema/alembic_import
             schema/catalog schema/lint schema/rekey ops/backup ops/change ops/deploy ops/alerts ops/health ops/rebuild
-            web)
+            ops/setup web)
         add_subdirectory(unit/central/${folder})
     endforeach()
     foreach(folder IN ITEMS pg pg/ingest pg/schema/autogenerate pg/schema/catalog sim fuzz)

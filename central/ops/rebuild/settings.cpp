@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include <fmt/format.h>
-
 #include "central/ops/setup/config_edit.hpp"
 #include "common/strings.hpp"
 
@@ -15,37 +13,6 @@ std::string without_comment_lines(const std::string& text) {
     std::vector<std::string> lines = split_at(text, '\n');
     std::erase_if(lines, [](const std::string& line) { return trimmed(line).starts_with('#'); });
     return joined(lines, "\n");
-}
-
-bool is_valid_without(const std::string& text, const std::string& key) {
-    try {
-        return !ConfigFile::parse(text, "central.toml").has(key);
-    } catch (const Error&) {
-        return false;
-    }
-}
-
-/// Several tables have a `dir`, so the parser decides which line is the right one.
-std::string without_setting(const std::string& text, const std::string& key) {
-    const std::string name = split_at(key, '.').back();
-    const std::vector<std::string> lines = split_at(text, '\n');
-    for (auto line = lines.begin(); line != lines.end(); ++line) {
-        const std::string left = line->substr(0, line->find('='));
-        if (!trimmed(left, " \t\"'").ends_with(name)) {
-            continue;
-        }
-        std::vector<std::string> others(lines.begin(), line);
-        others.insert(others.end(), std::next(line), lines.end());
-        if (std::string rest = joined(others, "\n"); is_valid_without(rest, key)) {
-            return rest;
-        }
-    }
-    throw Error(
-        ErrorKind::usage,
-        "config",
-        fmt::format("{} in the backup's central.toml can't be changed for this machine", key),
-        "write a central.toml yourself; the backup's is then put beside it"
-    );
 }
 
 bool is_socket(const pg::Host& host) {
@@ -62,12 +29,7 @@ bool has_settings(const std::string& text) {
 std::string replace_setting(
     const std::string& text, const std::string& key, const std::optional<std::string>& value
 ) {
-    const auto present = ConfigFile::parse(text, "central.toml").text(key);
-    if (present == value) {
-        return text;
-    }
-    const std::string rest = present ? without_setting(text, key) : text;
-    return value ? setup::with_setting(rest, key, setup::toml_string(*value)) : rest;
+    return setup::with_setting(text, key, value);
 }
 
 std::string moved_url(

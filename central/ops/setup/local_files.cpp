@@ -69,40 +69,39 @@ void merge_certificate_names(const LocalFiles& files, Answers& answers, Problems
     }
 }
 
-std::string config_text(const LocalFiles& files, const Answers& answers) {
-    std::string text = read_file_if_exists(files.config).value_or("");
-    // A bar that was set up earlier keeps what its staff see.
-    if (!ConfigFile::parse(text, "central.toml").has("listen")) {
-        text = with_setting(text, "page.mask_cards", "true");
-    }
-    text = with_setting(text, "listen", toml_string(answers.listen));
+std::string config_text(std::string text, const LocalFiles& files, const Answers& answers) {
+    const ConfigFile before = ConfigFile::parse(text, files.config.string());
+    const auto add = [&](const std::string& key, const ConfigValue& value) {
+        if (!before.has(key)) {
+            text = with_setting(text, key, value);
+        }
+    };
+    add("listen", answers.listen);
     if (!files.is_packaged && !files.tls_directory.empty()) {
-        text = with_setting(text, "tls.dir", toml_string(files.tls_directory.string()));
+        add("tls.dir", files.tls_directory.string());
     }
-    std::vector<std::string> contacts;
-    for (const std::string& contact : answers.contacts) {
-        contacts.push_back(toml_string(contact));
+    // A bar that was set up earlier keeps what its staff see.
+    if (!before.has("listen")) {
+        add("page.mask_cards", true);
     }
     if (!answers.copy_command.empty()) {
-        text = with_setting(text, "backup.copy_command", toml_string(answers.copy_command));
+        add("backup.copy_command", answers.copy_command);
     }
     if (answers.accepts_no_copy) {
-        text = with_setting(text, "alerts.ignore", "[" + toml_string(no_copy_problem) + "]");
+        add("alerts.ignore", std::vector<std::string>{no_copy_problem});
     }
-    if (!answers.page_listen.empty() &&
-        !ConfigFile::parse(text, "central.toml").has("page.listen")) {
+    if (!answers.page_listen.empty() && !before.has("page.listen")) {
         // The packaged service finds the file among systemd's credentials.
         const bool is_credential = files.is_packaged && !files.tls_directory.empty();
+        add("page.listen", answers.page_listen);
         for (const auto& [key, file] :
-             {std::pair{"page.key", files.tls.key}, {"page.cert", files.tls.certificate}}) {
-            text = with_setting(text, key, toml_string(is_credential ? file.filename() : file));
+             {std::pair{"page.cert", files.tls.certificate}, {"page.key", files.tls.key}}) {
+            add(key, (is_credential ? file.filename() : file).string());
         }
-        text = with_setting(text, "page.listen", toml_string(answers.page_listen));
     }
-    text = with_setting(text, "change.contacts", "[" + joined(contacts) + "]");
-    return with_setting(
-        text, "change.one_person", answers.one_person.value_or(false) ? "true" : "false"
-    );
+    add("change.contacts", answers.contacts);
+    add("change.one_person", answers.one_person.value_or(false));
+    return text;
 }
 
 std::optional<change::DatabaseIdentity> identify_url(const std::string& url) {
@@ -190,7 +189,9 @@ void check_files(
     Problems& problems
 ) {
     check_writable(files.config.parent_path(), problems);
-    collect(problems, [&] { return config_text(files, answers); });
+    collect(problems, [&] {
+        return config_text(read_file_if_exists(files.config).value_or(""), files, answers);
+    });
     collect(problems, [&] { check_stored_url(files.database_url, database_url, problems); });
     collect(problems, [&] {
         if (!answers.names.empty() && needs_certificates(files)) {
@@ -202,10 +203,9 @@ void check_files(
 
 void write_files(const LocalFiles& files, const Answers& answers, const std::string& database_url) {
     fs::create_directories(files.config.parent_path());
-    if (const std::string text = config_text(files, answers);
-        text != read_file_if_exists(files.config)) {
-        replace_file(files.config, text);
-    }
+    edit_config_file(files.config, [&](const std::string& text) {
+        return config_text(text, files, answers);
+    });
     test_stop_at("setup.configured");
     // An existing file stays; check_files() has verified that it names the same database.
     static_cast<void>(create_secret_file(files.database_url, database_url + "\n"));

@@ -56,6 +56,8 @@ TEST_CASE("config: a text without quotes is shown with them") {
     CHECK(hint("retry = 5s") == other);
     CHECK(hint("bar-1") == other);
     CHECK(hint("database_url postgresql://bar:secret@db/bar?a=b") == other);
+    CHECK(hint("on = True # x") == "write it as on = true");
+    CHECK_THAT(hint("a = true"), Contains("has this table or key already"));
     CHECK(hint("on = true") == "taken");
 }
 

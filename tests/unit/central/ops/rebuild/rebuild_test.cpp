@@ -31,7 +31,8 @@ TEST_CASE("Rebuild.ReplacingASettingKeepsTheRest") {
     const std::string text = "# dir = 'x'\n[backup]\ndir = 'a'\r\n[change]\n\"dir\"='b' # c\n";
     CHECK(replace_setting(text, "change.dir", "b") == text);
     CHECK(
-        replace_setting(text, "change.dir", {}) == "# dir = 'x'\n[backup]\ndir = 'a'\r\n[change]\n"
+        replace_setting(text, "change.dir", {}) ==
+        "# dir = 'x'\n[backup]\ndir = 'a'\r\n[change]\n# c\n"
     );
     auto changed = ConfigFile::parse(replace_setting(text, "backup.dir", "\"new"), "");
     CHECK(changed.text("backup.dir") == "\"new");
