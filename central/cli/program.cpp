@@ -22,6 +22,7 @@
 #include "central/cli/ops/uninstall.hpp"
 #include "central/cli/schema/baseline.hpp"
 #include "central/cli/schema/rekey_commands.hpp"
+#include "central/cli/settings.hpp"
 #include "central/cli/status.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/fleet_text.hpp"
@@ -71,7 +72,7 @@ Commands to change the schema:
   deploy       take PostgreSQL and the Pis to your newest revisions
   change       review, approve and undo the migrations of production
 
-`help --all` lists every command. See also `help COMMAND` and `help settings`.
+`help --all` lists every command. See also `help COMMAND` and `settings`.
 )";
 
 constexpr const char* examples =
@@ -90,7 +91,7 @@ struct VerbGroup {
 
 constexpr VerbGroup verb_groups[] = {
     {"Commands to receive and check pours",
-     " status serve doctor pours takings quarantine reconcile import people "},
+     " status serve settings doctor pours takings quarantine reconcile import people "},
     {"Commands to remove old data", " period archive erase "},
     {"Commands to manage taps", " tls devices bars alerts rollout hold "},
     {"Commands to connect an existing database",
@@ -112,41 +113,24 @@ constexpr std::string_view prose_commands =
 /// Declaring all commands takes milliseconds, so this stops once it has the wanted one.
 void add_commands(Command& app, Context& context, std::string_view wanted) {
     constexpr std::array families{
-        add_status_command,
-        add_setup_command,
-        add_serve_verb,
-        add_doctor_command,
-        add_revision_verbs,
-        add_catalog_verbs,
-        add_pours_commands,
-        add_quarantine_verbs,
-        add_reconcile_verb,
-        add_retention_commands,
-        add_lint_verb,
-        add_verify_verb,
-        add_import_verb,
-        add_import_pours_verb,
-        add_people_verbs,
-        add_recognise_verb,
-        add_accepted_verb,
-        add_environment_verb,
-        add_sql_settings_commands,
-        add_rules_commands,
-        add_access_verbs,
-        add_hold_verbs,
-        add_tls_verbs,
-        add_controllers_verbs,
-        add_bars_commands,
-        add_alerts_commands,
-        add_rollout_commands,
-        add_backup_verbs,
-        add_rebuild_command,
-        add_deploy_command,
-        add_change_verbs,
-        add_rekey_commands,
-        add_audit_verbs,
-        add_takings_command,
-        add_uninstall_command,
+        add_status_command,     add_setup_command,
+        add_serve_verb,         add_doctor_command,
+        add_settings_commands,  add_revision_verbs,
+        add_catalog_verbs,      add_pours_commands,
+        add_quarantine_verbs,   add_reconcile_verb,
+        add_retention_commands, add_lint_verb,
+        add_verify_verb,        add_import_verb,
+        add_import_pours_verb,  add_people_verbs,
+        add_recognise_verb,     add_accepted_verb,
+        add_environment_verb,   add_sql_settings_commands,
+        add_rules_commands,     add_access_verbs,
+        add_hold_verbs,         add_tls_verbs,
+        add_controllers_verbs,  add_bars_commands,
+        add_alerts_commands,    add_rollout_commands,
+        add_backup_verbs,       add_rebuild_command,
+        add_deploy_command,     add_change_verbs,
+        add_rekey_commands,     add_audit_verbs,
+        add_takings_command,    add_uninstall_command,
         add_baseline_command,
     };
     for (const auto add : families) {

@@ -10,9 +10,28 @@ This page is generated from `{program} help settings`. A setting whose name ends
 duration, such as `"48h"`, and a list of one item may be written as that item. An unknown key is an error.
 """
 INTRODUCTIONS = {
-    "/etc/tapline/central.toml": """After editing `/etc/tapline/central.toml`, check it with
-`sudo tapline-central doctor`, and restart central. A flag overrides the file. Write `page.zone = "UTC"` before the
-file's first table, or `zone = "UTC"` under `[page]`.""",
+    "/etc/tapline/central.toml": """These commands show and change `/etc/tapline/central.toml`. A flag overrides the file.
+
+```sh
+tapline-central settings get              # all that is set, with URLs and commands hidden
+tapline-central settings get page.zone    # one value or its default, even a secret
+sudo tapline-central settings set page.zone Europe/Berlin
+sudo tapline-central settings set page.listen=0.0.0.0:8444 page.cert=server.pem page.key=server.pem
+sudo tapline-central settings set change.contacts 'on call' 'the owner'
+sudo tapline-central settings set alerts.ntfy_webhooks -
+sudo tapline-central settings unset alerts.ignore
+```
+
+- Values need no TOML quotes. A list is replaced as a whole, and `''` empties it.
+- `-` keeps a secret out of the shell's history. A terminal asks for one value, and a pipe gives one on each line. The
+  package lets every user read the file; see [webhooks](alerts.md#webhooks) for a shared server.
+- `set` and `unset` first check the result as `serve` would, but without the database. They keep the file's comments,
+  owner and mode, and say whether central must restart.
+- They also correct wrong values and remove unknown keys. Exit code 1 means that the change was written, but the file has
+  another mistake. Inline tables and repeated lines need an editor.
+
+In an editor, write `page.zone = "UTC"` before the file's first table, or `zone = "UTC"` under `[page]`. Then check the
+file with `sudo tapline-central doctor`, and restart central.""",
     "/etc/tapline/agent.toml": """After editing `/etc/tapline/agent.toml`, [reload the service](service.md). A flag
 overrides a variable such as `TAPLINE_KEEP_DAYS`, which overrides the file. `TAPLINE_JOURNAL` separates paths with
 colons, and `writer_statements` has no variable.""",

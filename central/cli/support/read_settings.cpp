@@ -1,9 +1,12 @@
 // Reads central.toml. `help settings` and the manual's page of settings are made from this file.
+#include "central/cli/support/read_settings.hpp"
+
 #include <algorithm>
+
+#include <unistd.h>
 
 #include <fmt/format.h>
 
-#include "central/cli/support/context.hpp"
 #include "central/db/pg/exclusions.hpp"
 #include "central/db/pg/time_zone.hpp"
 #include "common/strings.hpp"
@@ -18,7 +21,7 @@ std::string load_word(ConfigFile& file, Setting setting, const std::vector<std::
     setting.meaning += " (" + joined(words) + ")";
     file.load(setting, word);
     if (!has_item(words, word)) {
-        file.refuse(setting.key + " must be one of " + joined(words), "correct the file");
+        file.refuse(setting.key + " must be one of " + joined(words), "correct the value");
     }
     return word;
 }
@@ -403,7 +406,9 @@ void load_rekey(ConfigFile& file, change::RekeyMatrix& matrix) {
     );
 }
 
-Settings load_all(ConfigFile& file) {
+}  // namespace
+
+Settings load_settings(ConfigFile& file) {
     Settings settings;
     load_server(file, settings);
     load_tls(file, settings.tls);
@@ -430,18 +435,31 @@ Settings load_all(ConfigFile& file) {
     return settings;
 }
 
-}  // namespace
-
 Settings read_settings(const std::string& path, bool required) {
-    ConfigFile file = ConfigFile::read(path, required);
-    Settings settings = load_all(file);
-    settings.page.file = path;
-    return settings;
+    try {
+        ConfigFile file = ConfigFile::read(path, required);
+        Settings settings = load_settings(file);
+        settings.page.file = path;
+        return settings;
+    } catch (const Error& error) {
+        throw ::access(path.c_str(), R_OK) == 0 ? with_settings_advice(error) : error;
+    }
+}
+
+Error with_settings_advice(const Error& error) {
+    return Error(
+        error.kind(),
+        error.code(),
+        error.what(),
+        error.hint() +
+            ". Change settings with `sudo tapline-central settings set KEY VALUE` and `settings "
+            "unset KEY`"
+    );
 }
 
 std::string settings_help() {
     ConfigFile empty = ConfigFile::parse("", "");
-    static_cast<void>(load_all(empty));
+    static_cast<void>(load_settings(empty));
     return fmt::format("{}\n{}", default_config_path, empty.help_text());
 }
 

@@ -99,7 +99,9 @@ std::optional<ListenAddress> page_address(const Settings& all, const std::string
             ErrorKind::refused,
             "page_beyond_loopback",
             where + ": '" + listen + "' can be reached from other machines, without TLS",
-            "set cert and key under [page], or listen on 127.0.0.1"
+            "listen on 127.0.0.1, or name a certificate too: `sudo tapline-central settings set "
+            "page.listen=" +
+                listen + " page.cert=server.pem page.key=server.pem`"
         );
     }
     return address;
