@@ -25,8 +25,8 @@ const alerts::Settings& enabled_alerts(const Context& context) {
             ErrorKind::usage,
             "alerts_off",
             "alerts are off: no webhook is set, or alerts.enabled is false",
-            "set webhooks, slack_webhooks, telegram_webhooks or ntfy_webhooks under [alerts] in "
-            "central.toml"
+            "run `sudo tapline-central settings set alerts.ntfy_webhooks -`; "
+            "docs/reference/alerts.md has the other kinds"
         );
     }
     return settings;

@@ -13,8 +13,8 @@
 #include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
 #include "common/json_mapping.hpp"
-#include "common/json_text.hpp"
 #include "common/log.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::access {
 TAPLINE_TO_JSON(Maintainer, role, added_by, added_person, added_at, can_log_in)
@@ -124,17 +124,17 @@ std::string instead_of_grants(pg::Session& session, const AccessOptions& options
     }
     if (!options.page_role.empty()) {
         return fmt::format(
-            "Set page_role = {} under [change] in central.toml, then {}",
-            exact_json_text(Json(options.page_role)),
+            "Run `sudo tapline-central settings set change.page_role {}`, then {}",
+            in_shell_quotes(options.page_role),
             plan_grants_advice(session, "")
         );
     }
     const bool gateway = !options.gateway_role.empty();
     return fmt::format(
-        "Every change applies the grants of app_role and gateway_role. Set {} = {} under [change] "
-        "in central.toml, then {}",
+        "Every change applies the grants of app_role and gateway_role. Run `sudo tapline-central "
+        "settings set change.{} {}`, then {}",
         gateway ? "gateway_role" : "app_role",
-        exact_json_text(Json(gateway ? options.gateway_role : options.role)),
+        in_shell_quotes(gateway ? options.gateway_role : options.role),
         plan_grants_advice(session, "")
     );
 }

@@ -70,7 +70,8 @@ void copy_now(Context& context, const OffsiteArguments& arguments) {
             ErrorKind::usage,
             "no_copy_command",
             "no command is set that copies backups off this machine",
-            "set copy_command under [backup]; docs/reference/backups.md has examples for rclone "
+            "run `sudo tapline-central settings set backup.copy_command COMMAND`; "
+            "docs/reference/backups.md has examples for rclone "
             "and rsync"
         );
     }

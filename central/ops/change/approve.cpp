@@ -64,7 +64,8 @@ void check_approval(
             ErrorKind::refused,
             "own_review",
             fmt::format("{} planned {} and can't review their own plan", author, change.id),
-            "another person must approve it; if you work alone, set one_person = true in [change]"
+            "another person must approve it; if you work alone, run `sudo tapline-central settings "
+            "set change.one_person true`"
         );
     }
     if (role == "reviewer" && !change.rehearsal) {

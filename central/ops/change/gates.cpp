@@ -630,7 +630,7 @@ class GateEvaluator {
             "contacts",
             there,
             there ? few(settings_.contacts) : "no contacts are configured",
-            "set contacts = [\"name, number\"] under [change] in central.toml"};
+            "run `sudo tapline-central settings set change.contacts 'name, number'`"};
     }
 
     const GateInput& input_;

@@ -146,7 +146,9 @@ void merge_stored_answers(const LocalFiles& files, Answers& answers, Problems& p
                 problems,
                 "setting_differs",
                 fmt::format("{} has another value for {}", files.config.string(), key),
-                "leave the option out, or edit the file"
+                fmt::format(
+                    "leave the option out, or run `sudo tapline-central settings unset {}`", key
+                )
             );
         }
         answer = stored;

@@ -50,7 +50,8 @@ void warn_of_unfrozen_backend(pg::Session& session, const revision::Revision& fi
     if (!impact.updates_prices && !impact.updates_balances) {
         return;
     }
-    const std::string advice = "Set freeze_role under [change] to the backend's role.";
+    const std::string advice =
+        "Name the backend's role with `sudo tapline-central settings set change.freeze_role ROLE`.";
     const std::string message =
         "prices or balances change while the backend can write. A tap that is cut off from central "
         "doesn't know of the hold, and has the backend charge its pours; they are flagged "
