@@ -15,9 +15,10 @@ from lab.change_case import LINEAGE, MORE, WORD
 from lab.cluster_faults import Faults
 from lab.cluster_load import Load
 from lab.example_cluster import MACHINES, ExampleCluster
+from lab.existing_bar import HEAD
 from lab.lan import Bridge
 from lab.long_run import choose_seed, only_long
-from lab.old_release import needs_old_release, old_program
+from lab.old_release import OLD_HEAD, needs_old_release, old_program
 
 SEED = choose_seed()
 # The aim is 15 s, and each time is printed. The limit leaves room for a busy computer.
@@ -88,7 +89,9 @@ class Campaign(unittest.TestCase):
     def upgrade_schema(self, cluster):
         """app1 begins the change, and app2 approves and runs it."""
         first, second = cluster.apps
-        self.plan(cluster, first, "--title", "upgrade")
+        # A release that has today's revisions leaves only the grants to apply.
+        only_grants = ("--stamp", "0001_m1_baseline", "--to", "0001_m1_baseline") if OLD_HEAD == HEAD else ()
+        self.plan(cluster, first, "--title", "upgrade", *only_grants)
         with without_disk(first):
             self.approve(cluster, second)
             self.finish(cluster, second)
