@@ -452,7 +452,7 @@ Error with_settings_advice(const Error& error) {
         error.code(),
         error.what(),
         error.hint() +
-            ". Change settings with `sudo tapline-central settings set KEY VALUE` and `settings "
+            "\n  Change settings with `sudo tapline-central settings set KEY VALUE` and `settings "
             "unset KEY`"
     );
 }

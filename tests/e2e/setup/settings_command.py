@@ -126,7 +126,7 @@ class Command(unittest.TestCase):
 
     def test_the_advice_for_a_wrong_file_works(self):
         for text, advice in (("page.mask_cards = True\n", "write it as page.mask_cards = true"),
-                             ("[page]\n[page]\n", "remove the lines that repeat it.*settings set")):
+                             ("[page]\n[page]\n", "remove the lines that repeat it\n.*settings set")):
             self.config.write_text(text)
             done = run_command("tapline-central", ["bars", "list", "--config", str(self.config), "--json"])
             self.assertRegex(json.loads(done.stdout)["error"]["hint"], advice)
