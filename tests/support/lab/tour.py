@@ -153,8 +153,9 @@ class Tour(PageCase):
                          "grants --app-role till --sql")
         self.run_central("people add ben --role see", "people password ben", stdin=PASSWORD + "\n")
         self.run_central("people role ben settle", "people list", "people remove ben", "people log")
-        self.run_central("settings set backup.keep_days 31", "settings get", "settings get backup.keep_days",
-                         "settings set page.zome UTC", "settings unset backup.keep_days")
+        # note() adds --config only for recorded commands, and without it these would edit the machine's own file.
+        self.run_central(*(f"settings {line} --config {self.config}" for line in (
+            "set backup.keep_days 31", "get", "get backup.keep_days", "set page.zome UTC", "unset backup.keep_days")))
 
     def changes(self):
         self.commit(aaaa=MORE)
