@@ -20,6 +20,6 @@ tapline_library(tapline_central_cli SMALL
         ops/uninstall.cpp support/doctor_scope.cpp
         schema/revision_column.cpp
         ops/deploy.cpp support/password_input.cpp support/pending_journals.cpp ops/setup_options.cpp
-        support/page_words.cpp support/read_settings.cpp settings.cpp support/check_settings.cpp
+        support/page_words.cpp support/read_settings.cpp settings.cpp check_settings.cpp
     LINK tapline_rebuild tapline_central_doctor tapline_central_service tapline_change tapline_import tapline_draft tapline_reconcile tapline_setup
         tapline_deploy tapline_migration tapline_pours tapline_retention tapline_rollout tapline_command_line)

@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/cli/support/check_settings.hpp"
+#include "central/cli/check_settings.hpp"
 #include "central/cli/support/read_settings.hpp"
 #include "central/ops/setup/config_edit.hpp"
 #include "common/config_filter.hpp"

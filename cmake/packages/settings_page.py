@@ -10,7 +10,8 @@ This page is generated from `{program} help settings`. A setting whose name ends
 duration, such as `"48h"`, and a list of one item may be written as that item. An unknown key is an error.
 """
 INTRODUCTIONS = {
-    "/etc/tapline/central.toml": """These commands show and change `/etc/tapline/central.toml`. A flag overrides the file.
+    "/etc/tapline/central.toml": """These commands show and change `/etc/tapline/central.toml`.
+A flag overrides the file.
 
 ```sh
 tapline-central settings get              # all that is set, with URLs and commands hidden
@@ -27,8 +28,8 @@ sudo tapline-central settings unset alerts.ignore
   package lets every user read the file; see [webhooks](alerts.md#webhooks) for a shared server.
 - `set` and `unset` first check the result as `serve` would, but without the database. They keep the file's comments,
   owner and mode, and say whether central must restart.
-- They also correct wrong values and remove unknown keys. Exit code 1 means that the change was written, but the file has
-  another mistake. Inline tables and repeated lines need an editor.
+- They also correct wrong values and remove unknown keys. Exit code 1 means that the change was written, but the file
+  has another mistake. Inline tables and repeated lines need an editor.
 
 In an editor, write `page.zone = "UTC"` before the file's first table, or `zone = "UTC"` under `[page]`. Then check the
 file with `sudo tapline-central doctor`, and restart central.""",

@@ -20,11 +20,13 @@ from lab.programs import ROOT, clean_environment, program
 
 SHIPPED = Path(ROOT, "systemd/central.toml").read_text(encoding="utf-8")
 EXAMPLE = re.compile(r"^# ([\w.]+ = .*)$", re.M)
-PAGES = {page.relative_to(ROOT).as_posix(): page.read_text(encoding="utf-8") for page in Path(ROOT, "docs").rglob("*.md")}
+PAGES = {page.relative_to(ROOT).as_posix(): page.read_text(encoding="utf-8")
+         for page in Path(ROOT, "docs").rglob("*.md")}
 RESTART = "sudo systemctl restart tapline-central"
 SECRET = "https://ntfy.example/s3cret"
 # These pages are yet to use the command. Add none.
-PAGES_WITH_TOML = {"docs/guides/backups.md", "docs/guides/staff.md", "docs/reference/backups.md", "docs/reference/deploy.md"}
+PAGES_WITH_TOML = {"docs/guides/backups.md", "docs/guides/staff.md", "docs/reference/backups.md",
+                   "docs/reference/deploy.md"}
 
 
 def flattened(table, prefix=""):

@@ -1,4 +1,4 @@
-#include "central/cli/support/check_settings.hpp"
+#include "central/cli/check_settings.hpp"
 
 #include <algorithm>
 #include <utility>
