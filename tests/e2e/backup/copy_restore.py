@@ -1,29 +1,17 @@
 """`restore` brings back every commit that the continuous copy holds, or says what it would leave out."""
 # ctest: pg18
 
-import io
 import os
 import shutil
-import tarfile
 import unittest
 
-from lab.copy_case import CopyCase, flip
+from lab.copy_case import CopyCase, add_to_archive, flip
 
 
 def cut(file, offset):
     size = file.stat().st_size
     os.truncate(file, offset)
     os.truncate(file, size)
-
-
-def add_to_archive(archive, name, data):
-    with tarfile.open(archive) as old:
-        members = [(one, old.extractfile(one).read()) for one in old if one.isfile() and one.name != name]
-    added = tarfile.TarInfo(name)
-    added.size = len(data)
-    with tarfile.open(archive, "w:gz", compresslevel=1) as new:
-        for member, content in [*members, (added, data)]:
-            new.addfile(member, io.BytesIO(content))
 
 
 class CopyRestore(CopyCase):
@@ -49,6 +37,12 @@ class CopyRestore(CopyCase):
         cut(whole, 64)
         whole.rename(f"{whole}.partial")
         self.assertEqual(self.restored_top_ups(), in_stub)
+
+    def test_the_stream_completes_the_file_in_which_the_base_backup_ends(self):
+        self.top_up()
+        self.wait_for_stream()
+        self.cut_base_backup_at_its_end()
+        self.assertEqual(self.restored_top_ups(), self.top_ups())
 
     def test_no_later_commit_is_left_out_in_silence(self):
         self.top_up(2)

@@ -3,11 +3,13 @@
 TAPLINE_COPY_SCRIPTS names another folder of scripts, to see a test fail on an earlier release.
 """
 
+import io
 import os
 import pathlib
 import re
 import shutil
 import subprocess
+import tarfile
 
 from .change_case import ChangeCase
 from .cluster import Cluster, as_postgres, server_programs
@@ -113,6 +115,24 @@ class CopyCase(ChangeCase):
 
     def wal_file(self, name):
         return max(self.copy.glob(f"*/wal/{name}*"))
+
+    def cut_base_backup_at_its_end(self):
+        """As if pg_basebackup had stopped at the earliest moment."""
+        base = max(self.copy.glob("*/base-*"))
+        end = re.search(r'"End-LSN": "(.*?)"', (base / "backup_manifest").read_text())[1]
+        name, offset = self.sql("SELECT * FROM pg_walfile_name_offset(%s)", (end,))[0]
+        whole = self.wal_file(name).read_bytes()
+        add_to_archive(base / "pg_wal.tar.gz", name, whole[:offset].ljust(len(whole), b"\0"))
+
+
+def add_to_archive(archive, name, data):
+    with tarfile.open(archive) as old:
+        members = [(one, old.extractfile(one).read()) for one in old if one.isfile() and one.name != name]
+    added = tarfile.TarInfo(name)
+    added.size = len(data)
+    with tarfile.open(archive, "w:gz", compresslevel=1) as new:
+        for member, content in [*members, (added, data)]:
+            new.addfile(member, io.BytesIO(content))
 
 
 def flip(file, offset):
