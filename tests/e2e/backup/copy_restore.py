@@ -5,7 +5,8 @@ import os
 import shutil
 import unittest
 
-from lab.copy_case import CopyCase, add_to_archive, flip
+from lab import wait_until
+from lab.copy_case import SLOT, CopyCase, add_to_archive, flip
 
 
 def cut(file, offset):
@@ -76,6 +77,15 @@ class CopyRestore(CopyCase):
         self.stop_stream()
         cut(self.wal_file(name), (end - 200) // 8192 * 8192)
         self.assertEqual(self.restored_top_ups(), self.top_ups())
+
+    def test_times_are_local_and_a_missing_locale_is_named_with_its_command(self):
+        self.assertRegex(self.restore("--drill", TZ="JST-9"), r"every commit until [-\d]+ [:\d]+ JST\.")
+        self.sql("SET synchronous_commit = on; UPDATE pg_database SET datcollate = 'xh_ZA.utf8' WHERE datname = 'bar'")
+        has_all = SLOT.format("restart_lsn = pg_current_wal_flush_lsn()")
+        wait_until(lambda: self.cluster.one(has_all, database="postgres"), 60, self.stream.log_tail)
+        said = self.restore("--drill", code=3)
+        self.assertIn("echo 'xh_ZA.UTF-8 UTF-8' | sudo tee -a /etc/locale.gen && sudo locale-gen", said)
+        self.assertNotIn("FATAL", said)
 
 
 if __name__ == "__main__":
