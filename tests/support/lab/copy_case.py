@@ -90,6 +90,9 @@ class CopyCase(ChangeCase):
         return self.run_script("env", "sh", SCRIPTS / "restore", *options, copy or self.copy, self.backups,
                                code=code, PATH=f"{server_programs()}:{tools}:/usr/bin:/bin", **env)
 
+    def chains(self):
+        return sorted(int(chain.name.removeprefix("chain-")) for chain in self.copy.glob("chain-*"))
+
     def top_up(self, count=1):
         for _ in range(count):
             self.sql(TOP_UP)
