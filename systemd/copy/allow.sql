@@ -74,6 +74,7 @@ SELECT count(pg_terminate_backend(pid, 10000)) AS ended FROM pg_stat_activity WH
     SELECT current_setting('listen_addresses') IN ('', 'localhost', '127.0.0.1')
         AND NOT :'copy'::inet <<= '127.0.0.0/8' AS is_local \gset
     \echo The password for the second machine: :password
+    \echo Any earlier password has stopped working. Give this one to "sudo tapline-copy setup SERVER" there.
     \if :is_local
         ALTER SYSTEM SET listen_addresses = '*';
         \echo Restart PostgreSQL, so that it listens on the network. Its pg_hba.conf still decides who may connect.
