@@ -1,7 +1,11 @@
 // A copy of a change's revision files inside its record, for a machine without the checkout.
 //
-//   DIR/c0007/revisions.json   {"format": 1, "files": {"app/r1_note.sql": "…"}}
+//   DIR/c0007/revisions.json   {"format": 1, "files": {"app/r1_note.sql": "…"},
+//                               "journal": {"format": 1, "files": {"journal/r2_glass.sql": "…"}}}
 //   DIR/revisions/c0007/       the same files, unpacked on demand; safe to delete
+//   DIR/revisions/deployed/    what `deploy --recorded` has put together, listed in deployed.json
+//
+// The journals' files are a member of their own, because 0.4.0 refuses their paths in "files".
 #pragma once
 
 #include <filesystem>
@@ -25,7 +29,17 @@ using TextsByName = std::map<std::string, std::string>;
 /// Needs no Lock. Throws Error{storage | storage_full} if it can't write.
 [[nodiscard]] std::optional<std::filesystem::path> unpack_revisions(const Record& record);
 
-/// Whether unpack_revisions() made this directory, and nobody has edited it since.
+/// Reads the files that a copy would hold. Their names are relative to the directory.
+[[nodiscard]] TextsByName read_revision_tree(const std::filesystem::path& directory);
+
+/// Writes files that come from records or from the database into DIR/revisions/deployed, and
+/// returns that. Throws as unpack_revisions(), and Error{refused, "copy_edited"} if that would
+/// overwrite somebody's work.
+[[nodiscard]] std::filesystem::path unpack_deployed(
+    const std::filesystem::path& changes_directory, const TextsByName& files
+);
+
+/// Whether one of these two functions made this directory, and nobody has edited it since.
 [[nodiscard]] bool is_unpacked_copy(const std::filesystem::path& directory);
 
 }  // namespace tapline::change
