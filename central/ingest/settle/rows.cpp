@@ -425,6 +425,9 @@ void queue_rows(
                                             : decider.decide_row(row, facts[i], review.rows[i]);
         if (auto* charge = std::get_if<Charge>(&*row.decision)) {
             charge->flags = (charge->flags & ~row.cleared_flags) | row.extra_flags;
+            if (!rules->charges()) {
+                charge->flags &= ~flag_history_lost;  // no card, keg or price can have been lost
+            }
         } else if (is_empty_resend(row, facts[i])) {
             row.decision = NoSale{};
         }

@@ -156,8 +156,8 @@ std::vector<Gap> list_gaps(pg::Session& session, GapFilter filter) {
 
 std::string describe_gap(const Gap& gap) {
     return fmt::format(
-        "The database lost writes made between {} and {}, in a restore or a failover. Top-ups, "
-        "corrections, and changes of cards, kegs and prices of that period may be missing.",
+        "The database lost writes made between {} and {}, in a restore or a failover. What people "
+        "entered in that period may be missing.",
         gap.lost_from,
         gap.lost_until
     );
@@ -225,7 +225,7 @@ void notice_gap(pg::Session& session, const AckClaim& claim) {
 void log_gap(const std::string& journal_id, Seq cursor, Seq acked_through) {
     spdlog::warn(
         "the database has lost time: journal {} was acknowledged through pour {}, but its cursor "
-        "is at {}. The pours are resent; top-ups and corrections of that period may be missing "
+        "is at {}. The pours are resent; what people entered in that period may be missing "
         "(docs/runbooks/restore.md)",
         journal_id,
         acked_through,

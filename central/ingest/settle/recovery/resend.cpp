@@ -21,6 +21,9 @@ namespace {
 constexpr Flags inherited_warnings = flag_inactive_card | flag_inactive_guest | flag_price_differs |
                                      flag_booking_differs | flag_booked_during_hold;
 
+/// A longer duration is a tap's mistake, and must not hide a pour of the gap.
+constexpr std::int64_t max_running_pour_ms = 60'000;
+
 /// The rest of these say how the first charge was decided. All other flags are worked out again.
 constexpr Flags inherited_flags = inherited_warnings | flag_assignment_uncertain |
                                   flag_history_lost | flag_resolved | flag_price_from_journal;
@@ -29,6 +32,7 @@ constexpr Flags inherited_flags = inherited_warnings | flag_assignment_uncertain
 constexpr pg::Statement find_key_and_gaps{"resend_gaps", R"sql(
 SELECT (SELECT k.secret FROM tapline.evidence_key k), g.gap_id,
     coalesce((extract(epoch FROM g.lost_from) * 1000000)::bigint, 0), (extract(epoch FROM g.seen_at) * 1000000)::bigint,
+    coalesce((extract(epoch FROM g.lost_until) * 1000000)::bigint, 0),
     j.journal_id, (g.cause IN ('rollback', 'charge_again')) IS TRUE, (g.cause = 'charge_again') IS TRUE,
     coalesce(j.epoch, 0), coalesce(j.after_seq, 0), coalesce(j.through_seq, 0)
 FROM (SELECT) one
@@ -38,7 +42,8 @@ ORDER BY g.gap_id DESC
 )sql"};
 
 constexpr pg::Statement find_unreliable_periods{"resend_periods", R"sql(
-SELECT (extract(epoch FROM g.lost_from) * 1000000)::bigint, (extract(epoch FROM g.seen_at) * 1000000)::bigint
+SELECT (extract(epoch FROM g.lost_from) * 1000000)::bigint, (extract(epoch FROM g.seen_at) * 1000000)::bigint,
+    (extract(epoch FROM g.lost_until) * 1000000)::bigint
 FROM tapline.gap g WHERE g.cause IN ('restore', 'device')
 )sql"};
 
@@ -82,10 +87,19 @@ std::string first_charge_json(const FirstCharge& first) {
         {"price_cents_per_liter", first.price_cents_per_liter}});
 }
 
-bool may_fall_within(const PourTime& time, const std::vector<UnreliablePeriod>& periods) {
+bool may_fall_within(const SettleRow& row, const std::vector<UnreliablePeriod>& periods) {
+    const PourTime& time = *row.time;
+    const auto* pour = std::get_if<CleanPour>(row.pour);
+    const std::int64_t length_ms = pour != nullptr ? pour->duration_ms.value_or(0) : 0;
     const auto earliest_us = time.latest_us ? time.earliest_us : time.assignment_us();
     const auto latest_us = time.latest_us ? time.latest_us : time.assignment_us();
     return std::ranges::any_of(periods, [&](const UnreliablePeriod& period) {
+        // Whoever marks the gap vouches for the data of that moment, and so for a pour that may
+        // still be running then.
+        if (period.until_us && earliest_us > period.restored_us && latest_us &&
+            (*period.until_us - *latest_us) / 1'000 <= std::min(length_ms, max_running_pour_ms)) {
+            return false;
+        }
         return latest_us.value_or(INT64_MAX) >= period.from_us &&
                earliest_us.value_or(INT64_MIN) <= period.until_us.value_or(INT64_MAX);
     });
@@ -201,7 +215,7 @@ void Resends::prepare_row(SettleRow& row, const wire::Batch& batch) {
     }
     // A rollback has already told the operator what its resent pours will cost.
     const bool expected = range != nullptr && range->by_rollback;
-    if ((row.was_acknowledged && !expected) || may_fall_within(*row.time, periods_)) {
+    if ((row.was_acknowledged && !expected) || may_fall_within(row, periods_)) {
         row.extra_flags |= flag_history_lost;
     }
 }
@@ -243,7 +257,7 @@ void recall_resend(
     if (resend.has_first_charge) {
         prescribe_first_charge(row, resend.first, operator_decided, parts);
     } else {
-        flags |= may_fall_within(*row.time, periods) ? flag_history_lost : 0;
+        flags |= may_fall_within(row, periods) ? flag_history_lost : 0;
     }
     if (!periods.empty() && !operator_decided &&
         session.exec(find_wait_during_gap, *row.journal_id, bytea_of(*row.hash))[0].boolean(0)) {

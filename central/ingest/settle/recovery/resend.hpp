@@ -25,6 +25,7 @@ inline constexpr std::string_view first_volume_differs_code = "first_volume_diff
 struct UnreliablePeriod {
     std::int64_t from_us = 0;
     std::optional<std::int64_t> until_us;
+    std::int64_t restored_us = 0;  ///< from then on, the database has recorded everything again
 };
 
 [[nodiscard]] pg::Pending queue_key_and_gaps(
