@@ -14,8 +14,9 @@ struct RestoredBackup {
 };
 
 /// As backup::restore_database(). It also applies the database's owner, privileges and settings,
-/// ends the hold that the backup was taken in, and records the gap. All of that, and then
-/// target.prepare, is done before the database gets its name, so a kill leaves all or nothing.
+/// ends the hold that the backup was taken in, forgets old alerts, and records the gap and the
+/// backup itself. All of that, and then target.prepare, is done before the database gets its name,
+/// so a kill leaves all or nothing.
 [[nodiscard]] RestoredBackup restore_backup(
     const backup::Store& store,
     const backup::Manifest& manifest,
