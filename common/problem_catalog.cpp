@@ -380,6 +380,10 @@ constexpr auto rows = std::to_array<ProblemType>({
      "bring the folder `journal` to the Pi, "
      "stop that program and the agent, run this, and start both again:",
      "tapline-agent journal upgrade FILE --dir DIR --writer-stopped"},
+    {"lost_deployment",
+     warning,
+     "The taps keep pouring, and their values are kept. To repeat the deployment, run:",
+     "tapline-central deploy --recorded"},
     {"other_revisions",
      warning,
      "If your files have that revision, `tapline-central deploy` publishes it. If it was undone, "

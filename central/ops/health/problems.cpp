@@ -131,6 +131,7 @@ void add_pour_problems(const State& state, std::vector<Problem>& problems) {
         problems.push_back(
             {"gap", std::to_string(id), from, from.local(), next_minute(until).local()}
         );
+        problems.back().advice = state.only_records ? recording_gap_advice : "";
     }
     for (const auto& [from, length_s, pours, differing] : state.outages) {
         problems.push_back(
@@ -320,6 +321,15 @@ void add_stuck_devices(const rollout::Overview& overview, std::vector<Problem>& 
     }
 }
 
+/// One deployment ends all these problems, whose own advice would lead away from it.
+void explain_by_lost_revisions(const std::set<std::string>& lost, std::vector<Problem>& problems) {
+    std::erase_if(problems, [&lost](const Problem& problem) {
+        return problem.kind == "value_without_rule" ||
+               (problem.kind == "other_revisions" && lost.contains(problem.detail));
+    });
+    problems.push_back({"lost_deployment", "", {}, joined(lost)});
+}
+
 Problem value_problem(const pours::ValueProblem& found, When now) {
     Problem problem{
         found.is_misfit ? "value_misfit" : "value_without_rule",
@@ -396,6 +406,9 @@ std::vector<Problem> find_problems(const State& state) {
     for (const pours::ValueProblem& found : state.value_problems) {
         problems.push_back(value_problem(found, state.now));
     }
+    if (state.rollout && !state.rollout->lost_revisions.empty()) {
+        explain_by_lost_revisions(state.rollout->lost_revisions, problems);
+    }
     return problems;
 }
 
@@ -430,7 +443,9 @@ std::string command_of(const Problem& problem) {
 
 std::string remedy_of(const Problem& problem) {
     std::string text = problem.advice;
-    if (problem.kind != "finding" && problem.kind != "server_check") {
+    if (problem.kind == "gap" && !text.empty()) {
+        text += " Then run on the server: " + command_of(problem);
+    } else if (problem.kind != "finding" && problem.kind != "server_check") {
         text = problem_remedy(code_of(problem), problem.key);
         text += problem.command.empty() ? "" : " " + problem.command;
     }

@@ -74,4 +74,9 @@ void add_stuck_devices(const rollout::Overview& overview, std::vector<Problem>& 
 /// The size of a clock's error in round words, such as "3 days".
 [[nodiscard]] std::string clock_error_text(std::int64_t offset_s);
 
+/// In place of the catalogue's, for a bar without guests, cards and prices.
+inline constexpr const char* recording_gap_advice =
+    "The taps resend their pours. Repeat what you changed in that period, such as corrections, "
+    "accounts and devices.";
+
 }  // namespace tapline::health

@@ -51,6 +51,22 @@ SELECT code, count(*), min(created_at), max(quarantine_id) FROM tapline.quaranti
 WHERE state = 'waiting' GROUP BY code ORDER BY 3, 1 LIMIT 100
 )sql";
 
+constexpr std::string_view gap_since_rollout_sql = R"sql(
+SELECT FROM tapline.gap WHERE cause IN ('restore', 'device') AND noticed_at > ALL (SELECT started_at FROM tapline.rollout)
+)sql";
+
+std::set<std::string> read_lost_revisions(pg::Session& session, const rollout::Overview& overview) {
+    std::set<std::string> heads;
+    for (const auto& [journal, reason] : overview.journals) {
+        if (reason == rollout::Reason::other_chain && journal.online && journal.accepts_remote &&
+            !overview.plan.ordinal_of(journal.head)) {
+            heads.insert(journal.head);
+        }
+    }
+    return heads.empty() || session.run(gap_since_rollout_sql).empty() ? std::set<std::string>()
+                                                                       : heads;
+}
+
 /// An older revision has nothing to show, but forgotten grants must not hide flags and gaps.
 void require_grants_of_records(pg::Session& session) {
     if (level::has(session, level::Feature::periods)) {
@@ -117,6 +133,7 @@ void read_rules_fit(pg::Session& session, State& state) {
     if (const auto* obstacle = std::get_if<std::string>(&fit)) {
         state.no_rules = *obstacle;
     } else {
+        state.only_records = !std::get<const bar::Rules*>(fit)->charges();
         state.stopped_histories =
             read_stopped_histories(session, *std::get<const bar::Rules*>(fit));
         state.value_problems =
@@ -149,7 +166,8 @@ std::optional<RolloutStatus> read_rollout(pg::Session& session) {
         return std::nullopt;
     }
     const When paused = overview->pause ? when_of(in_zone(session, overview->pause->at)) : When();
-    return RolloutStatus{std::move(*overview), paused};
+    std::set<std::string> lost = read_lost_revisions(session, *overview);
+    return RolloutStatus{std::move(*overview), paused, std::move(lost)};
 }
 
 void read_part(

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -85,6 +86,8 @@ struct Device {
 struct RolloutStatus {
     rollout::Overview overview;
     When paused_since;
+    /// Journal revisions that devices have, and whose publication a restore may have lost.
+    std::set<std::string> lost_revisions{};
 };
 
 struct QuarantineKind {
@@ -133,6 +136,7 @@ struct State {
     std::map<std::string, std::string> unread;
     std::string no_rules;         ///< why no settling rules fit
     std::vector<Device> devices;  ///< sorted by name
+    bool only_records = false;    ///< the bar charges nobody
     std::vector<bar::HistoryLapse> stopped_histories;
     std::vector<pours::ValueProblem> value_problems;
     std::vector<QuarantineKind> quarantine;

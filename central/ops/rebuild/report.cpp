@@ -34,9 +34,8 @@ WHERE CASE WHEN $1::boolean THEN seen_at IS NULL ELSE $2::timestamptz BETWEEN lo
 std::string loss_text(const Report& report) {
     std::string text = fmt::format(
         "\nLost: what was written between {} and {:.19}Z.\n"
-        "Taps resend that period's pours. Enter its top-ups, guests, cards, kegs, prices and "
-        "corrections again,\nand repeat its revocations (docs/runbooks/restore.md, from "
-        "\"Look\").\n",
+        "Taps resend that period's pours. `tapline-central status` says what you must enter "
+        "again.\n",
         report.lost_from,
         report.lost_until
     );

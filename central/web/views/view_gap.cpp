@@ -38,8 +38,9 @@ Page gap_page(
     const Html resent = translate(
         "gap.resent", {translate.number(gap.missing_rows), translate.number(gap.outstanding_rows)}
     );
-    Html text =
-        html("<p><b>{}</b></p>", {period}) + paragraph(translate("help.gap")) + paragraph(resent);
+    Html text = html("<p><b>{}</b></p>", {period}) +
+                paragraph(translate(view.charges ? "help.gap" : "help.gap_recording")) +
+                paragraph(resent);
     if (gap.seen_at) {
         text +=
             note(translate("seen.by", {gap.seen_by.value_or(""), time_of(when_of(*gap.seen_at))}));
