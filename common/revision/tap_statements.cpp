@@ -30,6 +30,11 @@ std::string attach_tap_statements(std::string revision_text, std::string_view sq
     return revision_text;
 }
 
+std::string without_tap_statements(std::string_view revision_text) {
+    const std::size_t first = revision_text.find("\n" + std::string(tap_line_prefix));
+    return std::string(revision_text.substr(0, first));
+}
+
 std::string attached_tap_statements(std::string_view revision_text) {
     std::string sql;
     for (const std::string& text : split_at(revision_text, '\n')) {

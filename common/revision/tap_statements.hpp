@@ -18,4 +18,7 @@ inline constexpr std::size_t max_tap_statements_bytes = 16U << 10U;
 [[nodiscard]] std::string attach_tap_statements(std::string revision_text, std::string_view sql);
 [[nodiscard]] std::string attached_tap_statements(std::string_view revision_text);
 
+/// Returns the revision's file as it was before attach_tap_statements().
+[[nodiscard]] std::string without_tap_statements(std::string_view revision_text);
+
 }  // namespace tapline::revision

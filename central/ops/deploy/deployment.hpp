@@ -24,6 +24,7 @@ struct Deployment {
 
     std::vector<std::string> not_rehearsed{};  ///< PostgreSQL revisions
     bool has_begun_postgresql = false;
+    bool has_published = false;  ///< devices can now get journal revisions that backups may lack
     std::vector<std::string> journal_changes{};  ///< as sentences
 
     /// Reads the files, and the state of the database if there is one.

@@ -8,6 +8,9 @@
 #include "central/db/compat/blockers.hpp"
 #include "central/ingest/rollout/control.hpp"
 #include "central/ops/deploy/store.hpp"
+#include "central/ops/health/read.hpp"
+#include "central/ops/health/read_server.hpp"
+#include "central/ops/health/server_problems.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -20,6 +23,13 @@ namespace {
 
 constexpr std::size_t max_shown_devices = 10;
 
+bool is_central_stopped(pg::Session& session) {
+    health::State state;
+    state.now = health::read_now(session);
+    state.centrals = health::read_centrals(session);
+    return health::no_central_problem(state).has_value();
+}
+
 class FleetWatch {
   public:
     explicit FleetWatch(const Deployment& deployment)
@@ -28,6 +38,9 @@ class FleetWatch {
           deployment_(deployment),
           deadline_(std::chrono::steady_clock::now() + deployment.request.timeout) {
         std::ignore = changed_devices();
+        if (is_central_stopped(session)) {
+            deadline_ = {};
+        }
     }
 
     /// Polls while the condition holds, until the timeout, a pause or Ctrl-C.
@@ -219,6 +232,7 @@ Result roll_out_in_stages(Deployment& deployment, const Step& step) {
             rollout::extend(watch.session, *stage, revision::who());
         } else {
             rollout::start(watch.session, files, *stage, revision::who());
+            deployment.has_published = true;
         }
         const std::string scope = fmt::format(
             "{} to {}",
@@ -289,6 +303,37 @@ Result await_contract(const Deployment& deployment, const Step& step) {
         watch.overview.has(rollout::Reason::bar_open) ? "closing_time" : "devices",
         subject + " must wait for the devices above. Retire one only if it is gone for good." +
             (step.is_retirement ? " Later revisions don't wait for this." : "")};
+}
+
+Result explain_stop(const Deployment& deployment, Result stop) {
+    if (stop && stop->reason != "devices" && stop->reason != "pours") {
+        return stop;
+    }
+    pg::Session session = deployment.connect();
+    if (stop && is_central_stopped(session)) {
+        return Stop{
+            "devices",
+            "Central isn't running, so no device can migrate. Start it with `sudo systemctl start "
+            "tapline-central`."};
+    }
+    const auto status = health::read_rollout(session);
+    std::set<std::string> lost = status ? status->lost_revisions : std::set<std::string>();
+    std::erase_if(lost, [&deployment](const std::string& id) {
+        return deployment.files.revisions.lineage.find(id) != nullptr;
+    });
+    if (lost.empty()) {
+        return stop;
+    }
+    return Stop{
+        "lost_revision",
+        fmt::format(
+            "Taps have the revision {}, which these files and the restored database lack. Run "
+            "`tapline-central deploy` in a checkout that has it. Only if none is left, take it off "
+            "each Pi that `tapline-central rollout status` lists with it: install a tap program "
+            "that doesn't use it, stop the program and the agent, run `tapline-agent journal "
+            "downgrade FILE -1 --writer-stopped`, and start both again.",
+            printable(joined(lost))
+        )};
 }
 
 Result await_all_devices(const Deployment& deployment) {

@@ -22,4 +22,8 @@ void restrict_to_closing_time(const Deployment& deployment);
 /// Until every device that isn't skipped has the newest revision.
 [[nodiscard]] Result await_all_devices(const Deployment& deployment);
 
+/// Names the cause if a wait for devices can't end by itself, or if a success would overlook
+/// revisions that only the devices still have.
+[[nodiscard]] Result explain_stop(const Deployment& deployment, Result stop);
+
 }  // namespace tapline::deploy

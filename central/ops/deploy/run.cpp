@@ -255,7 +255,7 @@ Result deploy_files(Deployment& deployment) {
         check_column_rules(session, deployment.files, deployment.state.released);
     }
     if (!deployment.request.dry_run) {
-        return Runner(deployment, changes).run();
+        return explain_stop(deployment, Runner(deployment, changes).run());
     }
     if (deployment.site) {
         SettlingGuard(deployment).refuse_old_centrals();
@@ -289,6 +289,18 @@ std::string success_text(const Deployment& deployment) {
 }
 
 }  // namespace
+
+Stop run_without_files(Deployment& deployment) {
+    pg::Session session = deployment.connect();
+    const auto own = revision::load_lineages({std::nullopt, revision::LineageName::tapline});
+    if (revision::Ledger(session).heads(revision::LineageName::tapline) !=
+        own.front().lineage.real_heads()) {
+        return {
+            "behind_head", "tapline's own schema is older: run `tapline-central change apply`."};
+    }
+    return explain_stop(deployment, std::nullopt)
+        .value_or(Stop{"", "This bar has no revisions of its own, so none is missing.", 0});
+}
 
 Stop run(Deployment& deployment) {
     deployment.read();

@@ -1,0 +1,210 @@
+#include "central/ops/deploy/recorded_files.hpp"
+
+#include <algorithm>
+#include <optional>
+
+#include <fmt/format.h>
+
+#include "central/ops/deploy/store.hpp"
+#include "central/ops/plan/change.hpp"
+#include "central/ops/plan/steps.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/lineages/embedded_files.hpp"
+#include "central/schema/revision/lineages/known_heads.hpp"
+#include "central/schema/revision/own_tables.hpp"
+#include "common/log.hpp"
+#include "common/revision/digest.hpp"
+#include "common/revision/directory.hpp"
+#include "common/revision/tap_statements.hpp"
+#include "common/strings.hpp"
+#include "common/system/secret_file.hpp"
+
+namespace tapline::deploy {
+
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::string_view published_files_sql =
+    "SELECT revision, body FROM tapline.user_revision WHERE ordinal <= $1 ORDER BY ordinal";
+
+struct StartedChange {
+    change::Record record;
+    std::string started_at;    ///< ISO 8601, UTC
+    bool is_in_force = false;  ///< it was neither undone nor cancelled
+};
+
+std::optional<StartedChange> read_started(change::Record record, const std::string& database) {
+    const change::Change folded = change::fold(record);
+    std::string started_at;
+    bool is_in_force = folded.state == change::State::closed || !change::is_over(folded.state);
+    for (const change::Event& event : record.events()) {
+        started_at = event.kind() == change::EventKind::started ? event.at : started_at;
+        is_in_force = is_in_force || event.data.contains(lost_in_restore_key);
+    }
+    if (started_at.empty() || !folded.plan || folded.plan->database != database) {
+        return std::nullopt;
+    }
+    return StartedChange{std::move(record), started_at, is_in_force};
+}
+
+/// The newest comes first. Undone ones come last, and serve only a database that was restored from
+/// before their undo.
+std::vector<StartedChange> list_started(const fs::path& directory, const std::string& database) {
+    std::vector<fs::path> chains{directory};
+    if (std::error_code missing; fs::is_directory(directory / "origins", missing)) {
+        std::ranges::copy(list_directory(directory / "origins"), std::back_inserter(chains));
+    }
+    std::vector<StartedChange> changes;
+    for (const fs::path& chain : chains) {
+        for (const std::string& id : change::list_changes(chain)) {
+            if (auto started =
+                    read_started({chain, id, {}, change::Record::Trust::any}, database)) {
+                changes.push_back(std::move(*started));
+            }
+        }
+    }
+    std::ranges::sort(changes, std::greater(), [](const StartedChange& each) {
+        return std::tuple(each.is_in_force, each.started_at, each.record.id());
+    });
+    return changes;
+}
+
+/// Whether these are the files that the database has run.
+bool has_applied_files(
+    pg::Session& session, const revision::Lineage& app, const std::vector<std::string>& heads
+) {
+    return revision::heads_with_files(app, heads) == heads &&
+           !change::has_edited_files(session, {{revision::LineageName::app, app}}, {heads});
+}
+
+struct RecordedCopy {
+    fs::path directory;
+    std::string started_at;
+};
+
+std::optional<RecordedCopy> find_copy(
+    pg::Session& session, const fs::path& directory, const std::vector<std::string>& heads
+) {
+    const std::string database(session.run("SELECT current_database()")[0].text(0));
+    for (const StartedChange& started : list_started(directory, database)) {
+        const auto copy = change::unpack_revisions(started.record);
+        if (copy &&
+            (heads.empty() || has_applied_files(session, publication_of(*copy, {}).app, heads))) {
+            return RecordedCopy{*copy, started.started_at};
+        }
+    }
+    return std::nullopt;
+}
+
+/// Files of tapline's own lineage would hide those of a newer release.
+change::TextsByName app_files_of(const fs::path& copy) {
+    change::TextsByName files;
+    for (auto& [name, text] : change::read_revision_tree(copy)) {
+        if (name.starts_with("app/")) {
+            files[name] = std::move(text);
+        } else if (!revision::has_lineage_folders(copy) && (name.find('/') == std::string::npos || name.starts_with("snapshots/"))) {
+            files["app/" + name] = std::move(text);
+        }
+    }
+    return files;
+}
+
+/// What `init` would write. Empty unless that is all which the database has run.
+change::TextsByName built_in_files(pg::Session& session, const std::vector<std::string>& heads) {
+    const auto sources = revision::from_embedded(
+        revision::has_recording_table(session) ? revision::embedded_recording()
+                                               : revision::embedded_app()
+    );
+    change::TextsByName files;
+    if (has_applied_files(session, revision::load(sources, revision::Dialect::postgres), heads)) {
+        for (const revision::SourceFile& source : sources) {
+            files["app/" + source.name] = source.bytes;
+        }
+    }
+    return files;
+}
+
+/// The database's revisions count as far as they weren't rolled back. A record adds those that its
+/// deployment was about to publish.
+change::TextsByName journal_files(pg::Session& session, const std::optional<RecordedCopy>& copy) {
+    const rollout::Plan plan = read_published(session);
+    std::size_t in_force = 0;
+    for (const rollout::Rollout& each : plan.rollouts) {
+        in_force = std::max(in_force, plan.ordinal_of(each.target).value_or(0));
+    }
+    const revision::UserRevisions recorded =
+        copy ? revision::read_user_revisions(copy->directory) : revision::UserRevisions();
+    const std::vector<std::string> ids = revision::ids_of(recorded);
+    std::size_t same = 0;
+    while (same < std::min(in_force, ids.size()) &&
+           revision::digest(recorded.lineage.at(ids[same])) == plan.chain[same].digest) {
+        ++same;
+    }
+    const bool is_ahead = copy && same == in_force &&
+                          (in_force == plan.chain.size() || plan.rollouts.empty() ||
+                           plan.rollouts.front().started_at <= copy->started_at);
+    change::TextsByName files;
+    const auto name_at = [&](std::size_t i) {
+        return "journal/" + fs::path(recorded.files[i].name).filename().string();
+    };
+    for (std::size_t i = in_force; is_ahead && i < ids.size(); ++i) {
+        files[name_at(i)] = recorded.files[i].bytes;
+    }
+    std::string statements = files.empty() ? "" : revision::read_tap_statements(copy->directory);
+    const bool has_later_statements = !files.empty();
+    if (in_force > 0) {
+        std::size_t i = 0;
+        for (const pg::Row row : session.query(published_files_sql, std::int64_t(in_force))) {
+            // The published text may have a corrected downgrade, which no digest covers.
+            files[i < same ? name_at(i) : fmt::format("journal/{}.sql", row.text(0))] =
+                revision::without_tap_statements(row.text(1));
+            if (++i == in_force && !has_later_statements) {
+                statements = revision::attached_tap_statements(row.text(1));
+            }
+        }
+    }
+    if (!trimmed(statements).empty()) {
+        files[revision::tap_statements_file] = std::string(trimmed(statements)) + "\n";
+    }
+    return files;
+}
+
+}  // namespace
+
+RecordedFiles find_recorded_files(pg::Session& session, const fs::path& changes_directory) {
+    const auto heads = revision::keeps_alembic(session)
+                           ? std::vector<std::string>()
+                           : revision::Ledger(session).heads(revision::LineageName::app);
+    const std::optional<RecordedCopy> copy = find_copy(session, changes_directory, heads);
+    change::TextsByName files = journal_files(session, copy);
+    if (heads.empty()) {
+        return {files, {}};
+    }
+    change::TextsByName app = copy ? app_files_of(copy->directory) : change::TextsByName();
+    const bool has_own_revisions = !app.empty() || !files.empty();
+    app = app.empty() ? built_in_files(session, heads) : app;
+    if (app.empty()) {
+        return {{}, heads};
+    }
+    files.merge(app);
+    return {has_own_revisions ? files : change::TextsByName(), {}};
+}
+
+std::string unpack_recorded_files(pg::Session& session, const fs::path& changes_directory) {
+    const auto [files, unrecorded_heads] = find_recorded_files(session, changes_directory);
+    if (!unrecorded_heads.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "unrecorded_revision",
+            fmt::format(
+                "no change record has the file of the revision {}",
+                printable(joined(unrecorded_heads))
+            ),
+            "run `tapline-central deploy` in a checkout that has it"
+        );
+    }
+    return files.empty() ? "" : change::unpack_deployed(changes_directory, files).string();
+}
+
+}  // namespace tapline::deploy
