@@ -128,6 +128,7 @@ void take(Context& context, const BackupFileOptions& options) {
     backup::Work work = backup_work(context);
     work.find_sources = [&](backup::Sources& sources) {
         sources = backup_sources(context, {options.sources.tls, options.sources.changes, true});
+        add_rebuild_checks(context, store, sources);
     };
     backup::TakeOptions how{revision::who(), "", options.note};
     // Before the dump, which may take an hour: a copy that has no place is told at once.
@@ -222,8 +223,8 @@ void restore(const Context& context, const BackupFileOptions& options) {
             "database yet\n{}",
             manifest.id,
             name,
-            has_gap ? "A gap was recorded in it: top-ups, card handovers and corrections made "
-                      "since the backup must be entered again (docs/runbooks/restore.md).\n"
+            has_gap ? "A gap was recorded in it: what people entered since the backup is lost. "
+                      "`tapline-central status` says what you must enter again.\n"
                     : ""
         )
     );
@@ -298,6 +299,10 @@ void print_backups(const Context& context, const BackupFileOptions& options) {
 }
 
 }  // namespace
+
+void take_backup(Context& context) {
+    take_and_check(context, {});
+}
 
 void add_backup_file_verbs(Command& family, Context& context) {
     const auto options = std::make_shared<BackupFileOptions>();

@@ -20,6 +20,9 @@ void announce_copy_command(const Context& context);
 /// command's output. A failure is printed and sets the exit code.
 [[nodiscard]] nlohmann::ordered_json copy_backups(Context& context, const backup::Store& store);
 
+/// Runs `backup take` with the settings' values.
+void take_backup(Context& context);
+
 /// What a server that is rebuilt from this backup would lack. Throws if its bundle is damaged.
 [[nodiscard]] std::vector<std::string> missing_for_rebuild(
     const backup::Store& store, const std::string& id

@@ -3,9 +3,12 @@
 #include <fmt/format.h>
 
 #include "central/cli/support/credentials.hpp"
+#include "central/db/access/environment.hpp"
+#include "central/ops/deploy/recorded_files.hpp"
 #include "central/ops/plan/change.hpp"
 #include "central/ops/plan/record.hpp"
 #include "central/ops/plan/record_sync.hpp"
+#include "central/ops/rebuild/backup_check.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
 
@@ -105,6 +108,32 @@ void add_planned_revisions(backup::Sources& sources) {
 }
 
 }  // namespace
+
+void add_rebuild_checks(
+    const Context& context, const backup::Store& store, backup::Sources& sources
+) {
+    sources.check = [store](const backup::Bundle& bundle, bool has_devices) {
+        return rebuild::check_bundle(store, bundle, has_devices);
+    };
+    try {
+        pg::Session session(context.connect_options());
+        // Only changes record their files, and the operator may have named a directory instead.
+        if (!sources.revisions.empty() ||
+            access::environment_of(session).environment != access::Environment::production) {
+            return;
+        }
+        for (const auto& id :
+             deploy::find_recorded_files(session, sources.changes).unrecorded_heads) {
+            sources.missing.push_back(fmt::format(
+                "the file of the revision {}, which no change has recorded; name its directory in "
+                "backup.revisions",
+                id
+            ));
+        }
+    } catch (const Error& failure) {
+        sources.missing.push_back(fmt::format("the revision files: {}", failure.what()));
+    }
+}
 
 fs::path public_key_file(const Context& context) {
     return config_file_of(context).parent_path() / backup::public_key_name;

@@ -22,4 +22,9 @@ struct SourceFlags {
 
 [[nodiscard]] backup::CopyOptions copy_options(const Context& context);
 
+/// Makes the backup list as missing whatever would stop `rebuild`, or `deploy --recorded` after it.
+void add_rebuild_checks(
+    const Context& context, const backup::Store& store, backup::Sources& sources
+);
+
 }  // namespace tapline::cli

@@ -15,6 +15,13 @@ namespace tapline::backup {
 /// Of all files in a bundle together.
 inline constexpr std::size_t max_bundled_bytes = std::size_t{256} << 20U;
 
+/// Its password isn't needed, because setting the continuous copy up again gives it one.
+inline constexpr const char* continuous_copy_role = "tapline_copy";
+
+/// The line of Bundle::missing that goes with has_passwords.
+inline constexpr const char* missing_passwords_line =
+    "the roles' passwords: only a superuser can read them";
+
 struct BundledRole {
     std::string name;
     bool login = false;
@@ -50,7 +57,7 @@ struct BundledFile {
 
 struct Bundle {
     std::vector<BundledRole> roles;  ///< all but PostgreSQL's predefined ones
-    bool has_passwords = false;      ///< only a superuser can read their hashes
+    bool has_passwords = false;      ///< all that a rebuild needs; only a superuser reads hashes
     /// A secret file replaces a public one of the same name when it is unsealed. central.toml has
     /// both forms: the public one lacks comments, URLs, webhooks and commands.
     std::vector<BundledFile> files;

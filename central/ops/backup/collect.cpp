@@ -8,6 +8,7 @@
 
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
+#include "central/db/pg/url.hpp"
 #include "common/config_filter.hpp"
 #include "common/error.hpp"
 #include "common/net/pki.hpp"
@@ -35,6 +36,20 @@ constexpr std::string_view bundled_settings_sql = "SELECT rolname, unnest(rolcon
 constexpr std::string_view reads_passwords_sql =
     "SELECT has_table_privilege('pg_authid', 'SELECT')";
 constexpr std::string_view bundled_passwords_sql = "SELECT rolname, rolpassword FROM pg_authid";
+
+std::vector<std::string> logins_in_urls(const Bundle& bundle) {
+    std::vector<std::string> users;
+    for (const char* name : {"database_url", "page_database_url"}) {
+        try {
+            if (const BundledFile* file = bundle.find(FileKind::config, name)) {
+                users.push_back(pg::parse_database_url(file->content, name).user);
+            }
+        } catch (const Error&) {
+            continue;  // Sources::check reports an invalid URL.
+        }
+    }
+    return users;
+}
 
 void collect_roles(pg::Session& session, Bundle& bundle) {
     std::map<std::string, BundledRole> roles;
@@ -64,25 +79,27 @@ void collect_roles(pg::Session& session, Bundle& bundle) {
     for (const pg::Row row : session.run(bundled_settings_sql)) {
         role_of(row)->settings.emplace_back(row.text(1));
     }
-    bundle.has_passwords = session.run(reads_passwords_sql)[0].boolean(0);
-    if (bundle.has_passwords) {
+    const bool reads_passwords = session.run(reads_passwords_sql)[0].boolean(0);
+    if (reads_passwords) {
         for (const pg::Row row : session.run(bundled_passwords_sql)) {
             role_of(row)->password_hash = row.text(1);
         }
-    } else {
-        bundle.missing.emplace_back("the roles' passwords: only a superuser can read them");
+    }
+    // A new server has superusers of its own, and a rebuild takes central's logins from its URLs.
+    const std::vector<std::string> own = logins_in_urls(bundle);
+    bundle.has_passwords = reads_passwords || std::ranges::all_of(roles, [&own](const auto& entry) {
+                               const BundledRole& role = entry.second;
+                               return !role.login || role.superuser ||
+                                      role.name == continuous_copy_role || has_item(own, role.name);
+                           });
+    if (!bundle.has_passwords) {
+        bundle.missing.emplace_back(missing_passwords_line);
     }
     for (auto& [name, role] : roles) {
         if (!role.name.empty()) {  // the later queries also return predefined roles
             bundle.roles.push_back(std::move(role));
         }
     }
-}
-
-/// URLs and commands can hold passwords and tokens.
-bool is_public_setting(const std::string& key) {
-    return !key.ends_with("_url") && !key.ends_with("webhooks") && !key.ends_with("_command") &&
-           key != "change.smoke";
 }
 
 /// In descending order, and without links.
@@ -260,10 +277,14 @@ void store_bundle(
 ) {
     forbid_core_dumps();
     Bundle bundle = collect_files(sources);
-    if (!sources.missing_certificates.empty() &&
-        level::has(session, level::Feature::certificates) &&
-        !session.run("SELECT 1 FROM tapline.certificate LIMIT 1").empty()) {
+    const bool has_devices = level::has(session, level::Feature::certificates) &&
+                             !session.run("SELECT 1 FROM tapline.certificate LIMIT 1").empty();
+    if (!sources.missing_certificates.empty() && has_devices) {
         bundle.missing.insert(bundle.missing.begin(), sources.missing_certificates);
+    }
+    // What is known to be missing would only be named a second time.
+    if (sources.check && bundle.missing.empty()) {
+        bundle.missing = sources.check(bundle, has_devices);
     }
     collect_roles(session, bundle);
     std::optional<PublicKey> key;

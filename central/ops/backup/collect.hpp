@@ -2,6 +2,7 @@
 #pragma once
 
 #include <filesystem>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -30,6 +31,8 @@ struct Sources {
     std::vector<std::string> missing;  ///< the first lines of Bundle::missing
     std::string missing_certificates;  ///< another one, if any device has a certificate
     CopyOptions copy;
+    /// Returns what else a complete-looking bundle lacks for a rebuild; may be empty.
+    std::function<std::vector<std::string>(const Bundle& unsealed, bool has_devices)> check{};
 };
 
 /// What can't be read or exceeds `max_bytes` is listed as missing, because a backup of the database

@@ -49,7 +49,7 @@ RestoredRoles restore_roles(
     }
     for (const backup::BundledRole& role : roles) {
         if (!bundle.has_passwords && role.login && role.password_hash.empty() &&
-            has_item(created.names, role.name)) {
+            role.name != backup::continuous_copy_role && has_item(created.names, role.name)) {
             restored.notes.push_back(fmt::format(
                 "the role {0} has no password yet; set it in psql with \\password {0}",
                 printable(role.name)

@@ -284,7 +284,10 @@ Source open_source(const SourceRequest& request, const fs::path& backups) {
         ));
     }
     for (const std::string& line : source.bundle.missing) {
-        source.notes.push_back("not in the backup: " + printable(line));
+        // restore_roles() names each role that really lacks its password.
+        if (line != backup::missing_passwords_line) {
+            source.notes.push_back("not in the backup: " + printable(line));
+        }
     }
     if (request.key && source.needs_certificates() && !has_server_key(source.bundle)) {
         borrow_certificates(source, request, older, backups);

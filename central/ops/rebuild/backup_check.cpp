@@ -1,0 +1,33 @@
+#include "central/ops/rebuild/backup_check.hpp"
+
+#include "central/ops/rebuild/certificates.hpp"
+#include "central/ops/rebuild/files.hpp"
+
+namespace tapline::rebuild {
+
+std::vector<std::string> check_bundle(
+    const backup::Store& store, backup::Bundle bundle, bool has_devices
+) {
+    // Unsealing puts each secret file in the place of its public form, and find() takes the first.
+    std::ranges::stable_partition(bundle.files, &backup::BundledFile::is_secret);
+    Source source{store, {}, std::move(bundle)};
+    source.manifest.database = "database";
+    source.manifest.tables["tapline.certificate"].rows = has_devices ? 1 : 0;
+    // Nothing lies below this path, so no file of this machine can stand in for a missing one.
+    const std::filesystem::path empty = "/nonexistent/tapline";
+    const Layout layout{
+        empty / "central.toml", empty / "tls", empty / "backups", empty / "changes", empty, true};
+    setup::Problems problems;
+    setup::collect(problems, [&] {
+        const auto server = pg::parse_database_url("postgresql://", "");
+        const FilePlan plan = plan_files(source, layout, server, "");
+        return check_certificates(source, layout, plan, {}, problems);
+    });
+    std::vector<std::string> lines;
+    for (const checks::Check& problem : problems) {
+        lines.push_back("what `rebuild` needs: " + problem.measured);
+    }
+    return lines;
+}
+
+}  // namespace tapline::rebuild
