@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/ingest/rollout_output.hpp"
+#include "central/cli/ops/backup_offsite.hpp"
 #include "central/cli/ops/change_apply.hpp"
 #include "central/cli/ops/change_plan.hpp"
 #include "central/cli/schema/revision_verbs.hpp"
@@ -15,7 +16,9 @@
 #include "central/cli/support/journal_check.hpp"
 #include "central/cli/support/project.hpp"
 #include "central/cli/support/typed_word.hpp"
+#include "central/ops/deploy/recorded_files.hpp"
 #include "central/ops/deploy/run.hpp"
+#include "central/ops/plan/record_sync.hpp"
 #include "common/command_line.hpp"
 #include "common/quantity.hpp"
 #include "common/strings.hpp"
@@ -29,6 +32,7 @@ namespace {
 struct DeployOptions : deploy::Request {
     ApplyOptions apply;
     std::string timeout_text = "10m";
+    bool is_recorded = false;
 };
 
 class TerminalOperator final : public deploy::Operator {
@@ -169,12 +173,63 @@ void print_outcome(
     );
 }
 
+std::string unpack_recorded(const Context& context, const DeployOptions& options) {
+    const std::string changes = options.apply.common.changes(context);
+    const auto connect = [&context] { return context.connect_options(); };
+    std::cerr << change::sync_warnings(change::sync_records(connect, changes));
+    pg::Session session(connect());
+    std::string directory = deploy::unpack_recorded_files(session, changes);
+    std::cerr << (directory.empty() ? "" : "The revision files are in " + directory + ".\n");
+    return directory;
+}
+
+/// A change waits only briefly for its backup's copy.
+bool has_copied_change(const backup::Store& store) {
+    const auto all = store.list();
+    const auto newest =
+        std::ranges::find_if(all, [](const auto& one) { return !one.change.empty(); });
+    return newest != all.end() && !newest->copied_at.empty();
+}
+
+/// A rebuilt server can't get a revision back from the devices, so its file must not wait for the
+/// night's backup. A change has taken one already, whose record holds the file.
+void copy_revisions_offsite(Context context, const deploy::Deployment& deployment) {
+    if (!deployment.has_published || !deployment.is_production() || deployment.is_interrupted() ||
+        context.settings().backup.copy_command.empty()) {
+        return;
+    }
+    context.json = false;
+    context.text_to_stderr = true;
+    try {
+        const backup::Store store(deployment.context().backups);
+        if (!deployment.has_begun_postgresql) {
+            std::cerr << "taking a backup, so that the new revisions survive this server\n";
+            take_backup(context);
+        } else if (!has_copied_change(store)) {
+            std::ignore = copy_backups(context, store);
+        }
+    } catch (const Error& error) {
+        std::cerr << fmt::format(
+            "warning: no backup has the new revisions yet: {}; run `tapline-central backup take`\n",
+            error.what()
+        );
+    }
+}
+
 void run_deploy(Context& context, DeployOptions options) {
+    if (options.is_recorded) {
+        options.directory = unpack_recorded(context, options);
+    }
     options.timeout = read_duration(options.timeout_text, {}, std::chrono::days(7));
     options.stages = context.settings().deploy_stages;
     options.plan = options.apply.plan;
     TerminalOperator person(context, options);
     deploy::Deployment deployment{static_cast<const deploy::Request&>(options), person};
+    if (options.is_recorded && options.directory.empty()) {
+        deployment.site = person.site();
+        print_outcome(context, deployment, deploy::run_without_files(deployment));
+        return;
+    }
     if (!options.directory.empty()) {
         tell_passed_over(options.directory);
         if (!options.dry_run || options.undo || context.find_database(context.settings()) ||
@@ -183,7 +238,9 @@ void run_deploy(Context& context, DeployOptions options) {
         }
     }
     try {
-        print_outcome(context, deployment, deploy::run(deployment));
+        const deploy::Stop end = deploy::run(deployment);
+        copy_revisions_offsite(context, deployment);
+        print_outcome(context, deployment, end);
     } catch (const Error&) {
         // The error's own words are about its step alone.
         const std::vector<std::string> changed = deployment.read_changed();
@@ -206,7 +263,14 @@ void add_deploy_command(Command& app, Context& context) {
         "Examples:\n  tapline-central deploy\n  tapline-central deploy --dry-run\n  "
         "tapline-central deploy --undo --taps-updated"
     );
-    add_dir_option(command, options->directory, Revisions::any);
+    const Option* directory = add_dir_option(command, options->directory, Revisions::any);
+    command
+        .add_flag(
+            "--recorded",
+            options->is_recorded,
+            "after a restore: take the files from the change records and the database"
+        )
+        ->excludes(directory);
     command.add_flag(
         "--dry-run", options->dry_run, "only check the files, and print and rehearse the plan"
     );

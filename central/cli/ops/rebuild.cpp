@@ -206,7 +206,9 @@ void run_rebuild(Context& context, const RebuildOptions& options) {
     }
     std::cerr << fmt::format("rebuilding from the backup {}\n", progress.backup);
     server.restore();
-    const Settings settings = read_settings(request.layout.config, true);
+    context.config_path = request.layout.config;
+    context.kept_settings.reset();
+    const Settings& settings = context.settings();
     server.adopt_records(change::change_author(settings.change));
     server.require_service_login();
     check_before_serving(server.database().url);

@@ -9,12 +9,14 @@
 
 #include "central/ops/backup/restore_needs.hpp"
 #include "central/ops/change/transfer.hpp"
-#include "central/ops/plan/revision_copy.hpp"
+#include "central/ops/deploy/recorded_files.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/plan/shared_lock.hpp"
 #include "central/ops/rebuild/certificates.hpp"
 #include "central/ops/rebuild/roles.hpp"
 #include "central/ops/rollback/restore_backup.hpp"
 #include "central/ops/setup/local_files.hpp"
+#include "central/schema/revision/ledger.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
@@ -28,7 +30,7 @@ constexpr std::size_t max_line = 2'000;
 constexpr std::string_view server_time_sql =
     R"sql(SELECT to_char(now() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"'))sql";
 constexpr const char* server_hint =
-    "set DATABASE_URL to a superuser of the new PostgreSQL. On Debian, run `sudo -u postgres "
+    "set DATABASE_URL to a superuser of the new PostgreSQL. On Debian, run `sudo -iu postgres "
     "createuser --superuser root` and give --database-url postgresql:///postgres";
 
 /// 0 if there is no such database.
@@ -44,15 +46,32 @@ std::optional<pg::DatabaseUrl> service_url(const Layout& layout) {
     return text ? std::optional(pg::parse_database_url(*text, file.string())) : std::nullopt;
 }
 
-/// The checkout may have been lost with the server. Returns a note on where the files are, if any.
-std::vector<std::string> unpack_newest_revisions(const std::filesystem::path& changes) {
-    const std::vector<std::string> ids = change::list_changes(changes);
-    for (auto id = ids.rbegin(); id != ids.rend(); ++id) {
-        if (const auto files = change::unpack_revisions(change::Record(changes, *id, {}))) {
-            return {fmt::format("the revision files as of {} are in {}", *id, files->string())};
+/// A change copies its backup off-site before its first step, so its record there is still open.
+void end_lost_changes(
+    pg::Session& restored, const std::filesystem::path& directory, const change::Author& author
+) {
+    const change::DatabaseIdentity here = change::identify(restored);
+    change::Plan same_database;
+    same_database.cluster = here.cluster;
+    same_database.database = here.name;
+    for (const change::Change& open : change::changes_of_database(directory, same_database)) {
+        if (!open.is_running() || open.planned().steps.empty()) {
+            continue;
+        }
+        const bool is_at_start = std::ranges::all_of(open.planned().steps, [&](const auto& step) {
+            const auto heads =
+                revision::Ledger(restored).heads(revision::parse_lineage_name(step.lineage));
+            return has_item(open.planned().begins_at, heads);
+        });
+        if (is_at_start) {
+            change::Record(directory, open.id, author)
+                .add(
+                    change::EventKind::abandoned,
+                    {{"reason", "the server was rebuilt from a backup before its first step"},
+                     {deploy::lost_in_restore_key, true}}
+                );
         }
     }
-    return {};
 }
 
 }  // namespace
@@ -277,12 +296,6 @@ void Rebuild::install(const pg::ConnectOptions& restored) {
         static_cast<void>(trust::init(layout.tls, certificate_names_, SystemClock().now_utc()));
     }
     note(plan_.notes);
-    if (const std::string& id = source_.value().manifest.change;
-        !id.empty() && !request_.keep_database) {
-        note({fmt::format(
-            "the backup was taken during the change {0}; see `change status {0}`", printable(id)
-        )});
-    }
     const change::DatabaseIdentity identity = change::identify(session);
     progress_.cluster = identity.cluster;
     progress_.database_oid = database_oid(session, identity.name);
@@ -297,17 +310,22 @@ void Rebuild::adopt_records(const change::Author& author) {
         const change::SharedLock held(
             {[this] { return database(); }, directory, "transfer", author.who}
         );
+        pg::Session session(database());
         if (!progress_.kept_database) {
             const change::Transfer transfer{
                 {progress_.old_cluster, progress_.database},
                 {progress_.cluster, progress_.database},
                 "rebuilt from the backup " + progress_.backup};
             change::transfer_identity(directory.string(), transfer, author);
+            end_lost_changes(session, directory, author);
         }
         if (const std::string text = change::sync_warnings(held.synced()); !text.empty()) {
             note({std::string(trimmed(text))});
         }
-        note(unpack_newest_revisions(directory));
+        if (const std::string files = deploy::unpack_recorded_files(session, directory);
+            !files.empty()) {
+            note({"the revision files are in " + files});
+        }
     } catch (const Error& error) {
         // A damaged record must not keep the bar closed.
         note({fmt::format("the change records need attention: {}; {}", error.what(), error.hint())}
