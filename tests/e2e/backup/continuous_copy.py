@@ -77,7 +77,7 @@ class ContinuousCopy(CopyCase):
         self.start_stream()
         shutil.rmtree(max(self.copy.glob("*/base-*")))
         wait_until(lambda: self.status()[1] == ["continuous_copy"], 60, "the stream of a deleted copy ends")
-        self.assertIn("tapline-copy setup", self.allow("192.0.2.50"))
+        self.assertIn("tapline-copy setup", self.allow("127.0.0.0/8"))
         self.assertIn("give the new password to: sudo tapline-copy setup", self.renew(code=4))
         self.assertIn("has ended", self.allow("off"))
         self.assertEqual(self.status(), ("since_if_kept", []))
