@@ -465,9 +465,19 @@ constexpr auto rows = std::to_array<ProblemType>({
     {"continuous_copy",
      warning,
      "Switch the second machine on, and the copy continues by itself. After a restore, or to end "
-     "it "
-     "for good, see docs/guides/continuous-copy.md. If the machine runs, this says why:",
-     "journalctl -u tapline-copy"},
+     "it for good, see docs/guides/continuous-copy.md. If that machine runs, mount the copy's disk "
+     "if it has one. Then run this there, which says why the copy has stopped:",
+     "sudo journalctl -u tapline-copy"},
+    {"continuous_copy_overdue",
+     warning,
+     "It still receives each commit, but its disk will fill, and erased guests stay in it. It "
+     "tries again each hour. On the second machine, this says why that fails:",
+     "sudo journalctl -u tapline-copy"},
+    {"continuous_copy_kept",
+     warning,
+     "The database has gone back to an earlier state. Get what you need from that copy, and then "
+     "remove it. On the second machine, this says how:",
+     "sudo tapline-copy kept"},
     {"continuous_copy_lag",
      warning,
      "A lost disk would cost the newest entries. Check the second machine's disk and network."},

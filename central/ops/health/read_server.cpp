@@ -32,9 +32,12 @@ constexpr std::string_view all_but_copy_sql =
 constexpr std::string_view nearest_sql =
     "AND s.slot_type IS DISTINCT FROM 'logical' ORDER BY 2 LIMIT 1";
 
+// The copy may open no database, so it reports through the name of its connection.
 constexpr std::string_view continuous_copy_sql = R"sql(
-SELECT s.active IS TRUE, coalesce(pg_current_wal_lsn() - s.restart_lsn, 0)::bigint
-FROM pg_roles r LEFT JOIN pg_replication_slots s ON s.slot_name = r.rolname WHERE r.rolname = 'tapline_copy'
+SELECT s.active IS TRUE, coalesce(pg_current_wal_lsn() - s.restart_lsn, 0)::bigint,
+    (c.application_name LIKE '%+overdue%') IS TRUE, (c.application_name LIKE '%+kept%') IS TRUE
+FROM pg_roles r LEFT JOIN pg_replication_slots s ON s.slot_name = r.rolname
+LEFT JOIN pg_stat_replication c ON c.pid = s.active_pid WHERE r.rolname = 'tapline_copy'
 )sql";
 
 constexpr std::string_view unused_slots_sql = R"sql(

@@ -100,6 +100,12 @@ void add_replication_problems(
     } else if (copy && copy->lag_bytes > max_lag_bytes) {
         problems.push_back({"continuous_copy_lag", "", {}, std::to_string(copy->lag_bytes >> 20)});
     }
+    if (replication.copy && replication.copy->is_overdue) {
+        problems.push_back({"continuous_copy_overdue"});
+    }
+    if (replication.copy && replication.copy->keeps_older) {
+        problems.push_back({"continuous_copy_kept"});
+    }
     for (const auto& [name, kept_bytes] : replication.unused_slots) {
         if (kept_bytes > max_lag_bytes) {
             problems.push_back({"unused_slot", name, {}, name, std::to_string(kept_bytes >> 20)});

@@ -101,6 +101,8 @@ struct DatabaseServer {
 struct ContinuousCopy {
     bool is_streaming = false;  ///< which it does only once it has a base backup
     std::int64_t lag_bytes = 0;
+    bool is_overdue = false;   ///< its base backup is two days old
+    bool keeps_older = false;  ///< it keeps an earlier copy with commits that this server lacks
 };
 
 /// It is empty on a standby, which doesn't know its primary's other standbys.

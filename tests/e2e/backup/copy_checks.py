@@ -98,7 +98,7 @@ class CopyChecks(CopyCase):
         self.top_up(20)  # the server is past the copy's end again
         self.start_stream()
         self.renew()
-        self.assertEqual(self.chains(), [1, 2])
+        self.assertEqual((self.chains(), self.status()[1]), ([1, 2], ["continuous_copy_kept"]))
         kept = self.copy / "chain-000001"
         self.assertIn(f"sudo rm -r {kept}", self.run_script(SCRIPTS / "tapline-copy", "kept"))
         self.assertEqual((self.restored_top_ups(copy=kept), self.restored_top_ups()), (before, self.top_ups()))
@@ -138,7 +138,7 @@ class CopyChecks(CopyCase):
         self.top_up()
         self.wait_for_stream()
         self.recover_server(earlier)
-        self.assertEqual(self.chains(), [2, 3])
+        self.assertEqual((self.chains(), self.status()[1]), ([2, 3], ["continuous_copy_kept"]))
         self.assertEqual(self.restored_top_ups(), self.top_ups())
 
     def test_the_server_learns_that_renewals_fail_and_the_stream_makes_up_for_them(self):
@@ -148,6 +148,7 @@ class CopyChecks(CopyCase):
         os.close(os.open(obstacle, os.O_CREAT, 0))
         self.start_stream()
         wait_until(lambda: "the base backup failed" in self.stream.log_text(), 60, self.stream.log_tail)
+        self.assertEqual(self.status()[1], ["continuous_copy_overdue"])
         os.remove(obstacle)
         self.stop_stream()
         self.start_stream()

@@ -29,7 +29,7 @@ TEST_CASE("A lost disk costs what the best protection lacks", "[disk_loss]") {
     CHECK(disk_loss_of(state).extent == "unknown");
 }
 
-TEST_CASE("A continuous copy is a problem only if it has stopped or lags", "[disk_loss]") {
+TEST_CASE("A continuous copy is a problem only if it has stopped, lags or says so", "[disk_loss]") {
     const auto problem_of = [](const ContinuousCopy& copy) {
         State state;
         state.replication.copy = copy;
@@ -40,6 +40,8 @@ TEST_CASE("A continuous copy is a problem only if it has stopped or lags", "[dis
     CHECK(problem_of({true, 64 << 20}).empty());
     CHECK(problem_of({true, (64 << 20) + 1}) == "continuous_copy_lag");
     CHECK(problem_of({false, 0}) == "continuous_copy");
+    CHECK(problem_of({true, 0, true}) == "continuous_copy_overdue");
+    CHECK(problem_of({true, 0, false, true}) == "continuous_copy_kept");
 }
 
 }  // namespace tapline::health
