@@ -1,5 +1,7 @@
 #include "central/ops/rebuild/backup_check.hpp"
 
+#include <algorithm>
+
 #include "central/ops/rebuild/certificates.hpp"
 #include "central/ops/rebuild/files.hpp"
 
@@ -8,8 +10,8 @@ namespace tapline::rebuild {
 std::vector<std::string> check_bundle(
     const backup::Store& store, backup::Bundle bundle, bool has_devices
 ) {
-    // Unsealing puts each secret file in the place of its public form, and find() takes the first.
-    std::ranges::stable_partition(bundle.files, &backup::BundledFile::is_secret);
+    // A secret file follows its public form, and must take its place as it does when unsealed.
+    std::ranges::reverse(bundle.files);
     Source source{store, {}, std::move(bundle)};
     source.manifest.database = "database";
     source.manifest.tables["tapline.certificate"].rows = has_devices ? 1 : 0;

@@ -26,8 +26,11 @@ void record_own_backup(pg::Session& restored, const backup::Manifest& manifest) 
     }
 }
 
-/// They were sent and resolved long ago. A problem that still exists is reported anew.
-void forget_alerts(pg::Session& restored) {
+/// Reports and alerts describe the time of the backup. What still holds is reported anew.
+void forget_reports(pg::Session& restored) {
+    if (level::has(restored, level::Feature::centrals)) {
+        restored.run("UPDATE tapline.central SET stopped = true");
+    }
     if (level::has(restored, level::Feature::page)) {
         restored.run("UPDATE tapline.controller SET findings = NULL, examined_at = NULL");
     }
@@ -55,7 +58,7 @@ RestoredBackup restore_backup(
         // The hold of the change that took the backup would keep taps and tills out.
         end_hold(copy, std::nullopt);
         record_own_backup(session, manifest);
-        forget_alerts(session);
+        forget_reports(session);
         restored.has_gap = settle::record_restore(session, manifest.taken_at);
         if (target.prepare) {
             target.prepare(copy);

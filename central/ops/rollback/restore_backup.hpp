@@ -14,7 +14,7 @@ struct RestoredBackup {
 };
 
 /// As backup::restore_database(). It also applies the database's owner, privileges and settings,
-/// ends the hold that the backup was taken in, forgets old alerts, and records the gap and the
+/// ends the hold that the backup was taken in, forgets old reports, and records the gap and the
 /// backup itself. All of that, and then target.prepare, is done before the database gets its name,
 /// so a kill leaves all or nothing.
 [[nodiscard]] RestoredBackup restore_backup(
