@@ -174,6 +174,11 @@ void print_outcome(
 }
 
 std::string unpack_recorded(const Context& context, const DeployOptions& options) {
+    if (options.directory != find_project_directory()) {
+        throw Error(
+            ErrorKind::usage, "usage", "--dir excludes --recorded", "give only one of them"
+        );
+    }
     const std::string changes = options.apply.common.changes(context);
     const auto connect = [&context] { return context.connect_options(); };
     std::cerr << change::sync_warnings(change::sync_records(connect, changes));
@@ -263,14 +268,12 @@ void add_deploy_command(Command& app, Context& context) {
         "Examples:\n  tapline-central deploy\n  tapline-central deploy --dry-run\n  "
         "tapline-central deploy --undo --taps-updated"
     );
-    const Option* directory = add_dir_option(command, options->directory, Revisions::any);
-    command
-        .add_flag(
-            "--recorded",
-            options->is_recorded,
-            "after a restore: take the files from the change records and the database"
-        )
-        ->excludes(directory);
+    add_dir_option(command, options->directory, Revisions::any);
+    command.add_flag(
+        "--recorded",
+        options->is_recorded,
+        "after a restore: take the files from the change records and the database"
+    );
     command.add_flag(
         "--dry-run", options->dry_run, "only check the files, and print and rehearse the plan"
     );
