@@ -24,9 +24,6 @@ PAGES = {page.relative_to(ROOT).as_posix(): page.read_text(encoding="utf-8")
          for page in Path(ROOT, "docs").rglob("*.md")}
 RESTART = "sudo systemctl restart tapline-central"
 SECRET = "https://ntfy.example/s3cret"
-# These pages are yet to use the command. Add none.
-PAGES_WITH_TOML = {"docs/guides/backups.md", "docs/guides/staff.md", "docs/reference/backups.md",
-                   "docs/reference/deploy.md"}
 
 
 def flattened(table, prefix=""):
@@ -153,7 +150,7 @@ class Command(unittest.TestCase):
         names = {name for key in keys for name in (key, key.partition(".")[2])} - {"listen", "log_level"}
         pasting = {page for page, text in PAGES.items() for block in re.findall(r"(?s)```toml\n(.*?)```", text)
                    if names & set(flattened(tomllib.loads(block)))}
-        self.assertEqual(pasting - PAGES_WITH_TOML, set(), "show `tapline-central settings set` instead")
+        self.assertEqual(pasting, set(), "show `tapline-central settings set` instead")
 
 
 class AfterSetup(ExistingBar):
