@@ -2,7 +2,7 @@
 if(TAPLINE_LONG)
     set(environment "PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/support;PYTHONUNBUFFERED=1")
     foreach(release IN ITEMS bookworm trixie)
-        set(scripts container tutorial new_bar lost_server dead_disk compose)
+        set(scripts container tutorial new_bar recovery compose)
         if(release STREQUAL bookworm)
             # The old programs need this release's libraries.
             list(APPEND scripts old_upgrade.067108c3 old_upgrade.fd73ca45 old_upgrade.ec4d1831 old_upgrade.2e3f6555)
@@ -15,7 +15,7 @@ if(TAPLINE_LONG)
                 COMMAND ${TAPLINE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/${file}.py)
             # Each removes the half-made trees that it finds, so they must not overlap.
             set_tests_properties(packages.${script}.${release} PROPERTIES
-                LABELS packages TIMEOUT 1800 RESOURCE_GROUPS halves:2 RESOURCE_LOCK booted_trees
+                LABELS packages TIMEOUT 3600 RESOURCE_GROUPS halves:2 RESOURCE_LOCK booted_trees
                 ENVIRONMENT "${environment};TAPLINE_DEBIAN=${release};${parts}")
         endforeach()
         # Adopts the journals of each release of the tap's program and sends their pours, and looks at the machine.

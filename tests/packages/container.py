@@ -20,6 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg2
 
+import lab.machine
 from lab import Bar, Oracle, report, wait_until
 from lab.column_manual import ColumnManual
 from lab.pi import OLD_TAP, TAP_UNIT, CardReader
@@ -29,9 +30,8 @@ TREES = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.
 PATIENCE_S = 60
 RELEASE = os.environ.get("TAPLINE_DEBIAN", "bookworm")
 BASE = ["systemd", "systemd-sysv", "dbus", "adduser", "sqlite3", "postgresql", "python3", "python3-psycopg2",
-        "sudo", "rclone", "openssh-server", "git", "python3-gpiozero"]
+        "sudo", "rclone", "openssh-server", "git", "python3-gpiozero", "locales", "tzdata", "curl"]
 NAMES = ("tapline-agent", "tapline-central", "tapline-tools")
-ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LANG": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive"}
 PASSWORD = "Kanarienvogel7"
 DATABASE_URL = f"postgresql://beer_user:{PASSWORD}@127.0.0.1/bar"
 HOME = "/home/tapster"
@@ -96,7 +96,7 @@ def pristine_tree(packages):
     return tree
 
 
-class Machine:
+class Machine(lab.machine.Machine):
     """`with Machine(tree) as machine:` boots a copy of the tree. It goes down with this process, whatever ends that."""
 
     def __init__(self, tree):
@@ -140,31 +140,14 @@ class Machine:
                 return self.run("systemctl", "is-system-running", code=None) in ("running", "degraded")
         return False
 
-    def command(self, words, user=None, env=None):
-        inside = ["nsenter", "--target", str(self.pid), "--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup"]
-        inside += ["env", "-i", *(f"{key}={value}" for key, value in {**ENVIRONMENT, **(env or {})}.items())]
-        return inside + (["runuser", "-u", user, "--"] if user else []) + list(words)
+    def bring_packages(self, directory):
+        copy = max(glob.glob(f"{ROOT}/dist/tapline-copy_*_all.deb"), key=os.path.getmtime)
+        for file in (PACKAGES["tapline-agent"], PACKAGES["tapline-central"], copy):
+            shutil.copy(file, self.path(directory))
 
-    def run(self, *words, code=0, user=None, env=None, stdin=""):
-        """What it printed, and its complaints if it failed. code None: any."""
-        done = subprocess.run(self.command(words, user, env), input=stdin, capture_output=True, encoding="utf-8", errors="replace",
-                              timeout=180, check=False)
-        if code not in (None, done.returncode):
-            raise Finished(f"{' '.join(words)}: exit {done.returncode}, expected {code}\n{done.stdout}{done.stderr}")
-        return (done.stdout + (done.stderr if done.returncode else "")).strip()
-
-    def path(self, inside):
-        return f"/proc/{self.pid}/root{inside}"
-
-    def read(self, path):
-        with open(self.path(path), encoding="utf-8") as file:
-            return file.read()
-
-    def write(self, path, text, mode=0o644):
-        os.makedirs(os.path.dirname(self.path(path)), exist_ok=True)
-        with open(self.path(path), "w", encoding="utf-8") as file:
-            os.fchmod(file.fileno(), mode)
-            file.write(text)
+    def report(self):
+        """Does now what the Pi's timer does every ten minutes."""
+        self.run(*WHOLE_REPORT)
 
     def install(self, *files, env=None):
         for file in files:

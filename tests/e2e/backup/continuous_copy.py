@@ -1,6 +1,6 @@
 """The scripts of the continuous copy, against a server that they reach only by TCP, as one in a container.
 
-tests/packages/dead_disk.py follows the guide and the runbook on booted machines.
+tests/packages/recovery.py follows the guide and the runbook on booted machines.
 """
 # ctest: pg18
 

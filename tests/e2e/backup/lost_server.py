@@ -1,6 +1,7 @@
-"""The server loses every file, and the commands of docs/runbooks/lost-server.md bring it back for untouched Pis.
+"""The server loses every file, and `rebuild` brings it back for untouched Pis, also with unusual roles, keys and kills.
 
-PostgreSQL, rclone, TLS and the agents are real. sudo and systemd are imitated; tests/packages covers the real ones.
+PostgreSQL, rclone, TLS and the agents are real, and systemd is imitated. recovery.py follows
+docs/runbooks/lost-server.md, except for its last command, which is run here.
 """
 # ctest: pg18
 
@@ -9,7 +10,6 @@ import fcntl
 import json
 import os
 import re
-import shlex
 import shutil
 import subprocess
 import unittest
@@ -19,16 +19,15 @@ from lab.change_case import MORE, WORD, ChangeCase
 from lab.cluster import Cluster
 from lab.journals import sql
 from lab.long_run import LONG, only_long
+from lab.manual_page import read_page, steps_of
 from lab.old_release import needs_067108c3, old_program, use_old
 from lab.programs import ROOT, Program, clean_environment, must, program, run_command
 from lab.small_disk import SmallDisk
-from lab.shown_output import assert_shows
 from lab.waiting import wait_until
 from planting.trees import write
 
-PAGE = Path(ROOT, "docs/runbooks/lost-server.md").read_text(encoding="utf-8")
-FETCH, ADMINISTER, REBUILD, WITH_CA_KEY = "".join(re.findall(r"^```sh\n(.*?)^```$", PAGE, re.S | re.M)).splitlines()
-SHORT = "lost_server.test_three_commands_bring_every_pour_back"
+[WITH_CA_KEY] = steps_of(read_page("runbooks/lost-server.md"))[-1].commands
+SHORT = "lost_server.roles_records_and_pruned_pours_come_back"
 ROLES = "SELECT rolname, rolpassword, rolcanlogin FROM pg_authid WHERE rolname IN ('gate', 'till') ORDER BY 1"
 
 
@@ -93,15 +92,12 @@ class LostServer(ChangeCase):
         fresh.start()
 
     def typed(self, command, **env):
-        """Starts a command of the page."""
-        cluster = self.stage.cluster
-        private = {"postgresql:///postgres": shlex.quote(self.url()),
-                   "central.example": f"127.0.0.1 --listen 127.0.0.1:{self.stage.central.port}",
-                   "createuser": f"createuser -h {cluster.directory} -U {cluster.USER}",
+        """Starts a command as the runbook writes it."""
+        private = {"central.example": f"127.0.0.1 --listen 127.0.0.1:{self.stage.central.port}",
                    "tapline-central rebuild": f"{program('tapline-central')} rebuild --root {self.root}"}
         for written, here in private.items():
             command = command.replace(written, here)
-        command = re.sub(r"^sudo (-E |-u postgres )?", "", command)
+        command = command.removeprefix("sudo -E ")
         shell = Program("shell", self.safe, ["sh", "-ec", f"cd {self.safe}; exec {command}"])
         self.addCleanup(shell.sigkill)
         return shell.start(RCLONE_CONFIG=str(self.safe / "rclone.conf"), **env)
@@ -157,7 +153,7 @@ class LostServer(ChangeCase):
             agent.start()
             wait_until(lambda: sql(agent.journals[0], f"SELECT {column} FROM tapline_journal")[0][0], 90, column)
 
-    def test_three_commands_bring_every_pour_back(self):
+    def test_roles_records_and_pruned_pours_come_back(self):
         stage = self.stage
         with contextlib.suppress(subprocess.CalledProcessError):
             card = SmallDisk(stage.path("card"), 48 << 20)
@@ -180,9 +176,9 @@ class LostServer(ChangeCase):
         self.lose_server()
         self.pour()
 
-        shown = self.follow(FETCH, ADMINISTER, REBUILD)
+        shown = self.follow("tapline-central rebuild --source tapline --recovery-key recovery.key",
+                            DATABASE_URL=self.stage.cluster.url("postgres"))
         self.assertRegex(shown, "(?s)Lost: .*gap 1.*resent 20 pours.*Devices back: 2 of 2")
-        assert_shows(re.findall(r"^```text\n(.*?)^```$", PAGE, re.S | re.M)[0], shown)
         self.settle()
         self.good("audit", "verify")
         self.assertEqual((stage.cluster.rows(ROLES), Path(self.config).read_text()), (roles, settings))
@@ -190,13 +186,46 @@ class LostServer(ChangeCase):
         self.assertEqual(self.good("environment")["environment"], "production")
         self.assertIn("tapline-backup.timer", self.systemctl())
         self.assertIn("rebuilt from", (self.var / "changes/c0001/events").read_text())
-        self.assertEqual((self.var / "changes/revisions/c0001/app/aaaa.sql").read_text(), MORE)
         public = {file.name for file in self.etc.rglob("*") if file.stat().st_mode & 0o007}
         self.assertEqual(public, {"recovery.pub"})
         if LONG:
+            self.assertEqual((self.var / "changes/revisions/deployed/app/aaaa.sql").read_text(), MORE)
             self.good("change", "undo", "--confirm", WORD)
             self.assertEqual(self.heads(), ["0001_m1_baseline"])
             self.assertTrue((self.safe / f"tapline/{self.good('backup', 'take')['backup']}.sealed").exists())
+
+    def test_the_nightly_backup_names_what_a_rebuild_would_refuse(self):
+        self.copy_off_site()
+        self.device("bar-1").start()
+        self.assertEqual(self.good("backup", "take")["missing"], [])
+        must("tapline-central", ["tls", "init", "--name", "other", "--dir", str(self.safe / "other")])
+        key = (self.etc / "tls/ca.key").read_text()
+        shutil.copy(self.safe / "other/ca.key", self.etc / "tls")
+        taken = self.good("backup", "take")
+        self.assertRegex(str(taken["missing"]), "isn't the key of the CA")
+        self.assertTrue(taken["verified_at"] and (self.safe / f"tapline/{taken['backup']}.sealed").exists())
+        self.assertIn("backup_incomplete", [check["code"] for check in self.verb("doctor")[1]["checks"]])
+
+        (self.etc / "tls/ca.key").write_text(key)
+        self.new_files(str(self.root / "migrations"))
+        self.commit(aaaa=MORE)
+        self.good("upgrade", "--dir", self.files)
+        self.good("environment", "production")
+        self.assertRegex(str(self.good("backup", "take")["missing"]), "the file of the revision aaaa")
+        self.assertEqual(self.verb("deploy", "--recorded")[1]["error"]["kind"], "unrecorded_revision")
+
+    def test_a_restored_database_knows_its_backup_and_repeats_no_alert(self):
+        self.copy_off_site()
+        rows = self.stage.cluster.rows
+        rows("INSERT INTO tapline.alert_outbox (receiver, message) VALUES ('ntfy', 'old news');"
+             "INSERT INTO tapline.alert (code, subject, bar, device, summary, state, began_at, recurring)"
+             " VALUES ('continuous_copy', '', '', '', 'old news', 'firing', now(), false)")
+        taken = self.good("backup", "take")["backup"]
+        self.good("backup", "restore", taken, "--into", "restored")
+        usable = "SELECT backup_id FROM tapline.backup WHERE verified_at IS NOT NULL AND copied_at IS NOT NULL"
+        self.assertEqual(rows(usable, database="restored"), [(taken,)])
+        self.assertEqual(rows("SELECT summary FROM tapline.alert UNION SELECT message FROM tapline.alert_outbox",
+                              database="restored"), [])
 
     @only_long(SHORT)
     def test_it_continues_after_kills_and_names_the_devices_that_are_not_back(self):

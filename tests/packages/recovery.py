@@ -1,0 +1,143 @@
+"""The three recoveries, word for word on the booted reference bar. Needs what container.py needs.
+
+TAPLINE_RECOVERY_POURS gives the bar that many earlier pours, for the figures in bench/README.md.
+"""
+
+import glob
+import os
+import re
+import subprocess
+import tempfile
+import unittest
+
+import container
+from lab import wait_until
+from lab.manual_page import read_page, steps_of
+from lab.programs import ROOT
+from lab.recoveries import Recoveries
+from lab.reference_bar import HOME, OPERATOR, PASSWORD
+
+setUpModule = container.setUpModule
+EARLIER_POURS = int(os.environ.get("TAPLINE_RECOVERY_POURS", "0"))
+
+
+class BootedBar(Recoveries):
+    def start_machine(self):
+        return self.enterContext(container.Machine(container.TREE))
+
+    def nightly_backup(self):
+        self.taps[0].pour_many(EARLIER_POURS)
+        self.wait_for_trade()
+        self.server.run("systemctl", "start", container.BACKUP)
+
+    def assert_server_is_as_packaged(self):
+        server = self.server
+        status = server.process(container.CENTRAL)
+        self.assertEqual(status["Uid"].split()[0], server.run("id", "-u", "tapline-central"))
+        self.assertEqual(status["Seccomp"], "2")
+        self.assertEqual(server.run("stat", "-c", "%U:%G:%a", "/etc/tapline/central.toml"), "root:tapline-central:640")
+        self.assertEqual(server.run("find", "/var/lib/tapline-central", "!", "-user", "tapline-central"), "")
+        server.run("systemctl", "is-active", container.BACKUPS)
+        self.type("sudo tapline-central audit verify")
+        self.assertEqual(server.run("systemctl", "--failed", "--plain", "--no-legend"), "")
+
+
+class LostServer(BootedBar):
+    def test_after_the_nightly_backup(self):
+        self.open_bar(charges=True)
+        self.nightly_backup()
+        self.rebuild_lost_server()
+        self.assertNotIn("lost_deployment", self.problems_before_deploying)
+        self.go_on_with_a_new_column()
+        self.assert_server_is_as_packaged()
+
+    def test_a_recording_bar_with_a_deployment_after_the_backup(self):
+        self.open_bar(charges=False)
+        self.rebuild_lost_server()
+        self.assertIn("lost_deployment", self.problems_before_deploying)
+        self.go_on_with_a_new_column()
+
+    def test_with_a_backup_of_0_4_0(self):
+        """That release has no `settings`, so it takes over for the deployment and the backup."""
+        with tempfile.TemporaryDirectory() as directory:
+            subprocess.run([f"{ROOT}/tests/packages/old_packages", "2e3f6555", directory], check=True)
+            self.before_column = lambda: self.server.install(*glob.glob(f"{directory}/tapline-central_*"))
+            self.open_bar(charges=True)
+        self.assertNotIn("settings", self.server.run("tapline-central", "help", "--all").split())
+        self.nightly_backup()
+        self.rebuild_lost_server()
+        self.go_on_with_a_new_column()
+
+
+class LostDatabase(BootedBar):
+    def test_restore(self):
+        self.open_bar(charges=True)
+        self.nightly_backup()
+        self.restore_database(is_dropped=False)
+        self.go_on_with_a_new_column()
+
+
+class DeadDisk(BootedBar):
+    def keep_password(self, step):
+        self.copy_password = re.search(r"machine: (\w+)", self.take_step(step))[1]
+
+    def paste_password(self, step):
+        self.take_step(step, self.pis[0][1], [("password", self.copy_password)])
+
+    def follow_guide(self):
+        allow, restart, install, setup, status = steps_of(read_page("guides/continuous-copy.md"))[:5]
+        self.keep_password(allow)
+        self.take_step(restart)
+        self.take_step(install, self.pis[0][1])
+        self.paste_password(setup)
+        self.wait_for_copy()
+        self.take_step(status)
+
+    def wait_for_copy(self):
+        wait_until(lambda: self.status()["disk_loss"]["extent"] == "seconds", 180, lambda: str(self.status()), 1)
+
+    def fetch_copy_and_drill(self, step):
+        """The operator's own key opens the second machine, but its sudo asks for the password."""
+        spare = self.pis[0][0]
+        keys = "ssh-keygen -qN '' -f ~/.ssh/id_rsa; ssh-keyscan spare.example >~/.ssh/known_hosts"
+        self.server.run("su", "--login", OPERATOR, "-c", keys)
+        spare.write(f"{HOME}/.ssh/authorized_keys", self.server.read(f"{HOME}/.ssh/id_rsa.pub"))
+        self.take_step(step, answers=[("Password on the second machine", PASSWORD)])
+        [drill] = [one for one in steps_of(read_page("runbooks/dead-disk.md")) if one.title == "Try the recovery"]
+        self.take_step(drill)
+
+    def lose_disk_and_recover(self):
+        self.lose_server()
+        self.recover("dead-disk.md", until="Try the recovery", Fetch_the_continuous_copy=self.fetch_copy_and_drill,
+                     Let_the_second_machine_copy_again=self.keep_password, On_the_second_machine=self.paste_password)
+        self.assertLess(self.lost_top_ups, 20, "the till takes ten top-ups a second")
+        self.assertEqual(self.status()["disk_loss"]["extent"], "seconds")
+
+    def lose_slot(self):
+        spare = self.pis[0][0]
+        spare.run("systemctl", "stop", "tapline-copy")
+        wait_until(lambda: "continuous_copy" in str(self.status()["problems"]), 60, "status notices")
+        # Each of these segments counts as 16 MiB, so together they pass the limit of 2 GB.
+        switch = "SELECT pg_logical_emit_message(false, '', ''), pg_switch_wal();\n"
+        self.server.run("psql", user="postgres", stdin=135 * switch + "CHECKPOINT;")
+        self.assertEqual(self.rows("SELECT wal_status FROM pg_replication_slots"), [("lost",)])
+        spare.run("systemctl", "start", "tapline-copy")
+        self.wait_for_copy()
+
+    def test_two_dead_disks(self):
+        self.open_bar(charges=True)
+        self.nightly_backup()
+        self.follow_guide()
+        spare = self.pis[0][0]
+        self.assertEqual(spare.process("tapline-copy.service")["Seccomp"], "2")
+        spare.run("systemctl", "start", "tapline-copy-renew")
+        self.lose_disk_and_recover()
+        if not EARLIER_POURS:
+            self.lose_slot()
+            self.lose_disk_and_recover()
+        self.go_on_with_a_new_column()
+        self.assert_server_is_as_packaged()
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
