@@ -436,6 +436,19 @@ class StoredSetup(StoredCase):
         self.central("backup", "restore", sealed.stem, "--into", "restored", *there)
         return self.recorded("restored")
 
+    def test_its_server_is_rebuilt_with_the_files_of_its_deployment(self):
+        root, new = self.home / "new", self.enterContext(Cluster())
+        self.config = root / "etc/tapline/central.toml"
+        rebuilt = must("tapline-central", ["rebuild", "--root", str(root), "--source", str(self.home / "offsite"),
+                                           "--recovery-key", str(self.home / "recovery.key"), "--no-start", "--json"],
+                       env={"DATABASE_URL": new.url("postgres")})
+        self.assertEqual(new.rows("SELECT volume_ml, pulses FROM pour_log ORDER BY 1"), self.SEALED)
+        [note] = [note for note in json.loads(rebuilt.stdout)["notes"] if " is now " not in note]
+        files = pathlib.Path(note.removeprefix("the revision files are in "))
+        for folder in ("app", "journal"):
+            self.assertCountEqual(*([file.read_text() for file in (project / folder).glob("*.sql")]
+                                    for project in (files, self.home / "project/migrations")))
+
     def test_its_sealed_backup_is_restored(self):
         shutil.rmtree(self.state)
         [sealed] = (self.home / "offsite").iterdir()

@@ -282,6 +282,30 @@ TEST_CASE_METHOD(RestoreFixture, "A resent pour without valid evidence is listed
     CHECK(flags(journal) == "{resent,history_lost}");
 }
 
+TEST_CASE_METHOD(RestoreFixture, "A pour that runs during a gap's mark isn't flagged", "[resend]") {
+    const auto [duration_ms, restored, expected] =
+        GENERATE(table<std::int64_t, std::string, std::string>(
+            {{50'000, "1 hour", "{}"},
+             {5'000, "1 hour", "{history_lost}"},
+             {50'000, "20 seconds", "{history_lost}"}}
+        ));
+    // The gap was marked 15 s ago, and the pour began 35 s before that.
+    session.query(
+        "INSERT INTO tapline.gap (lost_from, lost_until, seen_at) "
+        "VALUES (now() - interval '2 hours', now() - $1::interval, now() - interval '15 seconds')",
+        restored
+    );
+    RawPour row = pour(1, "running", 100);
+    const auto ended = system_clock().now_utc() - std::chrono::milliseconds(50'000 - duration_ms);
+    set(row, "recorded_at", Text{format_utc(ended)});
+    set(row, "duration_ms", duration_ms);
+    set(row, "card_uid", Text{"8c5efc0c"});
+    set(row, "price_cents", std::monostate{});
+    journal.add(std::move(row));
+    deliver(journal.batch(1, 1));
+    CHECK(flags(journal) == expected);
+}
+
 TEST_CASE_METHOD(RestoreFixture, "Pours are flagged from a gap's start to its mark", "[resend]") {
     REQUIRE(settle::record_restore(session, bar.text("SELECT now() - interval '2 hours'")));
     deliver(add_pour(journal, 150));

@@ -1,0 +1,68 @@
+"""`deploy --recorded` finds the right files after undos, restores and deployments from another machine."""
+# ctest: busy
+
+import json
+import pathlib
+import shutil
+import unittest
+
+from lab import wait_until
+from lab.deploy_case import WORD, PouringCase
+
+
+class Recorded(PouringCase):
+    def setUp(self):
+        super().setUp()
+        self.make_production()
+        self.shell("tapline-central init migrations")
+        self.unpacked = pathlib.Path(self.stage.path("changes/revisions/deployed"))
+
+    def add_column(self, name):
+        self.commit(f"revision --add-column {name}:text")
+        self.assertEqual(self.deploy(f"{WORD} --widen"), "done")
+
+    def recorded_names(self):
+        self.assertEqual(self.deploy(f"{WORD} --recorded"), "done")
+        return sorted(file.stem.partition("_")[2] for file in self.unpacked.glob("*/*.sql"))
+
+    def restore(self, backup):
+        self.stage.central.stop()
+        self.rows("DROP DATABASE bar WITH (FORCE)", database="postgres")
+        self.shell(f"tapline-central backup restore {backup} --into bar")
+
+    def test_an_undone_deployment_stays_undone_and_edits_are_kept(self):
+        self.assertEqual(self.deploy("--recorded"), "done")
+        self.assertFalse(self.unpacked.exists())
+        self.configure(changes="laptop")
+        self.add_column("glass")
+        self.add_column("foam")
+        self.pour(0, 21)
+        self.pour(1, 21)
+        self.assertEqual(self.deploy(f"{WORD} --undo --taps-updated"), "done")
+        self.configure()
+        self.assertEqual(self.recorded_names(), ["m1_baseline", "record_glass", "store_glass"])
+        self.assertEqual(self.have("foam"), [False] * 3)
+        (self.unpacked / "app/mine.sql").write_text("-- work in progress")
+        self.assertEqual(self.deploy("--recorded", 3), "copy_edited")
+
+    def test_revisions_that_only_the_taps_have_are_named(self):
+        backup = json.loads(self.shell("tapline-central backup take --json 2>/dev/null"))["backup"]
+        self.add_column("glass")
+        self.restore(backup)
+        self.shell(f"tapline-central deploy {WORD}", 6)
+        self.assertIn("Central isn't running", " ".join(self.stdout.split()))
+
+        self.restore(backup)
+        shutil.rmtree(self.stage.path("changes"))
+        self.rows("DROP DATABASE bar_tapline_changes WITH (FORCE)", database="postgres")
+        self.stage.central.start().wait_ready()
+        wait_until(lambda: "lacks a deployment" in self.shell("tapline-central status --all", 5), 60,
+                   "the taps report", 0.5)
+        self.assertEqual(self.deploy("--recorded", 6), "lost_revision")
+        self.assertEqual(self.deploy(f"{WORD} --widen"), "done")
+        self.assertNotIn("lacks a deployment", self.shell("tapline-central status --all", 5))
+        self.assertEqual(self.pour(0, glass="pint")["glass"], "pint")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
