@@ -11,7 +11,7 @@ import re
 import unittest
 from pathlib import Path
 
-from lab import run_command, wait_until
+from lab import run_command
 from lab.change_case import WORD, revision
 from lab.kept import begins_with
 from lab.programs import ROOT
@@ -19,9 +19,9 @@ from lab.runbook_case import BLOCK, PAGES, AtTerminal, blocks_of, commands_of, r
 from lab.shown_output import assert_shows
 
 # These need more than one server, so each has a script of its own.
-OWN_SCRIPTS = {"major-upgrade.md": "postgres_upgrade.py", "lost-server.md": "lost_server.py",
+OWN_SCRIPTS = {"major-upgrade.md": "postgres_upgrade.py", "lost-server.md": "backup/recovery.py",
                "failover.md": "cluster_runbooks.py", "point-in-time.md": "cluster_runbooks.py",
-               "dead-disk.md": "dead_disk.py"}  # except its command for Docker, as the reference says
+               "dead-disk.md": "packages/recovery.py", "restore.md": "backup/recovery.py"}
 MORE = revision("aaaa", "0001_m1_baseline", "CREATE TABLE more (id int PRIMARY KEY, note text NOT NULL);", "DROP TABLE more;")
 TRAP = revision("bbbb", "aaaa", """DO $$ BEGIN
     IF EXISTS (SELECT FROM system_states WHERE key = 'trap') THEN RAISE EXCEPTION 'the trap is shut'; END IF;
@@ -36,7 +36,7 @@ def never_run(text, skipped, verbs):
     """The commands of a page that no case runs. skipped: for each case of the page, the steps that it leaves out."""
     commands = list(commands_of(text))
     missed = [command for step, command in commands if all(step in each for each in skipped)]
-    prose = BLOCK.sub("", text)
+    prose = re.sub(r"don.t run `[^`]+`", "", BLOCK.sub("", text))
     missed += re.findall(r"^(?: *```.*| *~~~.*| {4,}\S.*)", prose, re.M)
     # Prose may name a command only if a block of the page runs it.
     for quoted in re.findall(r"`([^`]+)`", prose):
@@ -65,7 +65,7 @@ class Pages(unittest.TestCase):
         self.assertIn("change", verbs)
         routes = [route for case in vars(Runbooks).values() for route in getattr(case, "routes", [])]
         for page, script in OWN_SCRIPTS.items():
-            [path] = glob.glob(f"{ROOT}/tests/e2e/*/{script}") or glob.glob(f"{ROOT}/tests/packages/{script}")
+            [path] = glob.glob(f"{ROOT}/tests/**/{script}", recursive=True)
             with open(path, encoding="utf-8") as file:
                 self.assertIn(page, file.read())
             routes.append((page, ()))
@@ -197,33 +197,6 @@ class Runbooks(AtTerminal):
         self.kill_deployment()
         self.follow()
         self.assertEqual(self.heads(), ["0001_m1_baseline"])
-
-    @follows("restore.md",
-             without=("If the database still exists", "If you have upgraded tapline or deployed since that backup"))
-    def test_restore_of_a_lost_database(self):
-        stage = self.stage
-        journal = stage.new_journal()
-        stage.add_agent(journal).start()
-        stage.add_tap(journal, 1, count=50, rate=500).run()
-        wait_until(lambda: stage.settled() == 50, 30, "pours before the backup")
-        self.is_backed_up()
-        stage.add_tap(journal, 1, count=50, rate=500).run()
-        wait_until(lambda: stage.settled() == 100, 90, "pours after it")
-        stage.cluster.rows("DROP DATABASE bar WITH (FORCE)", database="postgres")
-        self.follow()
-        stage.finish_taps()
-        stage.wait_quiet(180)
-        self.assertTrue(stage.compare()["ok"])
-        self.assertEqual(len(stage.cluster.rows("SELECT seq FROM tapline.receipt WHERE basis = 'first_charge'")), 50)
-
-    @follows("restore.md")
-    @begins_with(two_steps_are_approved)
-    def test_restore_of_a_damaged_database(self):
-        self.stage.cluster.rows("DELETE FROM alembic_version")
-        self.use_checkout()
-        self.follow()
-        self.assertEqual(self.heads(), ["bbbb"])
-        self.assertEqual(self.stage.cluster.rows("TABLE alembic_version", database="bar_damaged"), [])
 
 
 class StampHints(AtTerminal):

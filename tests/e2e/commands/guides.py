@@ -19,7 +19,7 @@ from lab.shown_output import assert_shows
 from lab.terminal import confirm_at_terminal
 
 GUIDES = Path(ROOT, "docs/guides")
-TESTED_ELSEWHERE = {"continuous-copy", "demo", "tutorial", "new-bar", "images", "first-pi", "staff"}
+TESTED_ELSEWHERE = {"continuous-copy", "demo", "tutorial", "new-bar", "images", "first-pi", "staff", "backups"}
 STEP = re.compile(r"^```sh\n(.*?)^```\n(?:```text\n(.*?)^```$)?", re.S | re.M)
 GUEST = re.compile(rf"\b({'|'.join(LAST_NAMES)}) ({'|'.join(FIRST_NAMES)})\b")
 SHELL = """. ./env
@@ -115,7 +115,6 @@ class Guides(unittest.TestCase):
         self.follow("usb-export")
         self.follow("tap-fault", first=1)
         self.follow("takings")
-        self.follow("backups")
 
     def follow_migration_guides(self):
         self.must("tapline-central environment production")
