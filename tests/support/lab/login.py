@@ -18,7 +18,7 @@ from .waiting import PATIENCE, TimedOut
 PROMPT_SETTING = "PS1='\\n[exit $?]> '; set -o pipefail\n"
 PROMPT = re.compile(r"\n\[exit (\d+)\]> $")
 CONTROL = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|\r")
-CONFIRMATION = re.compile(r"Type (\S+) to continue: $|\[y/N\] $|\[Y/n\] $")
+CONFIRMATION = re.compile(r"Type (\S+) to continue: $|\[y/N\] $|\[[YJ]/n\] $")
 
 
 @dataclass(frozen=True)
