@@ -12,7 +12,8 @@ from pathlib import Path
 from lab import Cluster, wait_until
 from lab.change_case import MORE, WORD, revision
 from lab.cluster import as_postgres, server_programs
-from lab.runbook_case import AtTerminal, commands_of, read
+from lab.manual_page import read_page, steps_of
+from lab.runbook_case import AtTerminal
 
 NEW = os.environ.pop("TAPLINE_POSTGRES", "")
 OLD = server_programs()
@@ -60,7 +61,7 @@ class MajorUpgrade(AtTerminal):
         Path(stage.path("tapline-project.toml")).write_text('migrations = "migrations"\n')
         journal = stage.new_journal()
         stage.add_agent(journal).start()
-        for _, command in commands_of(read("major-upgrade.md")):
+        for command in (line for step in steps_of(read_page("runbooks/major-upgrade.md")) for line in step.commands):
             if command == "sudo systemctl stop tapline-central":
                 stage.central.stop()
                 stage.add_tap(journal, 1, count=20, rate=500).run()

@@ -1,6 +1,6 @@
-"""The guides' commands print what the guides show, when they are typed into ./demo --live.
+"""The daily guides' commands print what the guides show, when they are typed into ./demo --live.
 
-The tutorial, the images and the first Pi need other machines, and have tests of their own.
+These guides show the demo's guests and history. tested_pages.py says where the others are followed.
 """
 # ctest: slow
 
@@ -12,15 +12,12 @@ from pathlib import Path
 
 from demo_history import FIRST_NAMES, LAST_NAMES, TAPS
 from lab import wait_until
-from lab.long_run import LONG
+from lab.manual_page import read_page, steps_of
 from lab.programs import ROOT, clean_environment
 from lab.running_demo import running_demo
 from lab.shown_output import assert_shows
 from lab.terminal import confirm_at_terminal
 
-GUIDES = Path(ROOT, "docs/guides")
-TESTED_ELSEWHERE = {"continuous-copy", "demo", "tutorial", "new-bar", "images", "first-pi", "staff", "backups"}
-STEP = re.compile(r"^```sh\n(.*?)^```\n(?:```text\n(.*?)^```$)?", re.S | re.M)
 GUEST = re.compile(rf"\b({'|'.join(LAST_NAMES)}) ({'|'.join(FIRST_NAMES)})\b")
 SHELL = """. ./env
 sudo() { "$@"; }
@@ -36,7 +33,6 @@ AFTER_DEPLOYING = ("status", "devices", "rollout status", "rollout log --limit 5
 IN_THE_DEMO = (
     ("/var/lib/tap/local_journal.db -o", "taps/club-2.db -o"),
     ("/media/usb/", ""),
-    ("central.example", "127.0.0.1"),
     (r"\bbar(?=-PROD| \(production| is as|: guests)", "tapline"),  # the database's name
 )
 
@@ -71,13 +67,10 @@ class Guides(unittest.TestCase):
         self.assertEqual(code, 0, printed)
 
     def follow(self, guide, first=0, last=None, codes=(0,)):
-        """Returns what the last command printed."""
-        self.followed.add(guide)
-        for command, shown in STEP.findall((GUIDES / f"{guide}.md").read_text("utf-8"))[first:last]:
-            code, printed = self.type(command)
+        for step in steps_of(read_page(f"guides/{guide}.md"))[first:last]:
+            code, printed = self.type("\n".join(step.commands))
             self.assertIn(code, codes, printed)
-            assert_shows(GUEST.sub("GUEST", in_the_demo(shown)), GUEST.sub("GUEST", printed))
-        return printed
+            assert_shows(GUEST.sub("GUEST", in_the_demo(step.shown)), GUEST.sub("GUEST", printed))
 
     def assert_fit_80_columns(self, *commands):
         for command in commands:
@@ -116,41 +109,27 @@ class Guides(unittest.TestCase):
         self.follow("tap-fault", first=1)
         self.follow("takings")
 
-    def follow_migration_guides(self):
-        self.must("tapline-central environment production")
-        file = Path(self.directory, self.follow("change-schema", last=1).strip())
-        sections = re.search(r"```sql\n(.*?)```", (GUIDES / "change-schema.md").read_text("utf-8"), re.S)[1]
-        file.write_text(file.read_text().partition("-- tapline: upgrade")[0] + sections)
-        self.follow("change-schema", first=1)
-        edit = "UPDATE guests SET nickname = 'Paulie' WHERE phone_number = 'A1B2C3D4'"
-        self.must(f'psql "$DATABASE_URL" -Xc "{edit}"')
-        self.follow("undo", last=2)
-        printed = self.follow("add-a-column", last=1)
-        excerpt = re.search(r"\$ tapline-central deploy\n(.*?)```", Path(ROOT, "README.md").read_text("utf-8"), re.S)[1]
-        assert_shows(in_the_demo(excerpt), printed)
+    def deploy_a_column(self):
+        self.must("tapline-central environment production\ntapline-central revision --add-column glass:text\n"
+                  "git add . && git commit -m 'Record the glass'\ntapline-central deploy")
         self.assert_fit_80_columns(*(f"tapline-central {command}" for command in AFTER_DEPLOYING))
-        self.follow("undo", first=2, codes=(6,))
-        if LONG:  # The devices wait for 20 pours, and retry once a minute.
-            self.must("touch no-glass && tapline-central deploy --undo --taps-updated")
 
     def leave(self):
         for tap in TAPS:
             Path(self.directory, f"{tap.device}.offline").touch()
         stopped = f"tapline-agent status --config taps/{TAPS[-1].device}.toml"
         wait_until(lambda: "isn't running" in self.type(stopped)[1], 120, "the last agent stops", 1)
-        self.follow("leaving", last=1)
-        for device in ("town-5", *(tap.device for tap in TAPS[1:])):
-            self.must(f"tapline-central devices retire {device} --reason 'handed back'")
-        self.follow("leaving", first=1)
+        # The first step would act on this machine, so handover/pi_guides.py takes it.
+        self.follow("leaving", first=1, last=2)
+        for tap in TAPS[1:]:
+            self.must(f"tapline-central devices retire {tap.device} --reason 'handed back'")
+        self.follow("leaving", first=2)
 
     def test_each_command_prints_what_its_guide_shows(self):
         self.directory = self.enterContext(running_demo())["directory"]
-        self.followed = set()
         self.follow_daily_guides()
-        self.follow_migration_guides()
-        self.follow("new-pi")
+        self.deploy_a_column()
         self.leave()
-        self.assertEqual({guide.stem for guide in GUIDES.glob("*.md")} - self.followed, TESTED_ELSEWHERE)
 
     def test_only_numbers_ids_and_paths_may_differ(self):
         printed = "Pour 01a2d335-b6a6 in /a/b:\n  took 9 pours in 3 s\ndone\n"

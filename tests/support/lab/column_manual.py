@@ -32,6 +32,7 @@ class ColumnManual:
     def test_the_page_adds_replaces_and_retires_a_column(self):
         add, second, replace, deploy_replacement, retire = (block.splitlines() for block in blocks(PAGE, "sh"))
         writes_glass, conversion, writes_size = blocks(PAGE, "sql")
+        add = add[add.index("cd bar") + 1:]
         self.assertEqual(len(add), 3)
         self.shell("tapline-central init migrations && mkdir migrations/tap", 0)
 

@@ -1,32 +1,12 @@
-"""The commands of docs/runbooks, and a terminal to type them at."""
+"""A terminal for the runbooks that need a database which the reference bar doesn't have."""
 
 import os
-import re
-import shlex
 
 from .change_case import ChangeCase
-from .programs import ROOT, clean_environment, program
+from .programs import clean_environment, program
 from .terminal import confirm_at_terminal
 
-PAGES = os.path.join(ROOT, "docs", "runbooks")
 LIMIT_S = 120
-BLOCK = re.compile(r"^```sh\n(.*?)^```$(?:\n```text\n(.*?)^```$)?", re.S | re.M)
-
-
-def read(page):
-    with open(os.path.join(PAGES, page), encoding="utf-8") as file:
-        return file.read()
-
-
-def blocks_of(text):
-    """(step, commands, the output that is shown) for each sh block. A step is named by the bold words that begin it."""
-    for block in BLOCK.finditer(text):
-        step = re.findall(r"^\*\*(.+?)\*\*", text[:block.start()], re.M)[-1].rstrip(".:")
-        yield step, block[1].splitlines(), block[2] or ""
-
-
-def commands_of(text):
-    return [(step, command) for step, commands, _ in blocks_of(text) for command in commands]
 
 
 class AtTerminal(ChangeCase):
@@ -37,9 +17,7 @@ class AtTerminal(ChangeCase):
         central = program("tapline-central")
         self.stand_in("tapline-central", f'case $1 in lint) exec {central} "$@";; esac\n'
                                          f'exec {central} "$@" --config {self.config}')
-        self.stand_in("sudo", 'case "$*" in "-E "*) shift;; "-u postgres psql "*) shift 3\n'
-                              f'exec psql -X {shlex.quote(self.stage.cluster.url("postgres"))} "$@";; esac; exec "$@"')
-        self.stand_in("systemctl", "exit 2")  # follow() knows the two commands that are meant
+        self.stand_in("sudo", 'exec "$@"')
         self.environment = clean_environment({"DATABASE_URL": self.stage.database_url, "HOME": self.stage.directory})
         self.environment["PATH"] = f"{shim}:{os.environ['PATH']}"
         for key, value in (("NAME", "x"), ("EMAIL", "x@x")):
