@@ -15,7 +15,7 @@ namespace tapline::backup {
 /// Of all files in a bundle together.
 inline constexpr std::size_t max_bundled_bytes = std::size_t{256} << 20U;
 
-/// Its password isn't needed, because setting the continuous copy up again gives it one.
+/// A rebuild leaves this role out, because the continuous copy must be set up anew.
 inline constexpr const char* continuous_copy_role = "tapline_copy";
 
 /// The line of Bundle::missing that goes with has_passwords.

@@ -406,7 +406,9 @@ std::vector<RestoreNeed> restore_database(
             ErrorKind::usage,
             "database_exists",
             fmt::format("the database {} already exists", printable(name, 63)),
-            "nothing was changed; choose another name"
+            "nothing was changed. To replace that database, rename or drop it first; to look at "
+            "the "
+            "backup beside it, choose another name"
         );
     }
     require_intact(store, manifest);

@@ -75,8 +75,9 @@ Report read_report(pg::Session& session, const Progress& progress) {
         if (gap.id == report.gap) {
             report.resent_pours = gap.missing_rows - gap.outstanding_rows;
             report.outstanding_pours = gap.outstanding_rows;
-            report.lost_from = progress.kept_database ? gap.lost_from : report.lost_from;
-            report.lost_until = progress.kept_database ? gap.lost_until : report.lost_until;
+            // An earlier loss that nobody has filled yet belongs to the same gap.
+            report.lost_from = gap.lost_from;
+            report.lost_until = gap.lost_until;
         }
     }
     return report;

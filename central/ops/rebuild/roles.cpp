@@ -35,6 +35,10 @@ RestoredRoles restore_roles(
     pg::Session& session, const backup::Bundle& bundle, const Logins& logins
 ) {
     std::vector<backup::BundledRole> roles = bundle.roles;
+    // It would make central wait for a copy, which refuses every server but the lost one.
+    std::erase_if(roles, [](const auto& role) {
+        return role.name == backup::continuous_copy_role;
+    });
     for (backup::BundledRole& role : roles) {
         if (role.password_hash.empty() && logins.contains(role.name) &&
             !logins.at(role.name).empty()) {
@@ -49,7 +53,7 @@ RestoredRoles restore_roles(
     }
     for (const backup::BundledRole& role : roles) {
         if (!bundle.has_passwords && role.login && role.password_hash.empty() &&
-            role.name != backup::continuous_copy_role && has_item(created.names, role.name)) {
+            has_item(created.names, role.name)) {
             restored.notes.push_back(fmt::format(
                 "the role {0} has no password yet; set it in psql with \\password {0}",
                 printable(role.name)
