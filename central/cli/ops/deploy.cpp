@@ -183,7 +183,18 @@ std::string unpack_recorded(const Context& context, const DeployOptions& options
     const auto connect = [&context] { return context.connect_options(); };
     std::cerr << change::sync_warnings(change::sync_records(connect, changes));
     pg::Session session(connect());
-    std::string directory = deploy::unpack_recorded_files(session, changes);
+    const deploy::RecordedFiles found = deploy::find_recorded_files(session, changes);
+    std::string directory = deploy::unpack_recorded_files(found, changes);
+    if (found.is_undo_unfinished && !options.undo) {
+        throw Error(
+            ErrorKind::refused,
+            "undo_unfinished",
+            "the undo of the last deployment isn't finished",
+            "finish it with `tapline-central deploy --recorded --undo`. To keep that deployment "
+            "instead, run `tapline-central deploy" +
+                revision::directory_option(directory) + "`"
+        );
+    }
     std::cerr << (directory.empty() ? "" : "The revision files are in " + directory + ".\n");
     return directory;
 }
@@ -196,26 +207,28 @@ bool has_copied_change(const backup::Store& store) {
     return newest != all.end() && !newest->copied_at.empty();
 }
 
-/// A rebuilt server can't get a revision back from the devices, so its file must not wait for the
-/// night's backup. A change has taken one already, whose record holds the file.
+/// A rebuilt server can't get a revision back from the devices, and would repeat an undone one. So
+/// neither waits for the night's backup. A change has taken one already, whose record has the
+/// files.
 void copy_revisions_offsite(Context context, const deploy::Deployment& deployment) {
-    if (!deployment.has_published || !deployment.is_production() || deployment.is_interrupted() ||
-        context.settings().backup.copy_command.empty()) {
+    const bool has_undone = deployment.request.undo && !deployment.read_changed().empty();
+    if (!(deployment.has_published || has_undone) || !deployment.is_production() ||
+        deployment.is_interrupted() || context.settings().backup.copy_command.empty()) {
         return;
     }
     context.json = false;
     context.text_to_stderr = true;
     try {
         const backup::Store store(deployment.context().backups);
-        if (!deployment.has_begun_postgresql) {
-            std::cerr << "taking a backup, so that the new revisions survive this server\n";
+        if (has_undone || !deployment.has_begun_postgresql) {
+            std::cerr << "taking a backup, so that a rebuilt server would know of this\n";
             take_backup(context);
         } else if (!has_copied_change(store)) {
             std::ignore = copy_backups(context, store);
         }
     } catch (const Error& error) {
         std::cerr << fmt::format(
-            "warning: no backup has the new revisions yet: {}; run `tapline-central backup take`\n",
+            "warning: no backup knows of this yet: {}; run `tapline-central backup take`\n",
             error.what()
         );
     }

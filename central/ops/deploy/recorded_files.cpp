@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/settling_rules/choose.hpp"
 #include "central/ops/deploy/store.hpp"
 #include "central/ops/plan/change.hpp"
 #include "central/ops/plan/steps.hpp"
@@ -32,12 +33,15 @@ struct StartedChange {
     change::Record record;
     std::string started_at;    ///< ISO 8601, UTC
     bool is_in_force = false;  ///< it was neither undone nor cancelled
+    bool is_split = false;     ///< it approved a deployment whose steps are changes of their own
 };
 
 std::optional<StartedChange> read_started(change::Record record, const std::string& database) {
     const change::Change folded = change::fold(record);
-    std::string started_at;
-    bool is_in_force = folded.state == change::State::closed || !change::is_over(folded.state);
+    const bool is_split = folded.state == change::State::split;
+    std::string started_at = is_split ? folded.split_at : "";
+    bool is_in_force =
+        is_split || folded.state == change::State::closed || !change::is_over(folded.state);
     for (const change::Event& event : record.events()) {
         started_at = event.kind() == change::EventKind::started ? event.at : started_at;
         is_in_force = is_in_force || event.data.contains(lost_in_restore_key);
@@ -45,24 +49,31 @@ std::optional<StartedChange> read_started(change::Record record, const std::stri
     if (started_at.empty() || !folded.plan || folded.plan->database != database) {
         return std::nullopt;
     }
-    return StartedChange{std::move(record), started_at, is_in_force};
+    return StartedChange{std::move(record), started_at, is_in_force, is_split};
 }
 
-/// The newest comes first. Undone ones come last, and serve only a database that was restored from
-/// before their undo.
-std::vector<StartedChange> list_started(const fs::path& directory, const std::string& database) {
+/// The newest comes first, and undone ones last.
+std::vector<StartedChange> list_started(pg::Session& session, const fs::path& directory) {
+    const std::string database(session.run("SELECT current_database()")[0].text(0));
     std::vector<fs::path> chains{directory};
     if (std::error_code missing; fs::is_directory(directory / "origins", missing)) {
         std::ranges::copy(list_directory(directory / "origins"), std::back_inserter(chains));
     }
     std::vector<StartedChange> changes;
+    std::string undone_at = last_undo_time(session);
     for (const fs::path& chain : chains) {
         for (const std::string& id : change::list_changes(chain)) {
             if (auto started =
                     read_started({chain, id, {}, change::Record::Trust::any}, database)) {
+                undone_at =
+                    started->is_in_force ? undone_at : std::max(undone_at, started->started_at);
                 changes.push_back(std::move(*started));
             }
         }
+    }
+    // An undo leaves no trace in the record that approved its deployment.
+    for (StartedChange& each : changes) {
+        each.is_in_force = each.is_in_force && !(each.is_split && each.started_at <= undone_at);
     }
     std::ranges::sort(changes, std::greater(), [](const StartedChange& each) {
         return std::tuple(each.is_in_force, each.started_at, each.record.id());
@@ -81,33 +92,55 @@ bool has_applied_files(
 struct RecordedCopy {
     fs::path directory;
     std::string started_at;
+    bool is_in_force = false;  ///< otherwise only its applied revisions count
 };
 
 std::optional<RecordedCopy> find_copy(
     pg::Session& session, const fs::path& directory, const std::vector<std::string>& heads
 ) {
-    const std::string database(session.run("SELECT current_database()")[0].text(0));
-    for (const StartedChange& started : list_started(directory, database)) {
+    for (const StartedChange& started : list_started(session, directory)) {
         const auto copy = change::unpack_revisions(started.record);
         if (copy &&
             (heads.empty() || has_applied_files(session, publication_of(*copy, {}).app, heads))) {
-            return RecordedCopy{*copy, started.started_at};
+            return RecordedCopy{*copy, started.started_at, started.is_in_force};
         }
     }
     return std::nullopt;
 }
 
 /// Files of tapline's own lineage would hide those of a newer release.
-change::TextsByName app_files_of(const fs::path& copy) {
+change::TextsByName app_files_of(const RecordedCopy& copy, const std::vector<std::string>& heads) {
+    const std::string folder = revision::has_lineage_folders(copy.directory) ? "app/" : "";
+    const revision::Lineage app = publication_of(copy.directory, {}).app;
+    const revision::IdSet applied = app.with_ancestors(heads);
     change::TextsByName files;
-    for (auto& [name, text] : change::read_revision_tree(copy)) {
-        if (name.starts_with("app/")) {
-            files[name] = std::move(text);
-        } else if (!revision::has_lineage_folders(copy) && (name.find('/') == std::string::npos || name.starts_with("snapshots/"))) {
-            files["app/" + name] = std::move(text);
+    for (auto& [path, text] : change::read_revision_tree(copy.directory)) {
+        std::string_view name = path;
+        if (!take_prefix(name, folder)) {
+            continue;
+        }
+        const auto file = std::ranges::find_if(app.revisions(), [name](const auto& each) {
+            return fs::path(each.file).filename() == name;
+        });
+        if (file == app.revisions().end() ? name.starts_with("snapshots/") && copy.is_in_force
+                                          : copy.is_in_force || applied.contains(file->id)) {
+            files["app/" + std::string(name)] = std::move(text);
         }
     }
     return files;
+}
+
+/// Whether the last deployment's undo has begun, and some of its revisions are still there.
+bool is_undo_unfinished(pg::Session& session, const std::vector<std::string>& heads) {
+    const LastDeployment last =
+        bar::has_rollout_tables(session) ? last_deployment(session) : LastDeployment();
+    const rollout::Plan plan = read_published(session);
+    return last.is_undone && std::ranges::any_of(last.steps, [&](const Step& step) {
+               const auto first = plan.ordinal_of(step.revisions.front());
+               return step.kind == StepKind::journals
+                          ? first && !rollout::devices_above(session, plan, *first - 1).empty()
+                          : has_item(heads, step.target);
+           });
 }
 
 /// What `init` would write. Empty unless that is all which the database has run.
@@ -127,9 +160,11 @@ change::TextsByName built_in_files(pg::Session& session, const std::vector<std::
 
 /// The database's revisions count as far as they weren't rolled back. A record adds those that its
 /// deployment was about to publish.
-change::TextsByName journal_files(pg::Session& session, const std::optional<RecordedCopy>& copy) {
+change::TextsByName journal_files(
+    pg::Session& session, const std::optional<RecordedCopy>& copy, bool is_undoing
+) {
     const rollout::Plan plan = read_published(session);
-    std::size_t in_force = 0;
+    std::size_t in_force = is_undoing ? plan.chain.size() : 0;
     for (const rollout::Rollout& each : plan.rollouts) {
         in_force = std::max(in_force, plan.ordinal_of(each.target).value_or(0));
     }
@@ -141,7 +176,7 @@ change::TextsByName journal_files(pg::Session& session, const std::optional<Reco
            revision::digest(recorded.lineage.at(ids[same])) == plan.chain[same].digest) {
         ++same;
     }
-    const bool is_ahead = copy && same == in_force &&
+    const bool is_ahead = copy && copy->is_in_force && same == in_force &&
                           (in_force == plan.chain.size() || plan.rollouts.empty() ||
                            plan.rollouts.front().started_at <= copy->started_at);
     change::TextsByName files;
@@ -177,34 +212,40 @@ RecordedFiles find_recorded_files(pg::Session& session, const fs::path& changes_
                            ? std::vector<std::string>()
                            : revision::Ledger(session).heads(revision::LineageName::app);
     const std::optional<RecordedCopy> copy = find_copy(session, changes_directory, heads);
-    change::TextsByName files = journal_files(session, copy);
+    RecordedFiles found{.is_undo_unfinished = is_undo_unfinished(session, heads)};
+    found.files = journal_files(session, copy, found.is_undo_unfinished);
     if (heads.empty()) {
-        return {files, {}};
+        return found;
     }
-    change::TextsByName app = copy ? app_files_of(copy->directory) : change::TextsByName();
-    const bool has_own_revisions = !app.empty() || !files.empty();
-    app = app.empty() ? built_in_files(session, heads) : app;
+    change::TextsByName app = copy ? app_files_of(*copy, heads) : change::TextsByName();
     if (app.empty()) {
-        return {{}, heads};
+        app = built_in_files(session, heads);
+        if (app.empty()) {
+            return {.unrecorded_heads = heads};
+        }
+        if (found.files.empty()) {
+            return found;
+        }
     }
-    files.merge(app);
-    return {has_own_revisions ? files : change::TextsByName(), {}};
+    found.files.merge(app);
+    return found;
 }
 
-std::string unpack_recorded_files(pg::Session& session, const fs::path& changes_directory) {
-    const auto [files, unrecorded_heads] = find_recorded_files(session, changes_directory);
-    if (!unrecorded_heads.empty()) {
+std::string unpack_recorded_files(const RecordedFiles& found, const fs::path& changes_directory) {
+    if (!found.unrecorded_heads.empty()) {
         throw Error(
             ErrorKind::refused,
             "unrecorded_revision",
             fmt::format(
                 "no change record has the file of the revision {}",
-                printable(joined(unrecorded_heads))
+                printable(joined(found.unrecorded_heads))
             ),
-            "run `tapline-central deploy` in a checkout that has it"
+            "run `tapline-central deploy` in a checkout that has it. If backup.revisions named its "
+            "directory, `rebuild` has said where the copy of that is"
         );
     }
-    return files.empty() ? "" : change::unpack_deployed(changes_directory, files).string();
+    return found.files.empty() ? ""
+                               : change::unpack_deployed(changes_directory, found.files).string();
 }
 
 }  // namespace tapline::deploy

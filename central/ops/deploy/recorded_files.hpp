@@ -18,10 +18,12 @@ inline constexpr const char* lost_in_restore_key = "lost_in_restore";
 struct RecordedFiles {
     /// Empty if the bar has no revisions of its own. They reach further than the database if it has
     /// lost a deployment that a record remembers.
-    change::TextsByName files;
+    change::TextsByName files{};
     /// The database's heads of the lineage app, if no record has their files. `files` is then
     /// empty.
-    std::vector<std::string> unrecorded_heads;
+    std::vector<std::string> unrecorded_heads{};
+    /// `files` then still has the revisions that the undo takes back, and must not be deployed.
+    bool is_undo_unfinished = false;
 };
 
 /// Reads the records of this directory and of the origins that it mirrors. It passes over damaged
@@ -33,7 +35,7 @@ struct RecordedFiles {
 /// Writes them into a directory that `deploy` accepts without git. Returns "" if there are none.
 /// Throws Error{refused, "unrecorded_revision"}, and as change::unpack_deployed().
 [[nodiscard]] std::string unpack_recorded_files(
-    pg::Session& session, const std::filesystem::path& changes_directory
+    const RecordedFiles& found, const std::filesystem::path& changes_directory
 );
 
 }  // namespace tapline::deploy

@@ -155,7 +155,8 @@ void Rebuild::warn_of_later_copy(const backup::Bundle& bundle) {
     }
     const std::string warning = fmt::format(
         "this database had a continuous copy or a standby (role {}), which may hold what was "
-        "entered after {}. If that has survived, follow docs/runbooks/dead-disk.md instead",
+        "entered after {}. If that has survived, follow docs/runbooks/dead-disk.md instead. "
+        "Otherwise set it up anew afterwards",
         printable(role->name),
         progress_.taken_at
     );
@@ -322,7 +323,9 @@ void Rebuild::adopt_records(const change::Author& author) {
         if (const std::string text = change::sync_warnings(held.synced()); !text.empty()) {
             note({std::string(trimmed(text))});
         }
-        if (const std::string files = deploy::unpack_recorded_files(session, directory);
+        if (const std::string files = deploy::unpack_recorded_files(
+                deploy::find_recorded_files(session, directory), directory
+            );
             !files.empty()) {
             note({"the revision files are in " + files});
         }

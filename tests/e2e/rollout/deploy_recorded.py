@@ -45,6 +45,33 @@ class Recorded(PouringCase):
         (self.unpacked / "app/mine.sql").write_text("-- work in progress")
         self.assertEqual(self.deploy("--recorded", 3), "copy_edited")
 
+    def test_an_undo_of_the_first_deployment_is_finished_and_backed_up(self):
+        offsite = pathlib.Path(self.stage.path("offsite"))
+        self.shell(f"tapline-central backup key ../recovery.key; tapline-central settings set backup.copy_command"
+                   f" 'install -D -t {offsite} {{file}}'")
+        self.add_column("glass")
+        self.pour(0, glass="pint")
+        undo = f"{WORD} --undo --taps-updated --lose public.pours.glass"
+        self.assertEqual(self.deploy(f"{undo} --timeout 0s", 6), "devices")
+        self.assertEqual(self.deploy("--recorded", 3), "undo_unfinished")
+        self.pour(0, 21)
+        self.pour(1, 21)
+        self.assertEqual(self.deploy(f"{undo} --recorded"), "done")
+        self.assertEqual(self.recorded_names(), ["m1_baseline"])
+        self.assertEqual(self.have("glass"), [False] * 3)
+        newest = json.loads(self.shell("tapline-central backup list --json"))["backups"][0]
+        self.assertEqual((newest["heads"].split()[0], newest["change"]), ("0001_m1_baseline", ""))
+        self.assertTrue((offsite / f"{newest['backup']}.sealed").exists())
+
+    def test_a_waiting_contract_is_kept(self):
+        self.add_column("glass")
+        self.stage.agents[1].stop()
+        self.commit("revision --drop-column glass")
+        waiting = f"{WORD} --taps-updated --widen --timeout 0s"
+        self.assertEqual(self.deploy(waiting, 6), "devices")
+        self.assertEqual(self.deploy(f"{waiting} --recorded", 6), "devices")
+        self.assertEqual(len(list(self.unpacked.glob("app/*_drop_glass.sql"))), 1)
+
     def test_revisions_that_only_the_taps_have_are_named(self):
         backup = json.loads(self.shell("tapline-central backup take --json 2>/dev/null"))["backup"]
         self.add_column("glass")
