@@ -1,6 +1,6 @@
 """The three recoveries, word for word on the booted reference bar. Needs what container.py needs.
 
-TAPLINE_RECOVERY_POURS gives the bar that many earlier pours, for the figures in bench/README.md.
+With TAPLINE_RECOVERY_POURS, one more case takes the figures of bench/README.md on a bar with that many pours.
 """
 
 import glob
@@ -26,8 +26,6 @@ class BootedBar(Recoveries):
         return self.enterContext(container.Machine(container.TREE))
 
     def nightly_backup(self):
-        self.taps[0].pour_many(EARLIER_POURS)
-        self.wait_for_trade()
         self.server.run("systemctl", "start", container.BACKUP)
 
     def assert_server_is_as_packaged(self):
@@ -124,17 +122,37 @@ class DeadDisk(BootedBar):
         spare.run("systemctl", "start", "tapline-copy")
         self.wait_for_copy()
 
+    def unmount_and_mount(self):
+        spare = self.pis[0][0]
+        spare.run("systemctl", "stop", "/var/lib/tapline-copy")
+        wait_until(lambda: "continuous_copy" in str(self.status()["problems"]), 60, "status notices")
+        spare.run("mount", "/var/lib/tapline-copy")
+        self.wait_for_copy()
+
+    @unittest.skipUnless(EARLIER_POURS, "needs TAPLINE_RECOVERY_POURS")
+    def test_figures_of_all_three_recoveries(self):
+        self.open_bar(charges=True)
+        self.taps[0].pour_many(EARLIER_POURS)
+        self.wait_for_trade()
+        self.nightly_backup()
+        self.restore_database(is_dropped=False)
+        self.rebuild_lost_server()
+        self.follow_guide()
+        self.lose_disk_and_recover()
+        self.go_on_with_a_new_column()
+
     def test_two_dead_disks(self):
         self.open_bar(charges=True)
-        self.nightly_backup()
-        self.follow_guide()
         spare = self.pis[0][0]
+        spare.write("/etc/fstab", "/srv /var/lib/tapline-copy none bind,X-mount.mkdir 0 0\n")
+        spare.run("sh", "-ec", "systemctl daemon-reload; mount /var/lib/tapline-copy")
+        self.follow_guide()
+        self.unmount_and_mount()
         self.assertEqual(spare.process("tapline-copy.service")["Seccomp"], "2")
         spare.run("systemctl", "start", "tapline-copy-renew")
         self.lose_disk_and_recover()
-        if not EARLIER_POURS:
-            self.lose_slot()
-            self.lose_disk_and_recover()
+        self.lose_slot()
+        self.lose_disk_and_recover()
         self.go_on_with_a_new_column()
         self.assert_server_is_as_packaged()
 
