@@ -17,7 +17,8 @@ cards = itertools.cycle(sys.argv[2:] or [None])
 for number in itertools.count():
     volumes_ml = [200 + number % 300]
     if select.select([sys.stdin], [], [], 0.2)[0]:
-        if not (word := sys.stdin.readline().strip()):
+        # A buffer would hide the next line from select().
+        if not (word := sys.stdin.buffer.raw.readline().decode().strip()):
             break
         if word.isdigit():
             volumes_ml = [1] * int(word)
