@@ -12,6 +12,7 @@
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/lineages/embedded_files.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
+#include "central/schema/revision/lineages/selection.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/log.hpp"
 #include "common/revision/digest.hpp"

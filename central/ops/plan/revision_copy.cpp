@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "central/schema/preflight/uncommitted.hpp"
+#include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/row_hash.hpp"
 #include "common/strings.hpp"
