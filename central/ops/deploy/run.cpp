@@ -280,7 +280,7 @@ std::string success_text(const Deployment& deployment) {
         // The devices may have finished between two runs, so an empty plan gets the advice too.
         return fmt::format(
             "{} Fix or delete the files of its revisions before the next deployment. Recent "
-            "backups need those files, so also run `tapline-central backup take`.",
+            "backups need those files, so then run `tapline-central backup take`.",
             deployment.steps.empty() ? "Nothing of it is left to undo." : "The plan is undone."
         );
     }
