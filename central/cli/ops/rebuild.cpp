@@ -19,6 +19,7 @@
 #include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 #include "common/system/shell.hpp"
+#include "common/system/terminal.hpp"
 
 namespace tapline::cli {
 
@@ -178,7 +179,7 @@ void print_rebuilt(
         {"pending", report.pending},
         {"serving", serve_command.empty()},
         {"serve_command", serve_command.empty() ? Json() : Json(serve_command)}};
-    print(context, json, text);
+    print(context, json, terminal_columns() ? with_local_times(text, false) : text);
 }
 
 void run_rebuild(Context& context, const RebuildOptions& options) {

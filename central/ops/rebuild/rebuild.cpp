@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/ingest/fleet/backups.hpp"
 #include "central/ops/backup/restore_needs.hpp"
 #include "central/ops/change/transfer.hpp"
 #include "central/ops/deploy/recorded_files.hpp"
@@ -270,6 +271,11 @@ void Rebuild::restore() {
         return;
     }
     if (request_.keep_database) {
+        // A change's backup is copied without the database's knowledge.
+        if (pg::Session kept(database());
+            fleet::records_backups(kept) && !source_->manifest.copied_at.empty()) {
+            std::ignore = fleet::mark_backup_copied(kept, source_->manifest.id);
+        }
         install(database());
         return;
     }
