@@ -67,6 +67,16 @@ def find_packages():
     return found
 
 
+def old_packages(release, directory):
+    """Returns an earlier release's packages, with the libraries that a machine lacks, because it has no network."""
+    output(f"{ROOT}/tests/packages/old_packages", release, directory)
+    output("apt-get", "install", "-y", "--download-only", "--no-install-recommends",
+           f"-oDir::State::status={TREE}/var/lib/dpkg/status", f"-oDir::Cache={directory}",
+           f"-oDir::State::extended_states={directory}/states", f"-oDir::Cache::archives={directory}",
+           *glob.glob(f"{directory}/*.deb"))
+    return glob.glob(f"{directory}/*.deb")
+
+
 def bootstrap(target, *options):
     """Writes a minimal Debian from this machine's mirrors into a directory or a tar file."""
     mirrors = output("apt-get", "indextargets", "--format", "$(REPO_URI) $(RELEASE) $(COMPONENT)", "Created-By: Packages")

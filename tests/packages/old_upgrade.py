@@ -1,6 +1,5 @@
 """apt upgrades the packages of an earlier release while a tap pours. Needs what container.py needs."""
 
-import glob
 import tempfile
 import unittest
 
@@ -9,7 +8,6 @@ from container import AGENT, CENTRAL, DATABASE_URL, PATIENCE_S, SETTLED, output
 from lab import report, wait_until
 from lab.existing_bar import HEAD
 from lab.old_release import OLD_RELEASE
-from lab.programs import ROOT
 
 SETTINGS = "/etc/tapline/central.toml"
 KEPT = (SETTINGS, "/etc/tapline/agent.toml", "/etc/tapline/tls/ca.key")
@@ -20,13 +18,7 @@ class OldUpgrade(container.ServedCase):
     @classmethod
     def packages(cls):
         directory = cls.enterClassContext(tempfile.TemporaryDirectory())
-        output(f"{ROOT}/tests/packages/old_packages", OLD_RELEASE, directory)
-        # The machine has no network, so the libraries that it lacks are fetched here.
-        output("apt-get", "install", "-y", "--download-only", "--no-install-recommends",
-               f"-oDir::State::status={container.TREE}/var/lib/dpkg/status", f"-oDir::Cache={directory}",
-               f"-oDir::State::extended_states={directory}/states", f"-oDir::Cache::archives={directory}",
-               *glob.glob(f"{directory}/*.deb"))
-        return [*glob.glob(f"{directory}/*.deb"), container.PACKAGES["tapline-tools"]]
+        return [*container.old_packages(OLD_RELEASE, directory), container.PACKAGES["tapline-tools"]]
 
     def central(self, *words):
         return self.machine.run("tapline-central", *words, env={"DATABASE_URL": DATABASE_URL})

@@ -3,17 +3,14 @@
 With TAPLINE_RECOVERY_POURS, one more case takes the figures of bench/README.md on a bar with that many pours.
 """
 
-import glob
 import os
 import re
-import subprocess
 import tempfile
 import unittest
 
 import container
 from lab import wait_until
 from lab.manual_page import read_page, steps_of
-from lab.programs import ROOT
 from lab.recoveries import Recoveries
 from lab.reference_bar import HOME, OPERATOR, PASSWORD
 
@@ -58,8 +55,8 @@ class LostServer(BootedBar):
     def test_with_a_backup_of_0_4_0(self):
         """That release has no `settings`, so it takes over for the deployment and the backup."""
         with tempfile.TemporaryDirectory() as directory:
-            subprocess.run([f"{ROOT}/tests/packages/old_packages", "2e3f6555", directory], check=True)
-            self.before_column = lambda: self.server.install(*glob.glob(f"{directory}/tapline-central_*"))
+            files = [file for file in container.old_packages("2e3f6555", directory) if "tapline-agent" not in file]
+            self.before_column = lambda: self.server.install(*files)
             self.open_bar(charges=True)
         self.assertNotIn("settings", self.server.run("tapline-central", "help", "--all").split())
         self.nightly_backup()
