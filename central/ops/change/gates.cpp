@@ -74,19 +74,17 @@ hours age_of_backup(const std::string& id) {
 }
 
 bool is_planned_under_lock_limit(const Plan& plan, const lint::Finding& finding) {
-    return std::ranges::any_of(plan.findings, [&finding](const Json& planned) {
-        return planned.contains(limited_step_key) && planned.value("file", "") == finding.file &&
-               lint::parse_hazard(planned.value("hazard", "")) == finding.hazard;
+    return std::ranges::any_of(plan.findings, [&finding](const PlannedFinding& planned) {
+        return !planned.limited_step.empty() && planned.file == finding.file &&
+               lint::parse_hazard(planned.hazard) == finding.hazard;
     });
 }
 
-/// step: of preflight::dry_run_json.
-void add_tables_that_vacuum_blocks(const Json& step, pg::ArrayBuilder& tables) {
-    for (const Json& statement : step.at("statements")) {
-        for (const Json& lock : statement.at("locks")) {
-            const auto mode = lock.at("lock").get<std::string>();
-            if (!mode.starts_with("ROW ") && mode != "ACCESS SHARE") {
-                tables.text(lock.at("table").get_ref<const std::string&>());
+void add_tables_that_vacuum_blocks(const preflight::DryRunStep& step, pg::ArrayBuilder& tables) {
+    for (const preflight::DryRunStatement& statement : step.statements) {
+        for (const preflight::TableLock& held : statement.locks) {
+            if (held.lock >= lint::Lock::share_update_exclusive) {
+                tables.text(std::string_view(held.table));
             }
         }
     }
@@ -587,13 +585,13 @@ class GateEvaluator {
 
     Gate vacuum() {
         const auto steps = steps_to_do(plan_, input_.set, plan_.begins_at);
-        const Json planned = preflight::dry_run_json(
+        const preflight::DryRun planned = preflight::dry_run(
             session_,
             input_.set,
             {plan_.begins_at, steps.value_or(std::vector<revision::PartStep>())}
         );
         pg::ArrayBuilder tables;
-        for (const Json& step : planned.at("steps")) {
+        for (const preflight::DryRunStep& step : planned.steps) {
             add_tables_that_vacuum_blocks(step, tables);
         }
         std::vector<std::string> found;

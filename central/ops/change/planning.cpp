@@ -281,17 +281,17 @@ WHERE root.relkind IN ('r', 'p', 'f') AND CASE WHEN strpos($1, '.') > 0
 void add_written_tables(
     pg::Session& session,
     const std::string& step,
-    const Json& statement,
+    const preflight::DryRunStatement& statement,
     std::set<std::string>& tables
 ) {
     std::vector<std::string> written;
-    if (const auto text = statement.at("text").get<std::string>();
+    if (const auto text = statement.text.value_or("");
         sql::Tree::parse(sql::bind_keys(text)).problem()) {
         written = tables_named_in(session, text);
     }
-    for (const Json& lock : statement.at("locks")) {
-        if (lock.at("lock") == "ROW EXCLUSIVE") {
-            written.push_back(lock.at("table").get<std::string>());
+    for (const preflight::TableLock& held : statement.locks) {
+        if (held.lock == lint::Lock::row_exclusive) {
+            written.push_back(held.table);
         }
     }
     for (const std::string& table : written) {
@@ -307,15 +307,15 @@ void add_written_tables(
 
 /// Tables of the bar whose rows a step writes, by its id and as SQL has their names: a rollback
 /// tells those writes from others' (external_write_tracker.hpp).
-Writes written_tables(pg::Session& session, const Json& statements) {
+Writes written_tables(pg::Session& session, const preflight::DryRun& statements) {
     Writes all;
-    for (const Json& step : statements.at("steps")) {
+    for (const preflight::DryRunStep& step : statements.steps) {
         std::set<std::string> tables;
-        for (const Json& statement : step.at("statements")) {
-            add_written_tables(session, step.at("id").get<std::string>(), statement, tables);
+        for (const preflight::DryRunStatement& statement : step.statements) {
+            add_written_tables(session, step.id, statement, tables);
         }
         if (!tables.empty()) {
-            all[step.at("id").get<std::string>()] = tables;
+            all[step.id] = tables;
         }
     }
     return all;
@@ -355,35 +355,17 @@ void refuse_templates(const LineageSet& set, const std::vector<revision::PartSte
 }
 
 /// Adds what the review needs to know, because the revision files may be gone when it is read.
-void add_review_facts(const revision::Revision& file, Json& step) {
-    if (lint::is_sealed(file)) {
-        step["generated"] = true;
-    }
-    Json& allowances = step["allowances"] = Json::array();
+void add_review_facts(const revision::Revision& file, preflight::DryRunStep& step) {
+    step.generated = lint::is_sealed(file);
+    auto& allowances = step.allowances.emplace();
     for (const revision::Allowance& allowance : file.upgrade.allowances) {
         allowances.push_back(fmt::format("{}: {}", allowance.hazard, allowance.reason));
     }
-    Json& statements = step.at("statements");
     for (const revision::Piece& piece : revision::pieces_of(file, revision::Direction::upgrade)) {
-        for (std::size_t i = piece.first; i < piece.end && i < statements.size(); ++i) {
-            statements[i]["commits_separately"] = piece.kind != revision::Piece::Kind::together;
+        for (std::size_t i = piece.first; i < piece.end && i < step.statements.size(); ++i) {
+            step.statements[i].commits_separately = piece.kind != revision::Piece::Kind::together;
         }
     }
-}
-
-Json describe_statements(
-    pg::Session& session,
-    const LineageSet& set,
-    const AppliedHeads& heads,
-    const std::vector<revision::PartStep>& steps
-) {
-    Json statements = preflight::dry_run_json(session, set, {heads, steps});
-    for (std::size_t i = 0; i < steps.size(); ++i) {
-        add_review_facts(
-            set[steps[i].part].lineage.at(steps[i].step.id), statements.at("steps").at(i)
-        );
-    }
-    return statements;
 }
 
 std::string plan_sql(
@@ -456,16 +438,14 @@ void warn_if_unreplayable(
     if (const auto found =
             preflight::find_unreplayable_statement(set, plan.begins_at, steps, connect)) {
         plan.findings.push_back(
-            {{"file", found->file},
-             {"line", found->line},
-             {"hazard", "not_replayable"},
-             {"severity", "warn"},
-             {"object", "statement"},
-             {"lock", lint::to_string(lint::Lock::none)},
-             {"message",
-              "it can't be replayed on an empty database, so these files can't build a new one: " +
-                  printable(found->message)},
-             {"safe_way", "make the statement conditional (docs/reference/drift.md)"}}
+            {.file = found->file,
+             .line = found->line,
+             .hazard = "not_replayable",
+             .object = "statement",
+             .message = "it can't be replayed on an empty database, so these files can't build a "
+                        "new one: " +
+                        printable(found->message),
+             .safe_way = "make the statement conditional (docs/reference/drift.md)"}
         );
     }
 }
@@ -483,11 +463,13 @@ Planned with_steps(
     refuse_excluded_objects(session, set, steps);
     preflight::refuse_ambiguous_zones(session, set, steps);
     plan.steps = step_keys(set, steps);
-    Json statements = describe_statements(session, set, plan.begins_at, steps);
-    plan.findings = preflight::lint_json(preflight::upgrade_findings(set, plan.begins_at, steps))
-                        .at("findings");
-    for (const auto& step : steps) {
-        place_under_lock_limit(set[step.part].lineage.at(step.step.id), lock_limit_ms, plan);
+    preflight::DryRun statements = preflight::dry_run(session, set, {plan.begins_at, steps});
+    const lint::Report report = preflight::upgrade_findings(set, plan.begins_at, steps);
+    preflight::lint_json(report).at("findings").get_to(plan.findings);
+    for (std::size_t i = 0; i < steps.size(); ++i) {
+        const revision::Revision& file = set[steps[i].part].lineage.at(steps[i].step.id);
+        add_review_facts(file, statements.steps.at(i));
+        place_under_lock_limit(file, lock_limit_ms, plan);
     }
     plan.writes = written_tables(session, statements);
     place_long_steps(session, set, steps, statements, plan);

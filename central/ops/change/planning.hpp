@@ -46,7 +46,7 @@ class SchemaMismatch : public Error {
 
 struct Planned {
     Plan plan;
-    Json statements;  ///< as preflight::dry_run_json has them
+    preflight::DryRun statements;
     std::string sql;
 };
 

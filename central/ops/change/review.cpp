@@ -16,7 +16,6 @@
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/rollback/restore_rights.hpp"
 #include "common/counted.hpp"
-#include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
 #include "common/strings.hpp"
@@ -25,29 +24,24 @@ namespace tapline::change {
 
 namespace {
 
+using preflight::DryRunStatement;
+using preflight::DryRunStep;
+
 constexpr std::size_t max_summary_step_lines = 40;
 constexpr std::size_t max_summary_repeats = 3;
 
-/// Returns null if the record lacks the statements.
-Json read_planned_steps(const Record& record) {
-    const Json planned = try_parse_json<Json>(read_record_file(record.file("statements.json")));
-    return planned.contains("steps") ? planned.at("steps") : Json();
-}
-
-void add_locks(const Json& statement, LockWarnings& locks) {
-    for (const Json& lock : statement.at("locks")) {
-        const auto strength = lock.at("lock").get<std::string>();
-        const auto table = lock.at("table").get<std::string>();
-        if (strength == "ACCESS EXCLUSIVE") {
-            locks.unusable.insert(table);
-        } else if (strength == "SHARE" || strength == "SHARE ROW EXCLUSIVE" || strength == "EXCLUSIVE") {
-            locks.read_only.insert(table);
-        } else if (strength == "ROW EXCLUSIVE") {
-            locks.rows_locked.insert(table);
+void add_locks(const DryRunStatement& statement, LockWarnings& locks) {
+    for (const preflight::TableLock& held : statement.locks) {
+        if (lint::stops_everybody(held.lock)) {
+            locks.unusable.insert(held.table);
+        } else if (lint::stops_writes(held.lock)) {
+            locks.read_only.insert(held.table);
+        } else if (held.lock == lint::Lock::row_exclusive) {
+            locks.rows_locked.insert(held.table);
         }
     }
-    if (const std::string slow = statement.value("grows_with", ""); !slow.empty()) {
-        locks.grows_with.insert(slow);
+    if (!statement.grows_with.empty()) {
+        locks.grows_with.insert(statement.grows_with);
     }
 }
 
@@ -86,19 +80,18 @@ std::string indented(const std::string& sql) {
     return text;
 }
 
-std::string statements_text(const Json& statements, const Plan& plan, const std::string& step) {
+std::string statements_text(const DryRunStep& step, const Plan& plan) {
     std::string text;
     std::size_t index = 0;
     LockWarnings together;
-    for (const Json& statement : statements) {
-        const bool is_separate = statement.contains("commits_separately")
-                                     ? statement.at("commits_separately").get<bool>()
-                                     : legacy::commits_separately(statement);
+    for (const DryRunStatement& statement : step.statements) {
+        const bool is_separate =
+            statement.commits_separately.value_or(legacy::commits_separately(statement));
         if (is_separate) {
             text += locks_text(std::exchange(together, {}));
         }
-        text += indented(statement.value("text", statement.at("sql").get<std::string>()));
-        if (is_outside_hold(plan, step, index++)) {
+        text += indented(statement.text.value_or(statement.sql));
+        if (is_outside_hold(plan, step.id, index++)) {
             text += "    this runs while taps are served\n";
         }
         add_locks(statement, together);
@@ -119,28 +112,26 @@ bool is_plain_definition(const std::string& text) {
 
 /// A step that doesn't fit on a screen shows its definitions in one line each. No statement that a
 /// person wrote is left out, because it could change prices or balances.
-std::string step_summary(const Json& step, const Plan& plan) {
-    const auto id = step.at("id").get<std::string>();
-    Json statements = step.at("statements");
-    std::string text = statements_text(statements, plan, id);
+std::string step_summary(DryRunStep step, const Plan& plan) {
+    std::string text = statements_text(step, plan);
     if (split_at(text, '\n').size() <= max_summary_step_lines) {
         return text;
     }
     LockWarnings locks;
-    for (Json& statement : statements) {
+    for (DryRunStatement& statement : step.statements) {
         add_locks(statement, locks);
-        if (is_plain_definition(statement.value("text", ""))) {
-            statement.erase("text");
+        if (is_plain_definition(statement.text.value_or(""))) {
+            statement.text.reset();
         }
     }
-    if (step.value("generated", false)) {
+    if (step.generated) {
         return fmt::format(
             "  `rekey write` generated {}; `change report` shows the SQL\n{}",
-            counted(statements.size(), "statement"),
+            counted(step.statements.size(), "statement"),
             locks_text(locks)
         );
     }
-    return statements_text(statements, plan, id) + "  (`change report` shows the whole SQL)\n";
+    return statements_text(step, plan) + "  (`change report` shows the whole SQL)\n";
 }
 
 std::string conversion_summary(const Record& record) {
@@ -179,15 +170,16 @@ std::string review_notes_text(const std::vector<ReviewNote>& notes, ReviewDetail
 }
 
 /// Returns the hazards that the author told lint to ignore, with the reasons.
-std::vector<std::string> lint_allowances(const Record& record, const Json& steps) {
+std::vector<std::string> lint_allowances(
+    const Record& record, const std::vector<DryRunStep>& steps
+) {
     std::vector<std::string> allowances;
-    for (const Json& step : steps) {
-        if (!step.contains("allowances")) {
+    for (const DryRunStep& step : steps) {
+        if (!step.allowances) {
             return legacy::lint_allowances(read_record_file(record.file("plan.sql")), steps);
         }
-        if (step.at("lineage") != "tapline") {
-            const auto of_step = step.at("allowances").get<std::vector<std::string>>();
-            allowances.insert(allowances.end(), of_step.begin(), of_step.end());
+        if (step.lineage != revision::LineageName::tapline) {
+            allowances.insert(allowances.end(), step.allowances->begin(), step.allowances->end());
         }
     }
     return allowances;
@@ -234,21 +226,18 @@ std::string database_roles_text(const Plan& plan) {
 }
 
 std::vector<ReviewNote> review_notes(
-    const Record& record, const Change& change, const Json& steps
+    const Record& record, const Change& change, const std::vector<DryRunStep>& steps
 ) {
     const Plan& plan = change.planned();
     std::vector<ReviewNote> notes;
-    for (const Json& finding : plan.findings) {
-        const std::string level =
-            finding.contains(limited_step_key) ? "lock" : finding.at("severity").get<std::string>();
+    for (const PlannedFinding& finding : plan.findings) {
+        const std::string level(
+            finding.limited_step.empty() ? to_string(finding.severity) : "lock"
+        );
         notes.push_back(
-            {level + " " + finding.value("hazard", ""),
+            {level + " " + finding.hazard,
              fmt::format(
-                 "lint {}: {} line {}: {}",
-                 level,
-                 finding.at("file").get<std::string>(),
-                 finding.at("line").get<int>(),
-                 finding.at("message").get<std::string>()
+                 "lint {}: {} line {}: {}", level, finding.file, finding.line, finding.message
              )}
         );
     }
@@ -327,8 +316,8 @@ std::string earlier_rejections_text(const Record& record, const Change& change) 
 }  // namespace
 
 std::string review_text(const Record& record, const Change& change, ReviewDetail detail) {
-    const Json steps = read_planned_steps(record);
-    if (steps.is_null()) {
+    const auto planned = read_statements(record.file("statements.json"));
+    if (!planned) {
         return {};
     }
     const auto times = rehearsed_ms(change);
@@ -339,19 +328,19 @@ std::string review_text(const Record& record, const Change& change, ReviewDetail
     }
     std::vector<std::string> own;
     std::int64_t own_ms = 0;
-    for (const Json& step : steps) {
-        const auto id = step.at("id").get<std::string>();
+    for (const DryRunStep& step : planned->steps) {
+        const std::string& id = step.id;
         const auto time = times.find(id);
         const std::string took =
             time == times.end() ? "" : fmt::format(", {} ms in the rehearsal", time->second);
-        if (step.at("lineage") == "tapline") {
+        if (step.lineage == revision::LineageName::tapline) {
             own.push_back(id);
             own_ms += time == times.end() ? 0 : time->second;
             continue;
         }
         text += fmt::format("{}{}\n", id, took);
         if (detail == ReviewDetail::full) {
-            text += statements_text(step.at("statements"), plan, id);
+            text += statements_text(step, plan);
         } else if (!traits_of(plan).is_generated) {
             text += step_summary(step, plan);
         }
@@ -376,8 +365,8 @@ std::string review_text(const Record& record, const Change& change, ReviewDetail
     for (const PlannedJournal& journal : plan.journals) {
         text += fmt::format("{} in the taps' journals\n{}", journal.id, indented(journal.sql));
     }
-    text +=
-        database_roles_text(plan) + review_notes_text(review_notes(record, change, steps), detail);
+    text += database_roles_text(plan) +
+            review_notes_text(review_notes(record, change, planned->steps), detail);
     return text + rollback_text(change) + change.several_roles();
 }
 
@@ -390,11 +379,13 @@ std::string review_sections(const Record& record, const Change& change) {
 
 LockWarnings lock_warnings(const Record& record) {
     LockWarnings locks;
-    for (const Json& step : read_planned_steps(record)) {
-        if (step.at("lineage") == "tapline") {
+    const auto planned =
+        read_statements(record.file("statements.json")).value_or(preflight::DryRun());
+    for (const DryRunStep& step : planned.steps) {
+        if (step.lineage == revision::LineageName::tapline) {
             continue;
         }
-        for (const Json& statement : step.at("statements")) {
+        for (const DryRunStatement& statement : step.statements) {
             add_locks(statement, locks);
         }
     }

@@ -36,7 +36,7 @@ TextsByName plan_files(const Planned& planned) {
     return with_revisions(
         planned.plan,
         {{"plan.sql", planned.sql},
-         {"statements.json", exact_json_text(planned.statements, 1) + "\n"}}
+         {"statements.json", exact_json_text(Json(planned.statements), 1) + "\n"}}
     );
 }
 

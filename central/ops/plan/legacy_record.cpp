@@ -31,20 +31,21 @@ RollbackOption option_in_message(std::string_view message, const std::string& ta
                                                                   : RollbackOption::none;
 }
 
-bool commits_separately(const Json& statement) {
-    return statement.at("commits") == "by itself" || statement.at("commits") == "page by page";
+bool commits_separately(const preflight::DryRunStatement& statement) {
+    return statement.commits == "by itself" || statement.commits == "page by page";
 }
 
-std::vector<std::string> lint_allowances(const std::string& sql, const Json& steps) {
+std::vector<std::string> lint_allowances(
+    const std::string& sql, const std::vector<preflight::DryRunStep>& steps
+) {
     constexpr std::string_view directive = "-- tapline: allow ";
     std::vector<std::string> allowances;
     std::size_t next = 0;
     bool is_tapline_step = false;
     for (const std::string& line : split_at(sql, '\n')) {
         // Each step begins with the line "-- ID (FILE)".
-        if (next < steps.size() &&
-            line.starts_with(fmt::format("-- {} (", steps[next].at("id").get<std::string>()))) {
-            is_tapline_step = steps[next++].at("lineage") == "tapline";
+        if (next < steps.size() && line.starts_with(fmt::format("-- {} (", steps[next].id))) {
+            is_tapline_step = steps[next++].lineage == revision::LineageName::tapline;
         }
         if (const auto at = line.find(directive); at != std::string::npos && !is_tapline_step) {
             allowances.push_back(line.substr(at + directive.size()));

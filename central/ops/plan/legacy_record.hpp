@@ -4,6 +4,7 @@
 
 #include "central/ops/plan/event.hpp"
 #include "central/ops/plan/lock_warnings.hpp"
+#include "central/schema/preflight/dry_run.hpp"
 
 namespace tapline::change::legacy {
 
@@ -16,11 +17,12 @@ namespace tapline::change::legacy {
 [[nodiscard]] std::string stepped_back_message(const std::string& target, const std::string& why);
 [[nodiscard]] RollbackOption option_in_message(std::string_view message, const std::string& target);
 
-/// Takes a statement of statements.json.
-[[nodiscard]] bool commits_separately(const Json& statement);
+[[nodiscard]] bool commits_separately(const preflight::DryRunStatement& statement);
 
 /// Returns the `allow` lines in plan.sql, except those of tapline's own steps.
-[[nodiscard]] std::vector<std::string> lint_allowances(const std::string& sql, const Json& steps);
+[[nodiscard]] std::vector<std::string> lint_allowances(
+    const std::string& sql, const std::vector<preflight::DryRunStep>& steps
+);
 
 /// Takes the review text of a row of tapline.change_copy.
 [[nodiscard]] LockWarnings lock_warnings(std::string_view review);

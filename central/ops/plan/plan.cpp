@@ -98,9 +98,7 @@ bool is_outside_hold(const Plan& plan, const std::string& step, std::size_t stat
 }
 
 bool is_under_lock_limit(const Plan& plan, const std::string& step) {
-    return std::ranges::any_of(plan.findings, [&step](const Json& finding) {
-        return finding.value(limited_step_key, "") == step;
-    });
+    return std::ranges::count(plan.findings, step, &PlannedFinding::limited_step) > 0;
 }
 
 std::vector<std::string> lock_limit_violations(const Plan& plan, const Rehearsal& rehearsal) {
@@ -116,15 +114,15 @@ std::vector<std::string> lock_limit_violations(const Plan& plan, const Rehearsal
         }
     }
     // Lint doesn't know what every cast or trigger does to the rows.
-    for (const Json& finding : plan.findings) {
-        const auto hazard = lint::parse_hazard(finding.value("hazard", ""));
-        if (!rehearsal.downgrade_proven && finding.contains(limited_step_key) &&
+    for (const PlannedFinding& finding : plan.findings) {
+        const auto hazard = lint::parse_hazard(finding.hazard);
+        if (!rehearsal.downgrade_proven && !finding.limited_step.empty() &&
             (hazard == lint::Hazard::table_rewrite || hazard == lint::Hazard::whole_table_write)) {
             violations.push_back(fmt::format(
                 "{} line {} writes rows and no downgrade is proven, so it needs `-- tapline: allow "
                 "{}: REASON`",
-                finding.value("file", ""),
-                finding.value("line", 0),
+                finding.file,
+                finding.line,
                 lint::to_string(*hazard)
             ));
         }
@@ -133,8 +131,8 @@ std::vector<std::string> lock_limit_violations(const Plan& plan, const Rehearsal
 }
 
 bool is_blocked_by_lint(const Plan& plan, const std::optional<Rehearsal>& rehearsal) {
-    const auto blocks = [](const Json& finding) {
-        return finding.value("severity", "") == "block" && !finding.contains(limited_step_key);
+    const auto blocks = [](const PlannedFinding& finding) {
+        return finding.severity == lint::Severity::block && finding.limited_step.empty();
     };
     return std::ranges::any_of(plan.findings, blocks) ||
            (rehearsal && !lock_limit_violations(plan, *rehearsal).empty());
@@ -156,6 +154,40 @@ bool is_written(const Writes& writes, const std::string& name) {
             return name == table || name.starts_with(table + ".");
         });
     });
+}
+
+void to_json(Json& json, const PlannedFinding& finding) {
+    json = Json::object();
+    // Earlier releases compare plans member by member, and wrote these two in another order.
+    if (finding.hazard == "unfrozen_backend" || finding.hazard == "price_history") {
+        json = {{"hazard", ""}, {"object", ""}, {"message", ""}, {"safe_way", ""}};
+    }
+    json.update(
+        {{"file", finding.file},
+         {"line", finding.line},
+         {"hazard", finding.hazard},
+         {"severity", lint::to_string(finding.severity)},
+         {"object", finding.object},
+         {"lock", lint::to_string(finding.lock)},
+         {"message", finding.message},
+         {"safe_way", finding.safe_way}}
+    );
+    if (!finding.limited_step.empty()) {
+        json["limited_step"] = finding.limited_step;
+    }
+}
+
+void from_json(const Json& json, PlannedFinding& finding) {
+    finding = {
+        json.value("file", ""),
+        json.value("line", 0),
+        json.value("hazard", ""),
+        json.value("severity", "") == "block" ? lint::Severity::block : lint::Severity::warn,
+        json.value("object", ""),
+        lint::parse_lock(json.value("lock", "")),
+        json.value("message", ""),
+        json.value("safe_way", ""),
+        json.value("limited_step", "")};
 }
 
 void to_json(Json& json, const Plan& plan) {

@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "central/ops/plan/record.hpp"
+#include "central/schema/lint/hazard.hpp"
+#include "central/schema/lint/lock.hpp"
 
 namespace tapline::change {
 
@@ -54,6 +56,20 @@ struct PlannedSettings {
     bool operator==(const PlannedSettings&) const = default;
 };
 
+/// A finding of lint, or a warning that only a plan can give.
+struct PlannedFinding {
+    std::string file{};
+    int line = 0;
+    std::string hazard{};  ///< a code; lint::parse_hazard() knows those of lint
+    lint::Severity severity = lint::Severity::warn;
+    std::string object{};
+    lint::Lock lock = lint::Lock::none;
+    std::string message{};
+    std::string safe_way{};
+    std::string limited_step{};  ///< the id of its step, if it blocks and the lock limit covers it
+    bool operator==(const PlannedFinding&) const = default;
+};
+
 struct Plan {
     std::string title;
     std::string files;   ///< directory of the revision files; empty: the built-in ones
@@ -72,7 +88,7 @@ struct Plan {
     Heads rows_before;                ///< version rows, before the stamp
     Heads begins_at;                  ///< and after it
     std::vector<PlannedStep> steps;
-    Json findings = Json::array();  ///< of lint
+    std::vector<PlannedFinding> findings;
     Json blockers = Json::array();  ///< journals that stand in its way
     std::int64_t database_bytes = 0;
     PlannedSettings settings;
@@ -88,9 +104,6 @@ struct Plan {
     bool by_deploy = false;
     std::vector<PlannedJournal> journals;
 };
-
-/// A blocking finding that the lock limit covers has this member, with the id of its step.
-inline constexpr const char* limited_step_key = "limited_step";
 
 /// SHA-256 over database, stamp, where it begins and the steps: what is run later is this or
 /// nothing.
@@ -157,6 +170,8 @@ TAPLINE_JSON(TimedStep, id, ms)
 
 // As the record has them (events "planned" and "rehearsed"). What an older release didn't write
 // keeps its default.
+void to_json(Json& json, const PlannedFinding& finding);
+void from_json(const Json& json, PlannedFinding& finding);
 void to_json(Json& json, const Plan& plan);
 void from_json(const Json& json, Plan& plan);
 void to_json(Json& json, const Rehearsal& rehearsal);

@@ -15,6 +15,7 @@
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/revision/digest.hpp"
 #include "common/revision/errors.hpp"
@@ -378,6 +379,14 @@ std::vector<std::string> smoke_failures(
         }
     }
     return lines;
+}
+
+std::optional<preflight::DryRun> read_statements(const std::filesystem::path& file) {
+    try {
+        return try_parse_json<Json>(read_record_file(file)).get<preflight::DryRun>();
+    } catch (const Json::exception&) {
+        return std::nullopt;
+    }
 }
 
 }  // namespace tapline::change

@@ -10,6 +10,7 @@
 #include "central/ops/plan/change.hpp"
 #include "central/schema/catalog/cache.hpp"
 #include "central/schema/catalog/expectation.hpp"
+#include "central/schema/preflight/dry_run.hpp"
 #include "central/schema/revision/lineages/plan_set.hpp"
 
 namespace tapline::change {
@@ -128,5 +129,8 @@ enum class Acceptance { written, planned };
 [[nodiscard]] std::vector<std::string> tables_named_in(
     pg::Session& session, const std::string& statement
 );
+
+/// Reads a version of a record's statements.json. Returns nullopt if it is missing or damaged.
+[[nodiscard]] std::optional<preflight::DryRun> read_statements(const std::filesystem::path& file);
 
 }  // namespace tapline::change

@@ -7,7 +7,6 @@
 #include "central/db/sql/parse_tree.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/ops/plan/plan_validation.hpp"
-#include "common/json_text.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::change {
@@ -107,41 +106,36 @@ void ChangeEffects::add(const std::string& statement, const sql::StatementInfo& 
     }
 }
 
-namespace {
-
-/// A statement that was corrected later may have run in part. Throws Json::exception.
-std::vector<Json> steps_of_all_plans(const Record& record) {
-    std::vector<std::filesystem::path> files = record.versions_of("statements.json");
-    files.resize(std::max<std::size_t>(files.size(), 1), record.file("statements.json"));
-    std::vector<Json> steps;
-    for (const std::filesystem::path& file : files) {
-        const auto plan = try_parse_json<Json>(read_record_file(file));
-        steps.insert(steps.end(), plan.at("steps").begin(), plan.at("steps").end());
-    }
-    return steps;
-}
-
-}  // namespace
-
 ChangeEffects read_effects(pg::Session& copy, const Record& record) {
     ChangeEffects effects;
     sql::EffectResolver resolver(copy);
-    try {
-        for (const Json& step : steps_of_all_plans(record)) {
-            if (step.at("lineage") == "tapline") {
+    // Every plan counts, because a statement that was corrected later may have run in part.
+    std::vector<std::filesystem::path> files = record.versions_of("statements.json");
+    files.resize(std::max<std::size_t>(files.size(), 1), record.file("statements.json"));
+    std::vector<preflight::DryRunStep> steps;
+    for (const std::filesystem::path& file : files) {
+        if (const auto planned = read_statements(file)) {
+            steps.insert(steps.end(), planned->steps.begin(), planned->steps.end());
+        } else {
+            effects.may_write_anything = true;
+        }
+    }
+    for (const preflight::DryRunStep& step : steps) {
+        if (step.lineage == revision::LineageName::tapline) {
+            continue;
+        }
+        for (const preflight::DryRunStatement& statement : step.statements) {
+            if (!statement.text) {
+                effects.may_write_anything = true;
                 continue;
             }
-            for (const Json& statement : step.at("statements")) {
-                const std::string text = sql::bind_keys(statement.at("text").get<std::string>());
-                sql::StatementInfo info = resolver.resolve(sql::analyze(text));
-                // The dynamic SQL of a key conversion writes no rows.
-                info.may_write_anything &= !is_conversion_step(step.at("id").get<std::string>());
-                effects.add(text, info);
-                resolver.define(text);
-            }
+            const std::string text = sql::bind_keys(*statement.text);
+            sql::StatementInfo info = resolver.resolve(sql::analyze(text));
+            // The dynamic SQL of a key conversion writes no rows.
+            info.may_write_anything &= !is_conversion_step(step.id);
+            effects.add(text, info);
+            resolver.define(text);
         }
-    } catch (const Json::exception&) {
-        effects.may_write_anything = true;
     }
     return effects;
 }

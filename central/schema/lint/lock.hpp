@@ -35,6 +35,15 @@ enum class Lock : std::uint8_t {
     return names[static_cast<std::size_t>(lock)];
 }
 
+/// A name that isn't known counts as the strongest lock.
+[[nodiscard]] constexpr Lock parse_lock(std::string_view name) noexcept {
+    Lock lock = Lock::none;
+    while (lock != Lock::access_exclusive && to_string(lock) != name) {
+        lock = static_cast<Lock>(static_cast<int>(lock) + 1);
+    }
+    return lock;
+}
+
 /// INSERT, UPDATE and DELETE take ROW EXCLUSIVE, which these conflict with.
 [[nodiscard]] constexpr bool stops_writes(Lock lock) noexcept {
     return lock >= Lock::share;

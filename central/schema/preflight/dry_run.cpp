@@ -12,6 +12,7 @@
 #include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
 #include "common/counted.hpp"
+#include "common/json_mapping.hpp"
 
 namespace tapline::preflight {
 
@@ -36,12 +37,6 @@ WHERE n.nspname || '.' || c.relname = t.name
     OR (c.relname = t.name AND (n.nspname = 'public' OR pg_table_is_visible(c.oid)))
 ORDER BY pg_table_is_visible(c.oid)
 )sql";
-
-struct TableStats {
-    std::int64_t bytes = 0;
-    std::int64_t rows = 0;
-    std::int64_t used_by = 0;
-};
 
 using StatsByTable = std::map<std::string, TableStats>;
 
@@ -102,7 +97,7 @@ std::string_view commits(const std::vector<revision::Piece>& pieces, std::size_t
     return "with the revision";
 }
 
-ordered_json statements_json(
+std::vector<DryRunStatement> describe_section(
     pg::Session& session, lint::Catalog& catalog, const Revision& revision, Direction direction
 ) {
     const revision::Section& section = revision.section(direction);
@@ -116,26 +111,20 @@ ordered_json statements_json(
     }
     const StatsByTable stats = read_table_stats(session, tables);
     const std::vector<revision::Piece> pieces = revision::pieces_of(revision, direction);
-    ordered_json list = ordered_json::array();
+    std::vector<DryRunStatement> list;
     for (const lint::StatementLocks& locking : report.locks) {
         const revision::Statement& statement = section.statements[locking.statement];
-        ordered_json entry{
-            {"line", statement.line},
-            {"sql", abbreviate(statement.text)},
-            {"text", statement.text},
-            {"commits", commits(pieces, locking.statement)},
-            {"locks", ordered_json::array()}};
-        if (!locking.slow.empty()) {
-            entry["grows_with"] = locking.slow;
-        }
+        DryRunStatement entry{
+            statement.line,
+            abbreviate(statement.text),
+            statement.text,
+            std::string(commits(pieces, locking.statement))};
+        entry.grows_with = locking.slow;
         for (const auto& [table, lock] : locking.locks) {
-            ordered_json held{{"table", table}, {"lock", lint::to_string(lock)}};
-            if (const auto known = stats.find(table); known != stats.end()) {
-                held["bytes"] = known->second.bytes;
-                held["rows"] = known->second.rows;
-                held["used_by"] = known->second.used_by;
+            entry.locks.push_back({table, lock});
+            if (stats.contains(table)) {
+                entry.locks.back().stats = stats.at(table);
             }
-            entry["locks"].push_back(std::move(held));
         }
         list.push_back(std::move(entry));
     }
@@ -148,22 +137,92 @@ std::string size_text(std::int64_t bytes) {
                        : fmt::format("{:.1f} MiB", static_cast<double>(bytes) / mib);
 }
 
-std::string lock_text(const ordered_json& held) {
-    std::string text = fmt::format(
-        "      {} on {}", held.at("lock").get<std::string>(), held.at("table").get<std::string>()
-    );
-    if (held.contains("bytes")) {
-        text += fmt::format(", {}", size_text(held.at("bytes").get<std::int64_t>()));
-        const auto rows = held.at("rows").get<std::int64_t>();
+std::string lock_text(const TableLock& held) {
+    std::string text = fmt::format("      {} on {}", lint::to_string(held.lock), held.table);
+    if (held.stats) {
+        const auto [bytes, rows, users] = *held.stats;
+        text += fmt::format(", {}", size_text(bytes));
         text += rows < 0 ? ", never analyzed" : fmt::format(", about {}", counted(rows, "row"));
-        if (const auto users = held.at("used_by").get<std::int64_t>(); users > 0) {
+        if (users > 0) {
             text += fmt::format(", in use by {} now", counted(users, "session"));
         }
     }
     return text + "\n";
 }
 
+/// A member that has its default value isn't stored.
+template <typename Value>
+void put_if_set(ordered_json& json, const char* key, const Value& value) {
+    if (value != Value{}) {
+        json[key] = value;
+    }
+}
+
 }  // namespace
+
+TAPLINE_JSON(TableStats, bytes, rows, used_by)
+
+void to_json(ordered_json& json, const TableLock& held) {
+    json = {{"table", held.table}, {"lock", lint::to_string(held.lock)}};
+    if (held.stats) {
+        json.update(ordered_json(*held.stats));
+    }
+}
+
+void from_json(const ordered_json& json, TableLock& held) {
+    held = {json.at("table"), lint::parse_lock(json.at("lock").get<std::string>())};
+    if (json.contains("bytes")) {
+        held.stats = json.get<TableStats>();
+    }
+}
+
+void to_json(ordered_json& json, const DryRunStatement& statement) {
+    json = {{"line", statement.line}, {"sql", statement.sql}};
+    put_if_set(json, "text", statement.text);
+    json["commits"] = statement.commits;
+    json["locks"] = statement.locks;
+    put_if_set(json, "grows_with", statement.grows_with);
+    put_if_set(json, "commits_separately", statement.commits_separately);
+}
+
+void from_json(const ordered_json& json, DryRunStatement& statement) {
+    json.at("line").get_to(statement.line);
+    json.at("sql").get_to(statement.sql);
+    statement.text = json.value("text", statement.text);
+    json.at("commits").get_to(statement.commits);
+    json.at("locks").get_to(statement.locks);
+    statement.grows_with = json.value("grows_with", statement.grows_with);
+    statement.commits_separately = json.value("commits_separately", statement.commits_separately);
+}
+
+void to_json(ordered_json& json, const DryRunStep& step) {
+    json = {
+        {"id", step.id},
+        {"direction", revision::to_string(step.direction)},
+        {"lineage", revision::to_string(step.lineage)},
+        {"statements", step.statements}};
+    put_if_set(json, "generated", step.generated);
+    put_if_set(json, "allowances", step.allowances);
+}
+
+void from_json(const ordered_json& json, DryRunStep& step) {
+    using revision::LineageName;
+    json.at("id").get_to(step.id);
+    step.direction = json.at("direction") == "upgrade" ? Direction::upgrade : Direction::downgrade;
+    step.lineage = json.at("lineage") == "tapline" ? LineageName::tapline : LineageName::app;
+    json.at("statements").get_to(step.statements);
+    step.generated = json.value("generated", step.generated);
+    step.allowances = json.value("allowances", step.allowances);
+}
+
+void to_json(ordered_json& json, const DryRun& run) {
+    json = {{"steps", run.steps}, {"current_after", run.current_after}, {"dry_run", true}};
+}
+
+void from_json(const ordered_json& json, DryRun& run) {
+    json.at("steps").get_to(run.steps);
+    json.at("current_after").get_to(run.current_after);
+}
 
 ordered_json steps_json(
     const revision::LineageSet& set,
@@ -183,46 +242,47 @@ ordered_json steps_json(
     return {{"steps", list}, {"current_after", revision::all_ids(after)}};
 }
 
+DryRun dry_run(
+    pg::Session& session, const revision::LineageSet& set, const revision::Runner::Preview& preview
+) {
+    DryRun run;
+    revision::AppliedHeads after = preview.heads;
+    lint::Catalog catalog = catalog_at(set, preview.heads);
+    for (const auto& [part, step] : preview.steps) {
+        const Revision& revision = set[part].lineage.at(step.id);
+        auto statements = describe_section(session, catalog, revision, step.direction);
+        run.steps.push_back({step.id, step.direction, set[part].name, std::move(statements)});
+        catalog.mark_in_use();
+        after[part] = step.heads_after;
+    }
+    run.current_after = revision::all_ids(after);
+    return run;
+}
+
 ordered_json dry_run_json(
     pg::Session& session, const revision::LineageSet& set, const revision::Runner::Preview& preview
 ) {
-    ordered_json json = steps_json(set, preview.heads, preview.steps);
-    lint::Catalog catalog = catalog_at(set, preview.heads);
-    for (std::size_t i = 0; i < preview.steps.size(); ++i) {
-        const revision::PartStep& step = preview.steps[i];
-        const Revision& revision = set[step.part].lineage.at(step.step.id);
-        json["steps"][i]["statements"] =
-            statements_json(session, catalog, revision, step.step.direction);
-        catalog.mark_in_use();
-    }
-    json["dry_run"] = true;
-    return json;
+    return dry_run(session, set, preview);
 }
 
 std::string dry_run_text(const ordered_json& json) {
+    const auto run = json.get<DryRun>();
     std::string text;
-    for (const ordered_json& step : json.at("steps")) {
+    for (const DryRunStep& step : run.steps) {
         text += fmt::format(
             "{} {} ({})\n",
-            step.at("direction").get<std::string>(),
-            step.at("id").get<std::string>(),
-            step.at("lineage").get<std::string>()
+            revision::to_string(step.direction),
+            step.id,
+            revision::to_string(step.lineage)
         );
-        for (const ordered_json& entry : step.at("statements")) {
-            text += fmt::format(
-                "  line {}, commits {}: {}\n",
-                entry.at("line").get<int>(),
-                entry.at("commits").get<std::string>(),
-                entry.at("sql").get<std::string>()
-            );
-            for (const ordered_json& held : entry.at("locks")) {
+        for (const DryRunStatement& entry : step.statements) {
+            text +=
+                fmt::format("  line {}, commits {}: {}\n", entry.line, entry.commits, entry.sql);
+            for (const TableLock& held : entry.locks) {
                 text += lock_text(held);
             }
-            if (entry.contains("grows_with")) {
-                text += fmt::format(
-                    "      takes longer with a larger {}\n",
-                    entry.at("grows_with").get<std::string>()
-                );
+            if (!entry.grows_with.empty()) {
+                text += fmt::format("      takes longer with a larger {}\n", entry.grows_with);
             }
         }
     }

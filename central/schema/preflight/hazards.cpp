@@ -39,12 +39,12 @@ void print_findings(const lint::Report& report, std::ostream& log) {
 /// Reading or rewriting this much takes well below the default lock limit.
 constexpr std::int64_t max_small_bytes = 8 << 20;
 
-/// step: of dry_run_json(). A table that doesn't exist yet has no size.
-std::int64_t locked_bytes(const nlohmann::ordered_json& step) {
+/// A table that doesn't exist yet has no size.
+std::int64_t locked_bytes(const DryRunStep& step) {
     std::map<std::string, std::int64_t> tables;
-    for (const auto& statement : step.at("statements")) {
-        for (const auto& lock : statement.at("locks")) {
-            tables[lock.at("table").get<std::string>()] = lock.value("bytes", std::int64_t{0});
+    for (const auto& statement : step.statements) {
+        for (const auto& lock : statement.locks) {
+            tables[lock.table] = lock.stats ? lock.stats->bytes : 0;
         }
     }
     std::int64_t bytes = 0;
@@ -163,7 +163,7 @@ void refuse_hazards(
 ) {
     lint::Report report = upgrade_findings(set, applied, steps);
     if (session != nullptr && report.blocks()) {
-        const auto planned = dry_run_json(*session, set, {applied, steps}).at("steps");
+        const auto planned = dry_run(*session, set, {applied, steps}).steps;
         for (std::size_t i = 0; i < steps.size(); ++i) {
             if (locked_bytes(planned.at(i)) <= max_small_bytes) {
                 allow_quick_locks(set[steps[i].part].lineage.at(steps[i].step.id), report);

@@ -25,12 +25,11 @@ void place_under_lock_limit(const revision::Revision& step, std::int64_t limit_m
         return;
     }
     const lint::DurationHazards hazards(step.upgrade);
-    for (Json& finding : plan.findings) {
-        const auto hazard = lint::parse_hazard(finding.value("hazard", ""));
-        if (hazard && finding.value("file", "") == step.file &&
-            finding.value("severity", "") == "block" &&
-            hazards.contains(*hazard, finding.value("line", 0))) {
-            finding[limited_step_key] = step.id;
+    for (PlannedFinding& finding : plan.findings) {
+        const auto hazard = lint::parse_hazard(finding.hazard);
+        if (hazard && finding.file == step.file && finding.severity == lint::Severity::block &&
+            hazards.contains(*hazard, finding.line)) {
+            finding.limited_step = step.id;
             plan.lock_limit_ms = limit_ms;
         }
     }

@@ -60,14 +60,14 @@ std::string reason_to_hold_revision(
 }
 
 /// Steps of tapline's own lineage never rewrite pours, and are held anyway.
-std::vector<std::string> app_statements(const Json& dry_run) {
+std::vector<std::string> app_statements(const preflight::DryRun& dry_run) {
     std::vector<std::string> texts;
-    for (const Json& step : dry_run.at("steps")) {
-        if (step.at("lineage") == "tapline") {
+    for (const preflight::DryRunStep& step : dry_run.steps) {
+        if (step.lineage == revision::LineageName::tapline) {
             continue;
         }
-        for (const Json& statement : step.at("statements")) {
-            texts.push_back(statement.at("text").get<std::string>());
+        for (const preflight::DryRunStatement& statement : step.statements) {
+            texts.push_back(statement.text.value_or(""));
         }
     }
     return texts;
@@ -105,7 +105,7 @@ void place_long_steps(
     pg::Session& session,
     const revision::LineageSet& set,
     const std::vector<revision::PartStep>& steps,
-    const Json& statements,
+    const preflight::DryRun& statements,
     Plan& plan
 ) {
     const SettlingImpact impact = assess_settling_impact(session, app_statements(statements));

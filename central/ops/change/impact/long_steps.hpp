@@ -6,18 +6,19 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/ops/plan/plan.hpp"
+#include "central/schema/preflight/dry_run.hpp"
 #include "central/schema/revision/lineages/lineage_set.hpp"
 #include "common/revision/plan.hpp"
 
 namespace tapline::change {
 
 /// Fills the plan's members about the hold, and warns if held pours may be charged in the wrong
-/// unit. statements: of preflight::dry_run_json.
+/// unit.
 void place_long_steps(
     pg::Session& session,
     const revision::LineageSet& set,
     const std::vector<revision::PartStep>& steps,
-    const Json& statements,
+    const preflight::DryRun& statements,
     Plan& plan
 );
 

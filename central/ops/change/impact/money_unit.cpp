@@ -31,18 +31,6 @@ SettlingImpact impact_of(pg::Session& session, const revision::Section& section)
     return assess_settling_impact(session, texts);
 }
 
-void add_warning(
-    const revision::Revision& file, const revision::Section& section, Json finding, Plan& plan
-) {
-    finding.update(
-        {{"file", file.file},
-         {"line", section.line},
-         {"severity", lint::to_string(lint::Severity::warn)},
-         {"lock", ""}}
-    );
-    plan.findings.push_back(std::move(finding));
-}
-
 }  // namespace
 
 void warn_of_unfrozen_backend(pg::Session& session, const revision::Revision& file, Plan& plan) {
@@ -57,14 +45,12 @@ void warn_of_unfrozen_backend(pg::Session& session, const revision::Revision& fi
         "doesn't know of the hold, and has the backend charge its pours; they are flagged "
         "booked_during_hold. " +
         advice;
-    add_warning(
-        file,
-        file.upgrade,
-        {{"hazard", "unfrozen_backend"},
-         {"object", ""},
-         {"message", message},
-         {"safe_way", advice}},
-        plan
+    plan.findings.push_back(
+        {.file = file.file,
+         .line = file.upgrade.line,
+         .hazard = "unfrozen_backend",
+         .message = message,
+         .safe_way = advice}
     );
 }
 
@@ -84,27 +70,25 @@ void warn_of_unconverted_history(pg::Session& session, const revision::Revision&
             "unit of money, pours that are still on the taps will be CHARGED IN THE WRONG UNIT. {}",
             price_history_advice
         );
-        add_warning(
-            file,
-            *section,
-            {{"hazard", lint::price_history_hazard},
-             {"object", "tapline.price_history"},
-             {"message", message},
-             {"safe_way", price_history_advice}},
-            plan
+        plan.findings.push_back(
+            {.file = file.file,
+             .line = section->line,
+             .hazard = lint::price_history_hazard,
+             .object = "tapline.price_history",
+             .message = message,
+             .safe_way = price_history_advice}
         );
         return;
     }
 }
 
 void refuse_unconverted_history(const Change& change) {
-    for (const Json& finding : change.planned().findings) {
-        if (change.state < State::running &&
-            finding.value("hazard", "") == lint::price_history_hazard) {
+    for (const PlannedFinding& finding : change.planned().findings) {
+        if (change.state < State::running && finding.hazard == lint::price_history_hazard) {
             throw Error(
                 ErrorKind::refused,
                 "price_history",
-                fmt::format("{}: {}", finding.value("file", ""), finding.value("message", "")),
+                fmt::format("{}: {}", finding.file, finding.message),
                 "nothing was changed. Add that statement or, if the unit stays the same, the line "
                 "`-- tapline: allow price_history: WHY` to the upgrade. Then commit and repeat the "
                 "command"

@@ -12,17 +12,18 @@ change::Plan plan_with_hazard(const char* hazard, std::int64_t limit_ms, bool in
     step.file = "aaaa.sql";
     step.upgrade.batches.resize(in_pieces ? 1 : 0);
     change::Plan plan;
-    plan.findings.push_back({{"file", step.file}, {"hazard", hazard}, {"severity", "block"}});
+    plan.findings.push_back({step.file, 0, hazard, lint::Severity::block});
     change::place_under_lock_limit(step, limit_ms, plan);
     return plan;
 }
 
 bool is_write_under_limit(const char* sql) {
     revision::Revision step;
+    step.id = "aaaa";
     step.upgrade.statements = {
         {"ALTER TABLE t ADD fresh int, ADD IF NOT EXISTS maybe int", 1}, {sql, 2}};
     change::Plan plan;
-    plan.findings.push_back({{"line", 2}, {"hazard", "whole_table_write"}, {"severity", "block"}});
+    plan.findings.push_back({"", 2, "whole_table_write", lint::Severity::block});
     change::place_under_lock_limit(step, 500, plan);
     return !is_blocked_by_lint(plan);
 }

@@ -3,6 +3,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "central/ops/plan/plan_validation.hpp"
 #include "common/json_text.hpp"
 
 namespace tapline {
@@ -22,6 +23,46 @@ TEST_CASE("a stored plan keeps its digest, and every member is written as it was
     const Plan plan = parse_json<Json>(stored).get<Plan>();
     CHECK(change::digest_of(plan) == plan.digest);
     CHECK(exact_json_text(Json(plan)) == stored);
+}
+
+TEST_CASE("The plans and statements of every release are written again byte for byte") {
+    int records = 0;
+    for (const char* root : {TAPLINE_RELEASED_RECORDS, TAPLINE_OLD_RECORDS}) {
+        for (const auto& entry : std::filesystem::recursive_directory_iterator(root)) {
+            if (entry.path().filename() != "statements.json") {
+                continue;
+            }
+            INFO(entry.path());
+            const auto statements = change::read_statements(entry.path());
+            REQUIRE(statements);
+            CHECK(
+                exact_json_text(Json(*statements), 1) + "\n" ==
+                change::read_record_file(entry.path())
+            );
+            const auto directory = entry.path().parent_path();
+            const change::Record record(directory.parent_path(), directory.filename(), {});
+            const Json& planned = record.events().at(0).data;
+            const auto plan = planned.get<Plan>();
+            CHECK(change::digest_of(plan) == plan.digest);
+            // The oldest plans lack some members, which are added with their defaults.
+            const Json written = plan;
+            for (const auto& [key, value] : planned.items()) {
+                CHECK(exact_json_text(written.at(key)) == exact_json_text(value));
+            }
+            ++records;
+        }
+    }
+    CHECK(records >= 12);
+}
+
+TEST_CASE("Each form of a plan's findings is written as earlier releases wrote it") {
+    const std::string text = GENERATE(
+        R"({"file":"a.sql","line":3,"hazard":"blocks_writes","severity":"block","object":"table t","lock":"SHARE","message":"m","safe_way":"s","limited_step":"a"})",
+        R"({"file":"a.sql","line":3,"hazard":"not_replayable","severity":"warn","object":"statement","lock":"","message":"m","safe_way":"s"})",
+        R"({"hazard":"price_history","object":"o","message":"m","safe_way":"s","file":"a.sql","line":3,"severity":"warn","lock":""})",
+        R"({"hazard":"unfrozen_backend","object":"","message":"m","safe_way":"s","file":"a.sql","line":3,"severity":"warn","lock":""})"
+    );
+    CHECK(exact_json_text(Json(parse_json<Json>(text).get<change::PlannedFinding>())) == text);
 }
 
 TEST_CASE("a plan of a release without both lineages is the same plan") {
