@@ -4,6 +4,7 @@
 
 #include "common/error.hpp"
 #include "common/revision/file.hpp"
+#include "common/revision/foreign_markers.hpp"
 #include "common/revision/resolve.hpp"
 #include "common/revision/retirement.hpp"
 #include "common/strings.hpp"
@@ -57,6 +58,12 @@ bool has_sections(const std::string& sql) {
 std::string sections(const NewRevision& revision) {
     if (has_sections(revision.sql)) {
         return ending_a_line(revision.sql);
+    }
+    if (const auto marked =
+            with_own_markers({"the upgrade's SQL", revision.sql}, revision.dialect)) {
+        // Two downgrades, or none, are for the parser to refuse.
+        const std::string separate = "\n-- tapline: downgrade\n" + revision.downgrade_sql;
+        return ending_a_line(*marked + (revision.downgrade_sql.empty() ? "" : separate));
     }
     std::string text = "-- tapline: upgrade\n";
     const bool merge = revision.revises.size() > 1;
@@ -128,6 +135,7 @@ SourceFile compose(const NewRevision& revision) {
     SourceFile file;
     file.name = revision.id + (slug.empty() ? "" : "_" + slug) + ".sql";
     file.bytes = headers(revision) + "\n" + sections(revision);
+    refuse_mixed_directions(file);
     const Revision read = parse(file, revision.dialect);
     const bool same = read.message == revision.message && read.revises == revision.revises &&
                       read.irreversible == revision.irreversible && read.phase == revision.phase &&

@@ -16,6 +16,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/revision/foreign_markers.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
 
@@ -98,6 +99,7 @@ std::vector<SourceFile> read_directory(const std::filesystem::path& directory) {
     for (std::string& name : list(directory)) {
         std::string bytes = read(opened.get(), directory, name);
         files.push_back({std::move(name), std::move(bytes)});
+        refuse_mixed_directions(files.back());
     }
     return files;
 }

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/counted.hpp"
+#include "common/revision/foreign_markers.hpp"
 #include "common/revision/header.hpp"
 #include "common/revision/section.hpp"
 #include "common/strings.hpp"
@@ -153,7 +154,7 @@ bool has_sections(const SourceFile& file, Dialect dialect) {
 
 Section parse_plain(const SourceFile& file, Dialect dialect, TransactionControl control) {
     const Source source{file.name, dialect};
-    const std::string text = normalise(source, file.bytes);
+    const std::string text = without_down_parts(normalise(source, file.bytes), dialect);
     const std::vector<Token> tokens = tokenize(text, dialect);
     check_terminated(source, tokens);
     return read_plain(source, tokens, control);

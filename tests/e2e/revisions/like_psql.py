@@ -112,6 +112,71 @@ class RevisionCase(unittest.TestCase):
         return sorted(line for line in text.splitlines() if not line.startswith(("--", "\\")))
 
 
+class OtherToolsMarkers(RevisionCase):
+    UP, DOWN = "CREATE TABLE mugs (id int);\n", "DROP TABLE mugs;\n"
+    FILES = (f"-- migrate:up\n{UP}\n-- migrate:down\n{DOWN}",
+             f"-- mugs\n-- +goose Up\n-- +goose StatementBegin\n{UP}-- +goose StatementEnd\n-- +goose Down\n{DOWN}",
+             f"\ufeff--migrate:up\r\n{UP}--\tmigrate:down\r\n{DOWN}",
+             f"-- +goose up\n{UP}SELECT '\n-- +goose down\n';\n-- +goose DOWN\n{DOWN}")
+
+    def setUp(self):
+        super().setUp()
+        self.create()
+        self.add("SELECT 1;")
+        self.given = pathlib.Path(work_directory(), "given.sql")
+        self.addCleanup(shutil.rmtree, self.given.parent)
+
+    def write(self, text, *flags, code=0):
+        self.given.write_bytes(text.encode())
+        return self.central("revision", "-m", "mugs", *flags, str(self.given), code=code).stdout.strip()
+
+    def has_mugs(self):
+        return self.sql("SELECT to_regclass('mugs') IS NOT NULL") == [(True,)]
+
+    def test_each_direction_runs_alone(self):
+        for text in self.FILES:
+            with self.subTest(text):
+                file = self.write(text, "--upgrade-sql")
+                self.central("upgrade")
+                self.assertTrue(self.has_mugs())
+                self.central("downgrade", "r001")
+                self.assertFalse(self.has_mugs())
+                os.remove(file)
+
+    def test_a_file_may_run_without_a_transaction(self):
+        self.add(self.UP)
+        up, down = "CREATE INDEX CONCURRENTLY by_id ON mugs (id);\n", "DROP INDEX CONCURRENTLY by_id;\n"
+        for text in (f"-- migrate:up transaction:false\n{up}-- migrate:down transaction:false\n{down}",
+                     f"-- +goose NO TRANSACTION\n-- +goose Up\n{up}-- +goose Down\n{down}"):
+            file = self.write(text, "--upgrade-sql")
+            self.central("upgrade")
+            self.assertEqual(self.sql("SELECT 'by_id'::regclass::text"), [("by_id",)])
+            self.central("downgrade", "r002")
+            os.remove(file)
+
+    def test_a_draft_reads_the_up_part(self):
+        self.write(self.FILES[1], "--from-schema")
+        self.central("upgrade")
+        self.assertTrue(self.has_mugs())
+
+    def test_what_cannot_be_split_is_refused(self):
+        for text in (self.FILES[0] * 2, f"{self.UP}-- migrate:down\n{self.DOWN}", f"-- +goose Up\n{self.UP}",
+                     f"SELECT 1;\n{self.FILES[0]}", f"-- +goose ENVSUB ON\n{self.FILES[1]}",
+                     f"-- tapline: upgrade\n{self.FILES[0]}-- tapline: downgrade\n"):
+            with self.subTest(text):
+                self.write(text, "--upgrade-sql", code=2)
+        self.write(self.FILES[0], "--downgrade-sql", code=2)
+        self.write(self.FILES[0], "--downgrade-sql", str(self.given), "--upgrade-sql", code=2)
+
+    def test_pasted_markers_must_agree_with_the_sections(self):
+        self.add(self.FILES[0])
+        self.assertIn("r002.sql:9", self.central("upgrade", code=2).stderr)
+        self.count -= 1
+        self.add(f"-- +goose Up\n{self.UP}-- +goose Down", self.DOWN)
+        self.central("upgrade")
+        self.assertTrue(self.has_mugs())
+
+
 class Settings(RevisionCase):
     maxDiff = None
 
