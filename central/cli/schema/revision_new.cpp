@@ -10,6 +10,7 @@
 #include "central/cli/schema/revision_column.hpp"
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/access/environment.hpp"
 #include "central/db/compat/blockers.hpp"
 #include "central/schema/autogenerate/autogenerate.hpp"
 #include "central/schema/revision/lineages/journal_lineage.hpp"
@@ -234,14 +235,17 @@ bool merge_journal(const Context& context, const NewOptions& options) {
     }
     std::vector<std::string> files;
     auto session = connect_if_possible(context, "which branch the devices have");
-    const auto published =
-        session ? compat::published_revisions(*session) : std::vector<std::string>();
+    revision::PublishedRevisions published;
+    if (session) {
+        published.ids = compat::published_revisions(*session);
+        published.is_dev = access::environment_of(*session).environment == access::Environment::dev;
+    }
     for (const auto& moved :
          revision::chain_journal_branches(options.directory, options.targets, published)) {
         files.push_back(std::filesystem::path(options.directory) / "journal" / moved.file);
         std::cerr << fmt::format(
-            "{0} now follows {1}. If devices already have {2}, restore that file and name its "
-            "branch first: merge --lineage journal {2} {1}\n",
+            "{0} now follows {1}. If the bar's devices already have {2}, restore that file and "
+            "name its branch first: merge --lineage journal {2} {1}\n",
             moved.file,
             moved.revises.front(),
             moved.id

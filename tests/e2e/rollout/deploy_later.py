@@ -235,9 +235,27 @@ class SecondYear(PouringCase):
         self.assertEqual((self.deploy(code=3), self.have("glass")), ("old_central", [False] * 3))
         self.rows("UPDATE tapline.central SET stopped = true WHERE name = 'spare'")
         self.deploy("--widen")
-        self.shell("git merge -q --no-edit main; tapline-central merge heads")
+        self.shell("git merge -q --no-edit main; tapline-central environment staging; tapline-central merge heads")
         self.assertNotIn(deployed["journal"], self.shell("git status --short"))
         self.assertEqual((self.deploy("--widen"), self.have("older")), ("done", [True] * 3))
+
+    def test_a_dev_database_does_not_decide_which_branch_is_rewritten(self):
+        self.commit("init migrations")
+        self.shell("git branch mine")
+        self.commit("revision --add-column released:text")
+        [released] = (self.project / "migrations/journal").glob("*.sql")
+        text = released.read_text()
+        self.shell("git switch -q mine")
+        self.commit("revision --add-column glass:text")
+        self.deploy("--widen")
+        said = self.shell("git merge -q --no-edit main; tapline-central merge heads", 3)
+        self.commit(re.search(f"to keep {released.name}: tapline-central (.*)", said)[1])
+        self.commit("merge heads")
+        self.assertEqual(released.read_text(), text)
+        said = self.shell("tapline-central deploy --widen", 3)
+        rollback = re.search("`(tapline-central rollout rollback .*?)`", " ".join(said.split()))[1]
+        self.shell(f"{rollback} --taps-updated")
+        self.assertEqual((self.deploy("--widen"), self.have("glass") + self.have("released")), ("done", [True] * 6))
 
     def test_what_was_left_out_is_said(self):
         self.add_glass()

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
 #include "common/error.hpp"
 #include "common/revision/directory.hpp"
 #include "common/revision/resolve.hpp"
@@ -26,12 +28,46 @@ void set_parent(const std::filesystem::path& file, const std::string& parent) {
     replace_file(file, joined(lines, "\n"));
 }
 
+/// A developer tries their own branch, which production may or may not have.
+void refuse_to_guess(
+    const Lineage& branched,
+    const std::vector<std::string>& heads,
+    const std::vector<std::string>& tried
+) {
+    const auto is_shared = [&](const std::string& id) {
+        return std::ranges::all_of(heads, [&](const std::string& head) {
+            return branched.find(id) == nullptr || branched.with_ancestors({head}).contains(id);
+        });
+    };
+    if (std::ranges::all_of(tried, is_shared)) {
+        return;
+    }
+    std::string hint = "nothing was changed. Name the branch first that production has, if any:";
+    for (const std::string& head : heads) {
+        std::vector<std::string> others = heads;
+        std::erase(others, head);
+        hint += fmt::format(
+            "\n  to keep {}: tapline-central merge --lineage journal {} {}",
+            branched.at(head).file,
+            head,
+            joined(others, " ")
+        );
+    }
+    throw Error(
+        ErrorKind::refused,
+        "branch_order",
+        "one branch of the journal's revisions must be rewritten to follow the other, and a dev "
+        "database can't tell which one the bar's devices have",
+        hint + "\nThen repeat this command for PostgreSQL's revisions"
+    );
+}
+
 }  // namespace
 
 std::vector<Revision> chain_journal_branches(
     const std::filesystem::path& root,
     const std::vector<std::string>& order,
-    const std::vector<std::string>& published
+    const PublishedRevisions& published
 ) {
     const std::filesystem::path folder = root / user_lineage_name;
     std::vector<Revision> revisions;
@@ -45,7 +81,7 @@ std::vector<Revision> chain_journal_branches(
         std::ranges::stable_sort(ids, {}, [&](const std::string& id) {
             const IdSet branch = branched.with_ancestors({id});
             const auto deployed = std::ranges::count_if(
-                published, [&branch](const std::string& each) { return branch.contains(each); }
+                published.ids, [&branch](const std::string& each) { return branch.contains(each); }
             );
             return std::pair(-deployed, branched.at(id).create_date);
         });
@@ -65,8 +101,11 @@ std::vector<Revision> chain_journal_branches(
             chain.push_back(id);
         }
     }
+    if (published.is_dev && !moved.empty() && has_item(order, "heads")) {
+        refuse_to_guess(branched, heads, published.ids);
+    }
     for (const Revision& file : moved) {
-        if (has_item(published, file.id)) {
+        if (!published.is_dev && has_item(published.ids, file.id)) {
             throw Error(
                 ErrorKind::refused,
                 "revision_in_use",
