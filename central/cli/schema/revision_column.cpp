@@ -129,6 +129,11 @@ std::vector<std::string> write_column_pair(
             );
         } else if (app.directory.empty()) {
             advice = write_alembic_revision(request, pair.app, files);
+            advice += fmt::format(
+                "If the backend has a model of this table, {} there too, or else the next `alembic "
+                "revision --autogenerate` takes this change back.\n",
+                request.add ? "add the column" : "remove the column"
+            );
         }
     } catch (const Error& error) {
         std::error_code kept;

@@ -13,11 +13,8 @@ namespace tapline::alembic {
 /// None, "one", or ("one", "two").
 [[nodiscard]] std::string python_tuple(const std::vector<std::string>& values);
 
-/// Returns the ids that the Python files declare, also as `revision: str = `. Those that they
-/// revise are added to `parents`.
-[[nodiscard]] revision::IdSet declared_ids(
-    const std::filesystem::path& versions, revision::IdSet* parents = nullptr
-);
+/// Returns the ids that the Python files declare, also as `revision: str = `.
+[[nodiscard]] revision::IdSet declared_ids(const std::filesystem::path& versions);
 
 struct Versions {
     std::filesystem::path directory{};  ///< empty: no project was found, or several
@@ -25,7 +22,8 @@ struct Versions {
     revision::IdSet ids{};
 };
 
-/// Looks for the folder `versions` beside an env.py, at most three levels below `root`.
+/// Looks for the folder `versions` beside an env.py, at most three levels below `root`. Its
+/// subfolders count if a settings file on the way turns `recursive_version_locations` on.
 [[nodiscard]] Versions find_versions(const std::filesystem::path& root);
 
 /// An ordinary revision that runs the SQL of `fresh`, one statement for each line.

@@ -257,6 +257,20 @@ class SecondYear(PouringCase):
         self.shell(f"{rollback} --taps-updated")
         self.assertEqual((self.deploy("--widen"), self.have("glass") + self.have("released")), ("done", [True] * 6))
 
+    def test_alembics_head_may_be_in_a_subfolder(self):
+        self.rows("INSERT INTO tapline.setting (key, value) VALUES ('tables', 'alembic')")
+        (self.project / "db/versions/2027").mkdir(parents=True)
+        (self.project / "db/env.py").write_text(ENV_PY)
+        (self.project / "db/versions/first.py").write_text(FIRST_PY)
+        (self.project / "db/versions/2027/next.py").write_text("revision = 'next'\ndown_revision = '0001_m1_baseline'")
+        self.commit("init migrations")
+        for option, head in (("", "next"), ("# ", "0001_m1_baseline")):
+            (self.project / "alembic.ini").write_text(
+                f"[alembic]\nscript_location = db\n{option}recursive_version_locations = true\n")
+            self.assertIn("model of this table", self.shell("tapline-central revision --add-column glass:text"))
+            self.assertIn(f'down_revision = "{head}"', self.shell("cat db/versions/*glass.py"))
+            self.shell("git clean -qf")
+
     def test_what_was_left_out_is_said(self):
         self.add_glass()
         self.pour(0, glass="pint")
