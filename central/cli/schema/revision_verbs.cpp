@@ -11,6 +11,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/schema/revision_text.hpp"
+#include "central/cli/support/confirm.hpp"
 #include "central/cli/support/interrupt.hpp"
 #include "central/cli/support/pending_journals.hpp"
 #include "central/cli/support/production_hints.hpp"
@@ -147,13 +148,17 @@ void add_migrate_verb(Command& app, Context& context, Direction direction) {
         options->sql,
         "print a psql script for the range FROM:TO without connecting to a database"
     );
-    if (!up) {
+    if (up) {
         verb->add_flag(
-            "--discard-rows",
-            options->discard_rows,
-            "drop the bar's tables even if they contain rows"
-        );
+                "--revert",
+                options->revert,
+                "on a dev database, first revert the revisions whose files were edited or are gone"
+        )
+            ->excludes("--dry-run");
     }
+    verb->add_flag(
+        "--discard-rows", options->discard_rows, "drop the bar's tables even if they contain rows"
+    );
     verb->footer(
         up ? "Examples:\n  tapline-central upgrade\n  tapline-central upgrade --dry-run\n"
              "  tapline-central upgrade +1\n"
@@ -304,8 +309,16 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
         preview_migration(context, options, direction);
         return;
     }
-    const migration::Request request{
+    migration::Request request{
         direction, options.targets.front(), options.discard_rows, options.is_rehearsed};
+    request.allows_revert = [&](const std::string& effect) {
+        if (options.revert) {
+            std::cerr << effect;
+            return true;
+        }
+        return !context.json && runs_at_terminal() &&
+               ask_yes_or_no(effect + "Go ahead? [y/N]") == true;
+    };
     // Connecting takes about as long as reading a thousand files.
     auto connecting = std::async(std::launch::async, [&] {
         revision::RunOptions run = run_options(context);

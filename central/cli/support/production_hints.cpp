@@ -114,6 +114,13 @@ std::optional<std::string> production_hint(
     const Context& context, const std::string& directory, const Error& error
 ) {
     try {
+        if (error.code() == "unknown_revision" ||
+            dynamic_cast<const revision::VersionTableError*>(&error) != nullptr) {
+            if (auto found =
+                    migration::find_vanished({{"", directory}, context.connect_options()})) {
+                return std::move(found->advice);
+            }
+        }
         const bool grants = may_want_grants(context, error);
         if (!grants && !suggests_stamp(error)) {
             return std::nullopt;

@@ -25,6 +25,7 @@ struct RevisionOptions : revision::LineageSelection {
     bool purge = false;
     bool verbose = false;
     bool discard_rows = false;
+    bool revert = false;              ///< `upgrade --revert`
     bool is_rehearsed = false;        ///< as in migration::Request
     std::vector<std::string> accept;  ///< "OBJECT=REASON"
 

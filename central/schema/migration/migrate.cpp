@@ -15,9 +15,11 @@
 #include "central/schema/preflight/live_data.hpp"
 #include "central/schema/preflight/utc_values.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
+#include "central/schema/revision/ledger_files.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "central/schema/revision/script.hpp"
 #include "common/one_line.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::migration {
 
@@ -80,6 +82,27 @@ void bootstrap_as_dev(pg::Session& session, const LineageSet& set) {
     }
     transaction.commit();
     access::mark_as_dev(session);
+}
+
+/// Without --dir, every revision of the user would count as vanished.
+std::optional<revision::AppliedFiles> find_stale_on_dev(
+    pg::Session& session, const Scope& scope, const LineageSet& set
+) {
+    if (scope.directory.empty() ||
+        access::environment_of(session).environment != access::Environment::dev) {
+        return std::nullopt;
+    }
+    return revision::find_stale_revisions(session, set);
+}
+
+std::string describe_revert(const revision::AppliedFiles& applied, const revision::Plan& plan) {
+    std::vector<std::string> ids;
+    for (const revision::Step& step : plan.steps) {
+        ids.push_back(step.id);
+    }
+    return fmt::format(
+        "{}This reverts {}, and then applies the files.\n", applied.describe(), joined(ids)
+    );
 }
 
 /// Installing only our lineage beside revisions that we have no files for leaves those to Alembic.
@@ -154,17 +177,65 @@ void Migration::try_recording(const std::function<void()>& work) {
     }
 }
 
+revision::RunReport Migration::run_to_target() {
+    if (request_.direction == Direction::downgrade) {
+        return runner_.downgrade(request_.target);
+    }
+    std::string waiting;
+    const std::string target =
+        revision::pass_waiting_contracts(session(), set_, request_.target, waiting);
+    log_ << (waiting.empty() ? "" : waiting + "\n");
+    return runner_.upgrade(target);
+}
+
+/// Returns nothing if the refusal of the files stands.
+std::optional<revision::RunReport> Migration::run_from_stored_files() {
+    std::optional<revision::AppliedFiles> applied = find_stale_on_dev(session(), scope_, set_);
+    if (!applied) {
+        return std::nullopt;
+    }
+    // The runner and its gates work on set_ and request_.
+    if (request_.direction == Direction::downgrade) {
+        log_ << applied->describe();
+        std::swap(set_, applied->set);
+        revision::RunReport report = run_to_target();
+        std::swap(set_, applied->set);
+        return report;
+    }
+    revision::IdSet stale;
+    for (const revision::StaleRevision& revision : applied->stale) {
+        stale.insert(revision.id);
+    }
+    const revision::Plan plan =
+        revision::plan_reverting(applied->set.front().lineage, runner_.applied().front(), stale);
+    if (!request_.allows_revert || !request_.allows_revert(describe_revert(*applied, plan))) {
+        return std::nullopt;
+    }
+    // A mistyped target must not cost the revisions.
+    revision::AppliedHeads reverted = runner_.applied();
+    reverted.front() = plan.heads_after;
+    static_cast<void>(revision::plan_set(set_, reverted, Direction::upgrade, request_.target));
+    std::swap(set_, applied->set);
+    request_.direction = Direction::downgrade;
+    const revision::RunReport down = runner_.revert(stale);
+    request_.direction = Direction::upgrade;
+    std::swap(set_, applied->set);
+    revision::RunReport report = run_to_target();
+    report.steps.insert(report.steps.begin(), down.steps.begin(), down.steps.end());
+    return report;
+}
+
 revision::RunReport Migration::run(revision::LineageSet set) {
     set_ = std::move(set);
-    if (request_.direction == Direction::upgrade) {
-        std::string waiting;
-        request_.target =
-            revision::pass_waiting_contracts(session(), set_, request_.target, waiting);
-        log_ << (waiting.empty() ? "" : waiting + "\n");
-    }
     revision::RunReport report = with_repair_hint(scope_, [this] {
-        return request_.direction == Direction::upgrade ? runner_.upgrade(request_.target)
-                                                        : runner_.downgrade(request_.target);
+        try {
+            return run_to_target();
+        } catch (const Error& error) {
+            if (auto done = is_about_stale_files(error) ? run_from_stored_files() : std::nullopt) {
+                return std::move(*done);
+            }
+            throw;
+        }
     });
     if (is_new_) {
         access::mark_as_dev(session());
@@ -176,11 +247,17 @@ revision::RunReport Migration::run(revision::LineageSet set) {
 
 nlohmann::ordered_json dry_run(
     const Scope& scope,
-    const revision::LineageSet& set,
+    const revision::LineageSet& files,
     const Request& request,
     revision::RunOptions run,
     std::ostream& log
 ) {
+    std::optional<revision::AppliedFiles> applied;
+    if (request.direction == Direction::downgrade) {
+        pg::Session session(scope.connect);
+        applied = find_stale_on_dev(session, scope, files);
+    }
+    const LineageSet& set = applied ? applied->set : files;
     run.gate = preflight_gate(scope, set, request, log);
     revision::Runner runner(set, std::move(run));
     std::string waiting;

@@ -16,6 +16,9 @@ struct Request {
     std::string target;
     bool discard_rows = false;  ///< Lets a downgrade drop tables that hold rows.
     bool is_rehearsed = false;  ///< It has passed production's lint gate, which times the locks.
+    /// On a dev database, an upgrade shows this function what it would have to revert first, and
+    /// goes on if it returns true. Without it, edited and vanished revisions are refused.
+    std::function<bool(const std::string& effect)> allows_revert{};
 };
 
 /// One upgrade or downgrade. It needs the files only in run(), so they can be read while it
@@ -38,6 +41,8 @@ class Migration {
 
   private:
     [[nodiscard]] revision::RunOptions with_gates(revision::RunOptions run);
+    [[nodiscard]] revision::RunReport run_to_target();
+    [[nodiscard]] std::optional<revision::RunReport> run_from_stored_files();
     void begin_recording(
         const revision::AppliedHeads& applied, const std::vector<revision::PartStep>& steps
     );
@@ -56,7 +61,7 @@ class Migration {
 /// Runs the same checks, also on production, and returns preflight::dry_run_json().
 [[nodiscard]] nlohmann::ordered_json dry_run(
     const Scope& scope,
-    const revision::LineageSet& set,
+    const revision::LineageSet& files,
     const Request& request,
     revision::RunOptions run,
     std::ostream& log

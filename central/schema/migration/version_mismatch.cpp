@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <iterator>
+#include <tuple>
 
 #include <fmt/format.h>
 
@@ -14,6 +15,7 @@
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/revision/half_done.hpp"
 #include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/ledger_files.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/counted.hpp"
@@ -56,8 +58,9 @@ Recognition recognise_one(
     std::size_t index,
     const catalog::Catalog& live,
     catalog::LikenessOptions options,
-    revision::Ledger& ledger
+    pg::Session& session
 ) {
+    revision::Ledger ledger(session);
     Recognition one;
     one.lineage = set[index].name;
     one.base = base_of(set[index].lineage);
@@ -73,12 +76,25 @@ Recognition recognise_one(
             one.equal.push_back(each.heads);
         }
     }
-    one.nearest = *std::min_element(all.begin(), all.end(), [](const auto& a, const auto& b) {
-        if (a.equal() != b.equal()) {
-            return a.equal();
-        }
-        return !a.equal() && a.distance < b.distance;
-    });
+    // A stamp below a revision that has run would make it run again. Only a schema that is exactly
+    // an earlier one, under a version table that the files know, proves that it was taken back.
+    const revision::Lineage& files = set[index].lineage;
+    const revision::IdSet ran = one.lineage == LineageName::app
+                                    ? revision::revisions_that_ran(session, files)
+                                    : revision::IdSet{};
+    const auto rank = [&](const catalog::Likeness& state) {
+        const revision::IdSet applied = files.with_ancestors(state.heads);
+        const auto repeated = std::ranges::count_if(ran, [&](const std::string& id) {
+            return files.find(id) != nullptr && !applied.contains(id);
+        });
+        return std::tuple(
+            one.unknown.empty() ? 0 : repeated,
+            !state.equal(),
+            state.equal() ? 0 : state.distance,
+            repeated
+        );
+    };
+    one.nearest = std::ranges::min(all, {}, rank);
     one.state = revision::judge_version(set[index].lineage, one.has_table, one.rows, one.equal);
     if (one.rows.empty() && one.nearest.heads.empty()) {
         one.state = VersionState::fresh;  // tables of somebody else's at most
@@ -223,7 +239,85 @@ std::optional<std::string> owner_hint(const Scope& scope) {
     return std::nullopt;
 }
 
+std::string revert_command(const Scope& scope) {
+    return "tapline-central upgrade --revert" + revision::directory_option(scope.directory);
+}
+
+std::optional<Mismatch> find_vanished_in(
+    pg::Session& session, const Scope& scope, const revision::LineageSet& set
+) {
+    if (scope.directory.empty() || set.front().name != LineageName::app) {
+        return std::nullopt;
+    }
+    const revision::Lineage& files = set.front().lineage;
+    std::vector<std::string> ids = revision::Ledger(session).heads(LineageName::app);
+    std::erase_if(ids, [&files](const std::string& id) { return files.find(id) != nullptr; });
+    if (ids.empty() || !std::ranges::includes(revision::revisions_that_ran(session, files), ids)) {
+        return std::nullopt;
+    }
+    // Files that share nothing with the database are another project's.
+    const auto logged = revision::Ledger(session).digests(LineageName::app);
+    if (std::ranges::none_of(logged, [&](const auto& row) { return files.find(row.first); })) {
+        return std::nullopt;
+    }
+    const auto stored = revision::find_stale_revisions(session, set);
+    if (stored) {
+        ids = stored->ids(revision::StaleRevision::Kind::vanished);
+    }
+    Mismatch found{
+        VersionState::unknown,
+        fmt::format("app: this database has run {}, and no file here has that id", joined(ids)),
+        {},
+        {},
+        true};
+    if (access::environment_of(session).environment != access::Environment::dev) {
+        found.advice = fmt::format(
+            "your checkout may just be old: pull, and try again. If the revision was withdrawn on "
+            "purpose, {}`tapline-central deploy --undo{}` reverts its deployment",
+            stored ? "" : "take its file from version control for now; then ",
+            revision::directory_option(scope.directory)
+        );
+    } else if (stored) {
+        found.command = revert_command(scope);
+        found.files_first = false;
+        found.advice = fmt::format(
+            "`{}` reverts it with the downgrade that the database has stored, and applies your "
+            "files",
+            found.command
+        );
+    } else {
+        found.advice =
+            "the database has no copy of it: check out the commit that has its file, and run "
+            "`tapline-central downgrade` there";
+    }
+    return found;
+}
+
+/// Returns nothing unless this is a dev database that can revert its edited revisions.
+std::optional<std::string> edited_draft_hint(const Scope& scope, const Error& error) {
+    pg::Session session(scope.connect);
+    if (scope.directory.empty() ||
+        access::environment_of(session).environment != access::Environment::dev ||
+        !revision::find_stale_revisions(session, load_with_dependencies(scope))) {
+        return std::nullopt;
+    }
+    return fmt::format(
+        "if it is a draft, `{}` reverts it as it ran, and applies the edited file. Otherwise {}",
+        revert_command(scope),
+        error.hint()
+    );
+}
+
 }  // namespace
+
+bool is_about_stale_files(const Error& error) {
+    return error.code() == "unknown_revision" || error.code() == "digest_changed";
+}
+
+std::optional<Mismatch> find_vanished(const Scope& scope) {
+    pg::Session session(scope.connect);
+    return find_vanished_in(session, scope, load_with_dependencies(scope));
+}
 
 std::string plan_stamp_command(const std::string& arguments) {
     return "tapline-central change plan --title 'record the revision' --stamp" + arguments;
@@ -270,7 +364,7 @@ std::vector<Recognition> recognise(const Scope& scope) {
                 all.push_back(recognise_beside_own_tables(set, like, ledger));
                 continue;
             }
-            Recognition one = recognise_one(set, i, live.of(set[i].name), like, ledger);
+            Recognition one = recognise_one(set, i, live.of(set[i].name), like, session);
             if (!one.is_fine() && one.nearest.heads.empty() && !one.nearest.equal()) {
                 one.other_files = !catalog::left_behind(set, i, scope.check_options()).empty();
             }
@@ -278,6 +372,11 @@ std::vector<Recognition> recognise(const Scope& scope) {
         }
     }
     for (Recognition& one : all) {
+        if (const auto vanished = one.lineage == LineageName::app
+                                      ? find_vanished_in(session, scope, set)
+                                      : std::nullopt) {
+            one.vanished_advice = vanished->advice;
+        }
         one.production = access::is_production(session);
         find_renames(scope, one);
     }
@@ -341,8 +440,13 @@ std::string repair_advice(
                    "(docs/reference/own-alembic.md). If "
                    "the files are lost, see docs/reference/revisions.md#the-project";
         }
-        text = "name the right files with --dir DIR";
-        text += command.empty() ? "" : "; if that revision's file is lost for good, ";
+        text = all.front().vanished_advice;
+        if (text.empty()) {
+            text = "name the right files with --dir DIR, or pull if your checkout is old";
+        }
+        text += command.empty()
+                    ? ""
+                    : "; if that revision's file is lost for good and its changes are to stay, ";
     }
     if (!command.empty()) {
         text += rename_advice(all, *quote == '\0');
@@ -380,6 +484,12 @@ std::optional<Mismatch> find_mismatch(
     const bool unknown = has_unknown(set, applied);
     if (!unknown && (!app_is_at_base(set, applied) || has_no_tables(scope))) {
         return std::nullopt;
+    }
+    if (unknown) {
+        pg::Session session(scope.connect);
+        if (auto vanished = find_vanished_in(session, scope, set)) {
+            return vanished;
+        }
     }
     const std::vector<Recognition> all = recognise(scope);
     const std::string words = describe_mismatches(all);
@@ -428,10 +538,16 @@ std::optional<std::string> repair_hint(const Scope& scope, const Error& error) {
     if (error.code() == "insufficient_privilege") {
         return owner_hint(scope);
     }
-    if (error.code() != "unknown_revision" && !suggests_wrong_version(error)) {
+    if (!is_about_stale_files(error) && !suggests_wrong_version(error)) {
         return std::nullopt;
     }
     try {
+        if (error.code() == "digest_changed") {
+            return edited_draft_hint(scope, error);
+        }
+        if (const auto vanished = find_vanished(scope)) {
+            return vanished->advice;
+        }
         const std::vector<Recognition> all = recognise(scope);
         const std::string advice = repair_advice(all, scope, "`");
         std::string message = describe_mismatches(all);

@@ -24,6 +24,7 @@ struct Recognition {
     std::string base;         ///< how a change names the base of this lineage
     std::vector<std::string> rows;
     std::vector<std::string> unknown;  ///< of the rows: those that no file has
+    std::string vanished_advice;       ///< See find_vanished(); empty if the log doesn't help.
     /// States that the schema is equal to; several when steps between them change only data.
     std::vector<revision::StateHeads> equal;
     /// The nearest is base, and tables of the bar are there: no stamp of these files mends that.
@@ -69,8 +70,15 @@ struct Mismatch {
     bool files_first;     ///< See has_files_elsewhere().
 };
 
+/// Whether the error says that an applied revision has no file, or another than the one that ran.
+[[nodiscard]] bool is_about_stale_files(const Error& error);
+
+/// What to do if the log shows that the database has run revisions which these files lack. It
+/// doesn't read the catalog, and never advises a stamp.
+[[nodiscard]] std::optional<Mismatch> find_vanished(const Scope& scope);
+
 /// What `current` adds: rows that no file knows, or a schema without rows. Asks the catalog only
-/// when the rows look like that.
+/// when the rows look like that, and the log doesn't explain them.
 [[nodiscard]] std::optional<Mismatch> find_mismatch(
     const Scope& scope, const revision::LineageSet& set, const revision::AppliedHeads& applied
 );

@@ -1,6 +1,7 @@
 #include "central/schema/revision/execute.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <thread>
 
 #include <fmt/format.h>
@@ -8,6 +9,7 @@
 #include "central/db/access/maintainers.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/half_done.hpp"
+#include "central/schema/revision/ledger_files.hpp"
 #include "central/schema/revision/legacy_settings.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
 #include "central/schema/revision/lock_retry.hpp"
@@ -93,6 +95,28 @@ IdSet unstamped(
 
 }  // namespace
 
+Plan plan_reverting(
+    const Lineage& lineage, const std::vector<std::string>& heads, const IdSet& ids
+) {
+    const IdSet applied = applied_set(lineage, heads);
+    std::vector<std::string> roots;
+    std::ranges::set_intersection(ids, applied, std::back_inserter(roots));
+    std::vector<std::string> order = lineage.in_order(lineage.with_descendants(roots));
+    std::erase_if(order, [&applied](const std::string& id) { return !applied.contains(id); });
+    std::ranges::reverse(order);
+    Plan plan{{}, heads};
+    for (const std::string& id : order) {
+        // Going to its latest parent on its own branch reverts only this revision.
+        const std::vector<std::string>& revises = lineage.at(id).revises;
+        const auto parents = lineage.in_order({revises.begin(), revises.end()});
+        const std::string target = id + "@" + (parents.empty() ? "base" : parents.back());
+        Plan step = plan_downgrade(lineage, plan.heads_after, target);
+        plan.steps.insert(plan.steps.end(), step.steps.begin(), step.steps.end());
+        plan.heads_after = std::move(step.heads_after);
+    }
+    return plan;
+}
+
 Runner::Runner(const LineageSet& set, RunOptions options)
     : set_(set),
       options_(std::move(options)),
@@ -133,11 +157,28 @@ IdSet Runner::applied_elsewhere() {
 }
 
 RunReport Runner::upgrade(const std::string& target) {
-    return run(Direction::upgrade, target);
+    return run(preview(Direction::upgrade, target));
 }
 
 RunReport Runner::downgrade(const std::string& target) {
-    return run(Direction::downgrade, target);
+    return run(preview(Direction::downgrade, target));
+}
+
+RunReport Runner::revert(const IdSet& ids) {
+    Preview planned{lock_and_check_files(Direction::downgrade), {}};
+    std::vector<LineagePart> parts;
+    for (std::size_t i = 0; i < set_.size(); ++i) {
+        const Lineage& lineage = set_[i].lineage;
+        parts.push_back(
+            {std::string(to_string(set_[i].name)),
+             &lineage,
+             planned.heads[i],
+             plan_reverting(lineage, planned.heads[i], ids)}
+        );
+    }
+    planned.steps = interleave(parts, applied_elsewhere());
+    check_steps(Direction::downgrade, planned);
+    return run(std::move(planned));
 }
 
 void Runner::take_runner_lock() {
@@ -175,8 +216,9 @@ void Runner::take_runner_lock() {
     }
 }
 
-RunReport Runner::run(Direction direction, const std::string& target) {
-    auto [heads, steps] = preview(direction, target);
+RunReport Runner::run(Preview planned) {
+    auto& [heads, steps] = planned;
+    store_files(session_, set_, heads, steps);
     RunReport report;
     report.heads = std::move(heads);
     for (const PartStep& step : steps) {
@@ -185,18 +227,33 @@ RunReport Runner::run(Direction direction, const std::string& target) {
             options_.after_step(report.heads);
         }
     }
+    // The steps may have made the table for the copies.
+    if (!steps.empty()) {
+        store_files(session_, set_, report.heads);
+    }
     note_minimums(session_, set_, report.heads);
     return report;
 }
 
-Runner::Preview Runner::preview(Direction direction, const std::string& target) {
+AppliedHeads Runner::lock_and_check_files(Direction direction) {
     take_runner_lock();
     AppliedHeads heads = applied();
     refuse_unknown(heads);
     for (std::size_t i = 0; i < set_.size(); ++i) {
         check_digests(ledger_, set_[i], heads[i], direction);
     }
-    std::vector<PartStep> steps = plan_set(set_, heads, direction, target, applied_elsewhere());
+    return heads;
+}
+
+Runner::Preview Runner::preview(Direction direction, const std::string& target) {
+    Preview planned{lock_and_check_files(direction), {}};
+    planned.steps = plan_set(set_, planned.heads, direction, target, applied_elsewhere());
+    check_steps(direction, planned);
+    return planned;
+}
+
+void Runner::check_steps(Direction direction, const Preview& planned) {
+    const auto& [heads, steps] = planned;
     check_half_done(steps);
     IdSet gone;
     for (const PartStep& step : steps) {
@@ -214,7 +271,6 @@ Runner::Preview Runner::preview(Direction direction, const std::string& target) 
         options_.gate(heads, steps);
     }
     check_contracts(session_, set_, steps);
-    return {std::move(heads), std::move(steps)};
 }
 
 void Runner::check_dependents(const IdSet& gone) {

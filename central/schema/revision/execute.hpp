@@ -59,6 +59,12 @@ struct StampRequest {
     std::function<void(pg::Session&)> beside;
 };
 
+/// Plans to revert those of `ids` that are applied and everything that needs them, newest first.
+/// Throws the errors of plan_downgrade.
+[[nodiscard]] Plan plan_reverting(
+    const Lineage& lineage, const std::vector<std::string>& heads, const IdSet& ids
+);
+
 /// One connection, used for one verb.
 class Runner {
   public:
@@ -75,6 +81,9 @@ class Runner {
 
     RunReport upgrade(const std::string& target);
     RunReport downgrade(const std::string& target);
+    /// Reverts those of these revisions that are applied, with all of their lineages that need
+    /// them.
+    RunReport revert(const IdSet& ids);
 
     /// Everything that upgrade or downgrade does before its first step, refusals included; then the
     /// steps that would run. Nothing is changed.
@@ -94,7 +103,9 @@ class Runner {
 
   private:
     void take_runner_lock();
-    RunReport run(Direction direction, const std::string& target);
+    [[nodiscard]] AppliedHeads lock_and_check_files(Direction direction);
+    void check_steps(Direction direction, const Preview& planned);
+    RunReport run(Preview planned);
     void check_half_done(const std::vector<PartStep>& steps);
     /// The lineage tapline stands on the bar's revisions, also where a verb was told to act on app
     /// alone. gone: ids of app that are about to be no longer applied.

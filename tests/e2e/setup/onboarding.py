@@ -235,7 +235,7 @@ class Onboarding(PilotCase):
     def test_an_id_of_the_bars_own_files_asks_for_those_first(self):
         self.sql(rows("9f00aa11bb22") + POURS)
         hint = self.refused("unknown_revision", "upgrade")["hint"]
-        self.assertRegex(hint, "^name the right files with --dir DIR; if .*`tapline-central stamp --purge bbbb")
+        self.assertRegex(hint, "^name the right files with --dir DIR, or pull .*; if .*`tapline-central stamp --purge bbbb")
         hint = self.refused("unknown_revision", "upgrade", files=False)["hint"]
         self.assertTrue(hint.startswith("name your files with --dir DIR"), hint)
         code, out, err = self.verb("recognise")
