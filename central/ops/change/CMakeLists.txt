@@ -5,5 +5,5 @@ tapline_library(tapline_change SMALL
         kinds/phase_watch.cpp kinds/phases.cpp monitoring/health.cpp monitoring/matrix.cpp monitoring/watch.cpp
         notices/notice.cpp notices/sql_notices.cpp
         impact/unplanned_drops.cpp kinds/key_conversion.cpp kinds/plain_change.cpp
-        correction.cpp impact/restore_risk.cpp restore_proof.cpp
+        correction.cpp impact/restore_risk.cpp monitoring/faults.cpp restore_proof.cpp
     LINK tapline_rollback tapline_webhook PkgConfig::MD4C)

@@ -280,6 +280,9 @@ class Migration final : private revision::Company {
     /// The backup, the steps and the checks.
     bool apply() {
         const bool from_the_start = is_at_the_start();
+        if (!from_the_start) {
+            watch_.resume();
+        }
         {
             pg::Session session(run_.connect);
             pausing_steps_ = steps_that_pause(session, set_, change_.planned());
@@ -395,6 +398,7 @@ class Migration final : private revision::Company {
              {"rows", rows},
              {"prices", read_prices(run_.connect)},
              {"settling", watch_.baseline()},
+             {"usual", watch_.usual()},
              {"directory", store.directory().string()}},
             // The files may have been committed only after the plan.
             has_recorded_revisions(record_) ? TextsByName() : with_revisions(change_.planned())
@@ -525,8 +529,8 @@ class Migration final : private revision::Company {
             return has_item(options_.despite, statement);
         });
         const auto smoke = smoke_failures(asked, run_.connect);
-        const Judgement health = watch_.inspect();
-        const bool sound = health.advice < Advice::recover;
+        const Verdict health = watch_.inspect();
+        const bool sound = health.reaction < Reaction::ask;
         record_.add(
             EventKind::checked,
             {{"drift", drift},

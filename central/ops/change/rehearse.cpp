@@ -10,6 +10,7 @@
 #include "central/ops/backup/sums.hpp"
 #include "central/ops/change/impact/unplanned_drops.hpp"
 #include "central/ops/change/kinds/change_kind.hpp"
+#include "central/ops/change/monitoring/faults.hpp"
 #include "central/ops/change/restore_proof.hpp"
 #include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/reporter.hpp"
@@ -169,7 +170,9 @@ Rehearsal rehearse(const RehearsedCopy& copy) {
     auto drift = has_users_steps && !copy.plan.begins_at.front().empty()
                      ? drift_of(copy.set, copy.plan, copy.maker, catalogs)
                      : std::vector<catalog::Finding>();
+    const std::vector<Fault> faults = read_faults(copy.run.connect);
     const revision::RunReport report = measure_upgrade(copy, recorder);
+    refuse_new_faults(copy.run.connect, faults);
     refuse_unplanned_drops(copy.run.connect, objects, copy.plan, copy.set);
     for (const auto& step : report.steps) {
         result.steps.push_back({step.id, step.duration.count()});

@@ -115,7 +115,8 @@ bool is_told_elsewhere(const Event& event, std::string_view key) {
     return (event.kind() == EventKind::started && key == "gates") ||
            (event.kind() == EventKind::planned && key != "target" && key != "window" &&
             key != "stamp") ||
-           key == "columns" || key == "rows" || key == "prices" || key == "option";
+           key == "columns" || key == "rows" || key == "prices" || key == "option" ||
+           key == "usual";
 }
 
 std::string timeline(const std::vector<Event>& events) {

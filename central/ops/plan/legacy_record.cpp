@@ -1,5 +1,6 @@
 #include "central/ops/plan/legacy_record.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -52,6 +53,17 @@ std::vector<std::string> lint_allowances(
         }
     }
     return allowances;
+}
+
+bool was_reported_as_new(const std::vector<Event>& events, const std::string& object) {
+    return std::ranges::any_of(events, [&object](const Event& event) {
+        if (event.kind() != EventKind::checked) {
+            return false;
+        }
+        const auto lines = event.data.value("health", std::vector<std::string>());
+        return has_item(lines, fmt::format("index {} isn't valid", object)) ||
+               has_item(lines, fmt::format("constraint {} isn't validated", object));
+    });
 }
 
 LockWarnings lock_warnings(std::string_view review) {

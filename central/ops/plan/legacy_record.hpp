@@ -1,5 +1,5 @@
-// Release 0.1.0 stored some facts only as sentences. No other file interprets those, and this one
-// is used only for data that lacks the codes. Pure.
+// Earlier releases stored some facts only as sentences. No other file interprets those, and this
+// one is used only for data that lacks the codes. Pure.
 #pragma once
 
 #include "central/ops/plan/event.hpp"
@@ -23,6 +23,10 @@ namespace tapline::change::legacy {
 [[nodiscard]] std::vector<std::string> lint_allowances(
     const std::string& sql, const std::vector<preflight::DryRunStep>& steps
 );
+
+/// Whether the checks of a release up to 0.4.0 found that this invalid index or unvalidated
+/// constraint hadn't been there before the run.
+[[nodiscard]] bool was_reported_as_new(const std::vector<Event>& events, const std::string& object);
 
 /// Takes the review text of a row of tapline.change_copy.
 [[nodiscard]] LockWarnings lock_warnings(std::string_view review);

@@ -200,7 +200,7 @@ class Watched(ChangeCase):
             stop.set()
             failing.join()
         self.assertEqual((code, said.get("state")), (5, "failed"), errors)
-        self.assertRegex(said["failure"], r"roll it back now: \d+ % of transactions fail")
+        self.assertRegex(said["failure"], r"roll it back now: transactions fail at a rate of \d+ %")
         self.assertEqual(self.good("change", "recover", "--confirm", WORD, "--spread", "0")["way"], "downgrade")
 
     @begins_with(ChangeCase.more_is_approved)

@@ -6,14 +6,11 @@
 
 #include "central/ops/change/kinds/phases.hpp"
 #include "central/ops/plan/reporter.hpp"
-#include "central/ops/webhook/curl.hpp"
 #include "central/schema/rekey/rollback.hpp"
 #include "central/schema/rekey/verify.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::change {
-
-TAPLINE_JSON(Figures, failing_percent, seconds, index_bytes)
 
 namespace {
 
@@ -79,7 +76,7 @@ PhaseWatch::PhaseWatch(const ChangeContext& context, Record& record)
     : context_(context), record_(record) {
     pg::Session session(context.connect);
     if (const Json stored = stored_baseline(record); stored.is_null()) {
-        baseline_ = Meter().read(health(session));
+        baseline_ = Meter().read(measure_counters(session, context_.metrics));
         baseline_.index_bytes = index_sizes(session, {});
         record.add(EventKind::baseline, baseline_);
     } else {
@@ -94,15 +91,6 @@ PhaseWatch::PhaseWatch(const ChangeContext& context, Record& record)
     }
 }
 
-Health PhaseWatch::health(pg::Session& session) const {
-    const auto metrics = context_.metrics.empty()
-                             ? std::optional<std::string>("")
-                             : webhook::fetch("http://" + context_.metrics + "/metrics");
-    Health counters = measure_counters(session, metrics.value_or(""));
-    counters.metrics_unread = !metrics;
-    return counters;
-}
-
 Verdict PhaseWatch::observe(Moment moment) {
     pg::Session session = connect_within(context_, connection_tries);
     session.run("SET max_parallel_workers_per_gather = 0; SET lock_timeout = '10s'");
@@ -112,16 +100,13 @@ Verdict PhaseWatch::observe(Moment moment) {
     }
     position->running = moment == Moment::beside_steps;
     phase_ = position->half ? position->half->id : position->last_whole();
-    Health counters = health(session);
+    Health counters = measure_counters(session, context_.metrics);
     if (moment < Moment::later) {
         counters.calls = 0;  // the mean would be that of our own long statements
     }
     Figures now = meter_.read(counters);
     now.index_bytes = index_sizes(session, position->conversion);
-    Verdict verdict = compare(baseline_, now, context_.settings);
-    if (counters.metrics_unread) {
-        verdict.add(Reaction::warn, metrics_unread_text, "");
-    }
+    Verdict verdict = compare(baseline_, now, context_.settings, context_.settings.rekey);
     const auto slice = moment == Moment::after_steps ? std::nullopt : std::optional(polls_++);
     for (const rekey::Remark& finding : rekey::broken_integrity(session, *position, slice)) {
         verdict.add(context_.settings.rekey.broken, finding.table, ": " + finding.message);
@@ -177,7 +162,7 @@ void PhaseWatch::poll_until(Moment moment, const std::function<bool()>& over) {
 
 std::jthread PhaseWatch::beside_steps() {
     pg::Session session(context_.connect);
-    meter_ = Meter(health(session));
+    meter_ = Meter(measure_counters(session, context_.metrics));
     return std::jthread([this](const std::stop_token& over) {
         try {
             poll_until(Moment::beside_steps, [&over] { return over.stop_requested(); });
@@ -207,7 +192,7 @@ void PhaseWatch::verify() {
 bool PhaseWatch::watch(std::chrono::seconds length) {
     {
         pg::Session session(context_.connect);
-        meter_ = Meter(health(session));
+        meter_ = Meter(measure_counters(session, context_.metrics));
     }
     report_lines(
         fmt::format("monitoring the bar for {} s; Ctrl-C closes the change now\n", length.count())

@@ -36,7 +36,6 @@ class PhaseWatch final : public RunMonitor {
   private:
     enum class Moment { beside_steps, after_steps, later, last };
 
-    [[nodiscard]] Health health(pg::Session& session) const;
     [[nodiscard]] Verdict observe(Moment moment);
     void inspect(Moment moment);
     void poll_until(Moment moment, const std::function<bool()>& over);

@@ -78,17 +78,17 @@ class PlainMonitor final : public RunMonitor {
     }
 
     bool watch(std::chrono::seconds length) override {
-        const Judgement seen = watch_.watch(length, context_.run.stop);
-        if (seen.advice < Advice::ask) {
+        const Verdict seen = watch_.watch(length, context_.run.stop);
+        if (seen.reaction < Reaction::ask) {
             return true;
         }
         record_.add(
             EventKind::failed,
-            {{"code", seen.advice == Advice::recover ? "recover_now" : "decide"},
+            {{"code", seen.reaction > Reaction::ask ? "recover_now" : "decide"},
              {"message",
               fmt::format(
                   "{}: {}",
-                  seen.advice == Advice::recover ? "roll it back now" : "decide",
+                  seen.reaction > Reaction::ask ? "roll it back now" : "decide",
                   joined(seen.reasons, "; ")
               )}}
         );

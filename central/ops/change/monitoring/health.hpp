@@ -5,15 +5,10 @@
 #include <map>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "central/db/pg/session.hpp"
 
 namespace tapline::change {
-
-inline constexpr const char* metrics_unread_text =
-    "central's metrics couldn't be read with curl, so its failed requests and settling time "
-    "weren't checked";
 
 /// Change records store the figure under this key.
 inline constexpr const char* settling_p99_key = "settling (p99)";
@@ -28,17 +23,11 @@ struct Health {
     std::int64_t failed_requests = 0;               ///< answered with 5xx
     std::map<double, std::int64_t> settled_within;  ///< seconds -> batches, cumulative
     double settling_s = 0;                          ///< what those batches took together
-    std::vector<std::string> broken;  ///< orphans, invalid indexes: nothing may be built on that
-    std::vector<std::string>
-        unproven;                 ///< constraints that aren't validated, sequences near their end
-    bool metrics_unread = false;  ///< /metrics is configured, but gave no answer
+    bool metrics_unread = false;                    ///< /metrics is configured, but gave no answer
 };
 
-/// metrics: the text of the gateway's /metrics; empty: there is none.
-[[nodiscard]] Health measure_health(pg::Session& session, const std::string& metrics);
-
-/// The same without `broken` and `unproven`, so it reads no table of the bar.
-[[nodiscard]] Health measure_counters(pg::Session& session, const std::string& metrics);
+/// address: of the gateway's /metrics; empty: there is none. It reads no table of the bar.
+[[nodiscard]] Health measure_counters(pg::Session& session, const std::string& address);
 
 /// Of the text alone. Pure.
 void read_metrics(const std::string& text, Health& health);
@@ -49,29 +38,6 @@ void read_metrics(const std::string& text, Health& health);
 /// Seconds within which 99 % of the batches between two measurements were settled, estimated inside
 /// its bucket. There must be at least one such batch.
 [[nodiscard]] double interpolated_p99(Health from, const Health& to);
-
-/// When to say what, in percent.
-struct WatchPolicy {
-    std::int64_t failing = 10;     ///< of transactions or requests: take it back
-    std::int64_t slower_ask = 50;  ///< p99 of settling, or the mean statement: a person decides
-    std::int64_t slower_warn = 20;
-};
-
-enum class Advice { fine, warn, ask, recover };
-
-struct Judgement {
-    Advice advice = Advice::fine;
-    std::vector<std::string> reasons;
-};
-
-/// before: from the baseline's begin to its end. after: the same since the change. Pure.
-[[nodiscard]] Judgement judge(
-    const Health& start,
-    const Health& before,
-    const Health& released,
-    const Health& now,
-    const WatchPolicy& policy
-);
 
 /// How long a batch step rests after a page, by how much it slows settling down. Pure.
 class Pace {

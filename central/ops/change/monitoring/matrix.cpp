@@ -12,11 +12,15 @@ constexpr std::int64_t fewest_attempts = 100;
 constexpr std::int64_t fewest_batches = 500;
 constexpr std::int64_t fewest_statements = 1'000;
 constexpr std::int64_t small_index_bytes = 1 << 20;
+constexpr const char* metrics_unread_text =
+    "central's metrics couldn't be read with curl, so its failed requests and settling time "
+    "weren't checked";
 
 }  // namespace
 
 Figures Meter::read(const Health& now) {
     Figures figures;
+    figures.metrics_unread = now.metrics_unread;
     const auto window =
         [&now](Health& from, std::int64_t events, std::int64_t fewest, const auto& take) {
             if (events >= fewest) {
@@ -54,12 +58,21 @@ void Verdict::add(Reaction wanted, const std::string& subject, const std::string
     reasons.push_back(subject + rest);
 }
 
-Verdict compare(const Figures& baseline, const Figures& now, const Settings& settings) {
-    const RekeyMatrix& matrix = settings.rekey;
+Verdict compare(
+    const Figures& baseline, const Figures& now, const Settings& settings, const RekeyMatrix& matrix
+) {
     const auto usual = [](const auto& figures, const std::string& what) {
         return figures.contains(what) ? figures.at(what) : 0;
     };
     Verdict verdict;
+    for (const Fault& fault : now.faults) {
+        if (is_new(fault, baseline.faults)) {
+            verdict.add(fault.is_serious() ? matrix.broken : Reaction::warn, fault.text());
+        }
+    }
+    if (baseline.metrics_unread || now.metrics_unread) {
+        verdict.add(Reaction::warn, metrics_unread_text);
+    }
     for (const auto& [what, share] : now.failing_percent) {
         const double before = usual(baseline.failing_percent, what);
         const auto limit = static_cast<double>(settings.failing_percent);

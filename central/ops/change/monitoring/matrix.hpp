@@ -1,4 +1,4 @@
-// Decides what a key conversion does about the bar's health, by [change.rekey]. Pure.
+// Decides what a change does about the bar's health. Pure.
 #pragma once
 
 #include <cstdint>
@@ -6,17 +6,22 @@
 #include <string>
 #include <vector>
 
+#include "central/ops/change/monitoring/faults.hpp"
 #include "central/ops/change/monitoring/health.hpp"
 #include "central/ops/plan/settings.hpp"
 
 namespace tapline::change {
 
-/// By what they measure. The record stores these as a conversion's baseline.
+/// By what they measure. The record stores these as a change's baseline.
 struct Figures {
     std::map<std::string, double> failing_percent;
     std::map<std::string, double> seconds;
     std::map<std::string, std::int64_t> index_bytes;
+    std::vector<Fault> faults;
+    bool metrics_unread = false;
 };
+
+TAPLINE_JSON_WITH_DEFAULTS(Figures, failing_percent, seconds, index_bytes, faults)
 
 /// Turns counters into figures. Each covers the time since it last had enough events, so that a
 /// quiet bar is judged too, and a long calm doesn't hide a bad minute.
@@ -39,11 +44,12 @@ struct Verdict {
     std::vector<std::string> reasons;
     std::vector<std::string> subjects;  ///< the reasons without their numbers
 
-    void add(Reaction wanted, const std::string& subject, const std::string& rest);
+    void add(Reaction wanted, const std::string& subject, const std::string& rest = {});
 };
 
+/// `settings` has the limits, and `matrix` the reactions.
 [[nodiscard]] Verdict compare(
-    const Figures& baseline, const Figures& now, const Settings& settings
+    const Figures& baseline, const Figures& now, const Settings& settings, const RekeyMatrix& matrix
 );
 
 }  // namespace tapline::change

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/ops/plan/legacy_record.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/ops/webhook/curl.hpp"
 #include "common/error.hpp"
@@ -16,9 +17,15 @@ namespace {
 constexpr std::chrono::seconds shortest_pause{5};
 constexpr int max_polls = 200;
 
-const char* name_of(Advice advice) {
-    constexpr const char* names[] = {"fine", "warn", "ask", "recover"};
-    return names[static_cast<std::size_t>(advice)];
+/// A plain change never rolls itself back. It only advises that, and fails.
+constexpr RekeyMatrix plain_matrix{
+    .broken = Reaction::back_all,
+    .failing = Reaction::back_all,
+    .much_slower = Reaction::ask,
+    .slower = Reaction::warn};
+
+const char* name_of(Reaction reaction) {
+    return reaction > Reaction::ask ? "recover" : reaction_words[static_cast<int>(reaction)];
 }
 
 /// Ends early when stop is set.
@@ -34,13 +41,13 @@ void rest(std::chrono::microseconds length, const std::atomic<bool>* stop) {
 }  // namespace
 
 ChangeWatch::ChangeWatch(const ChangeContext& context, Record& record)
-    : connect_(context.connect), record_(record) {
-    metrics_ = context.metrics.empty() ? "" : fmt::format("http://{}/metrics", context.metrics);
-    policy_ = {
-        context.settings.failing_percent,
-        context.settings.slower_ask_percent,
-        context.settings.slower_warn_percent};
-    before_ = measure();
+    : connect_(context.connect),
+      metrics_(context.metrics),
+      settings_(context.settings),
+      record_(record),
+      before_(measure()),
+      usual_(Meter().read(before_)) {
+    usual_.faults = read_faults(connect_);
     // The counters of a resumed run include the slowdown that the earlier runs have caused.
     Health usual = before_;
     for (const Event& event : record.events()) {
@@ -50,11 +57,23 @@ ChangeWatch::ChangeWatch(const ChangeContext& context, Record& record)
             break;
         }
     }
-    pace_.emplace(usual, before_, policy_.slower_warn);
+    pace_.emplace(usual, before_, settings_.slower_warn_percent);
 }
 
 Json ChangeWatch::baseline() const {
     return {{"within", before_.settled_within}, {"sum_s", before_.settling_s}};
+}
+
+void ChangeWatch::resume() {
+    // This counts only if an earlier release began the change, and so stored no figures.
+    std::erase_if(usual_.faults, [this](const Fault& fault) {
+        return legacy::was_reported_as_new(record_.events(), fault.object);
+    });
+    for (const Event& event : record_.events()) {
+        if (event.kind() == EventKind::backup && event.data.value("from_the_start", false)) {
+            usual_ = event.data.value("usual", usual_);
+        }
+    }
 }
 
 void ChangeWatch::rest_after(std::chrono::microseconds page, const std::atomic<bool>* stop) {
@@ -63,7 +82,7 @@ void ChangeWatch::rest_after(std::chrono::microseconds page, const std::atomic<b
     rest(std::min(page * pace_->rest_percent() / 100, longest_rest), stop);
     if (!metrics_.empty() && std::chrono::steady_clock::now() - paced_at_ >= poll_interval) {
         Health now;
-        read_metrics(webhook::fetch(metrics_).value_or(""), now);
+        read_metrics(webhook::fetch("http://" + metrics_ + "/metrics").value_or(""), now);
         pace_->note(now);
         paced_at_ = std::chrono::steady_clock::now();
     }
@@ -71,24 +90,25 @@ void ChangeWatch::rest_after(std::chrono::microseconds page, const std::atomic<b
 
 Health ChangeWatch::measure() const {
     pg::Session session(connect_);
-    const auto metrics = metrics_.empty() ? std::nullopt : webhook::fetch(metrics_);
-    Health health = measure_health(session, metrics.value_or(""));
-    health.metrics_unread = !metrics_.empty() && !metrics;
-    return health;
+    return measure_counters(session, metrics_);
 }
 
-Judgement ChangeWatch::inspect() {
-    const Health now = measure();
-    return judge({}, before_, now, now, policy_);
+Verdict ChangeWatch::evaluate(Figures now) const {
+    now.faults = read_faults(connect_);
+    return compare(usual_, now, settings_, plain_matrix);
 }
 
-Judgement ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool>* stop) {
-    const Health released = measure();
+Verdict ChangeWatch::inspect() const {
+    return evaluate({});
+}
+
+Verdict ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool>* stop) {
+    Meter meter(measure());
     // A reused connection wouldn't show that the server refuses new ones.
     connect_.idle.reset();
     const auto end = std::chrono::steady_clock::now() + length;
     const auto pause = std::max(shortest_pause, length / max_polls);
-    Judgement last;
+    Verdict last;
     for (bool is_last = false; !is_last && (stop == nullptr || !*stop);) {
         const auto left = std::max(
             std::chrono::seconds(0),
@@ -102,34 +122,36 @@ Judgement ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool
         rest(std::min(pause, left), stop);
         // A later poll covers the time of one that fails, so only the last one must succeed.
         is_last = std::chrono::steady_clock::now() >= end;
-        Judgement now;
+        Verdict now;
         try {
-            now = judge({}, before_, released, measure(), policy_);
+            now = evaluate(meter.read(measure()));
         } catch (const Error& error) {
             if (error.kind() != ErrorKind::unreachable) {
                 throw;
             }
-            now = {
-                is_last ? Advice::ask : Advice::warn,
-                {std::string("the database can't be queried: ") + error.what()}};
+            now.add(
+                is_last ? Reaction::ask : Reaction::warn,
+                "the database can't be queried: ",
+                error.what()
+            );
         }
-        if (now.reasons != last.reasons || now.advice != last.advice) {
+        if (now.reasons != last.reasons || now.reaction != last.reaction) {
             record_.add(
-                EventKind::watched, {{"advice", name_of(now.advice)}, {"reasons", now.reasons}}
+                EventKind::watched, {{"advice", name_of(now.reaction)}, {"reasons", now.reasons}}
             );
             for (const std::string& reason : now.reasons) {
-                report_lines(fmt::format("{}: {}\n", name_of(now.advice), reason));
+                report_lines(fmt::format("{}: {}\n", name_of(now.reaction), reason));
             }
         }
         last = std::move(now);
-        if (last.advice >= Advice::ask) {
+        if (last.reaction >= Reaction::ask) {
             break;
         }
     }
     if (stop != nullptr && *stop) {
         // Every step is done and nothing was wrong so far: a rollback needs its own command.
         record_.add(
-            EventKind::watched, {{"advice", name_of(last.advice)}, {"stopped_early", true}}
+            EventKind::watched, {{"advice", name_of(last.reaction)}, {"stopped_early", true}}
         );
     }
     return last;

@@ -1,7 +1,7 @@
 // What is said of a bar after a change, by what it was before.
-#include "central/ops/change/monitoring/health.hpp"
-
 #include <catch2/catch.hpp>
+
+#include "central/ops/change/monitoring/matrix.hpp"
 
 namespace {
 
@@ -21,8 +21,12 @@ Health settled(std::int64_t fast, std::int64_t slow) {
     return health;
 }
 
-Advice after(const Health& before, const Health& released, const Health& now) {
-    return judge({}, before, released, now, {}).advice;
+Reaction reaction_to(const Figures& usual, const Figures& now) {
+    return compare(usual, now, {}, {.failing = Reaction::back_all}).reaction;
+}
+
+Reaction after(const Health& before, const Health& released, const Health& now) {
+    return reaction_to(Meter().read(before), Meter(released).read(now));
 }
 
 }  // namespace
@@ -100,40 +104,47 @@ TEST_CASE("Pace.LetsTheP99RiseByTheAllowedShareAndNoFurther") {
 
 TEST_CASE("Health: a tenth of all transactions that fail says recover, a few that do say nothing") {
     const Health released = counted(1'000, 100);
-    CHECK(after({}, released, counted(2'000, 200)) == Advice::recover);
-    CHECK(after({}, released, counted(2'000, 199)) == Advice::fine);
-    CHECK(after({}, released, counted(1'099, 199)) == Advice::fine);
+    CHECK(after({}, released, counted(2'000, 200)) == Reaction::back_all);
+    CHECK(after({}, released, counted(2'000, 199)) == Reaction::none);
+    CHECK(after({}, released, counted(1'099, 199)) == Reaction::none);
 }
 
 TEST_CASE("Health: a program that ends its reads by a rollback, as it did before, fails nothing") {
     const Health before = counted(1'000, 500);
-    CHECK(after(before, before, counted(2'000, 1'000)) == Advice::fine);
-    CHECK(after(before, before, counted(2'000, 1'400)) == Advice::warn);
-    CHECK(after(counted(1'000, 50), before, counted(2'000, 700)) == Advice::recover);
+    CHECK(after(before, before, counted(2'000, 1'000)) == Reaction::none);
+    CHECK(after(before, before, counted(2'000, 1'400)) == Reaction::warn);
+    CHECK(after(counted(1'000, 50), before, counted(2'000, 700)) == Reaction::back_all);
 }
 
 TEST_CASE("Health: what is broken since the change says recover, what was before doesn't") {
-    Health now;
-    now.broken = {"index a"};
-    CHECK(after({}, {}, now) == Advice::recover);
-    CHECK(after(now, {}, now) == Advice::fine);
-    now.broken.clear();
-    now.unproven = {"constraint b"};
-    CHECK(after({}, {}, now) == Advice::warn);
+    const auto with = [](FaultKind kind, const char* object, int count, int oid) {
+        Figures figures;
+        figures.faults = {{kind, object, count, oid}};
+        return figures;
+    };
+    const Figures old = with(FaultKind::orphans, "k of t", 10, 1);
+    CHECK(reaction_to({}, old) == Reaction::back_all);
+    CHECK(reaction_to(old, old) == Reaction::none);
+    CHECK(reaction_to(old, with(FaultKind::orphans, "k of t", 7, 2)) == Reaction::none);
+    CHECK(reaction_to(old, with(FaultKind::orphans, "k of renamed", 10, 1)) == Reaction::none);
+    CHECK(reaction_to(old, with(FaultKind::orphans, "k of t", 11, 1)) == Reaction::back_all);
+    CHECK(reaction_to(old, with(FaultKind::orphans, "other of t", 1, 2)) == Reaction::back_all);
+    CHECK(reaction_to(old, with(FaultKind::invalid_index, "i", 1, 1)) == Reaction::back_all);
+    CHECK(reaction_to(old, with(FaultKind::unvalidated_constraint, "c", 1, 3)) == Reaction::warn);
 }
 
 TEST_CASE("Health: metrics that couldn't be read aren't fine") {
     Health unread;
     unread.metrics_unread = true;
-    CHECK(after({}, {}, unread) == Advice::warn);
-    CHECK(after(unread, {}, {}) == Advice::warn);
+    CHECK(after({}, {}, unread) == Reaction::warn);
+    CHECK(after(unread, {}, {}) == Reaction::warn);
 }
 
 TEST_CASE("Health: slower settling asks a person") {
     const Health before = settled(1'000, 0);
-    CHECK(after(before, before, settled(2'000, 0)) == Advice::fine);
-    CHECK(after(before, before, settled(2'000, 500)) == Advice::ask);
-    CHECK(after(before, before, settled(1'000, 50)) == Advice::fine);
+    CHECK(after(before, before, settled(2'000, 0)) == Reaction::none);
+    CHECK(after(before, before, settled(2'000, 500)) == Reaction::ask);
+    CHECK(after(before, before, settled(1'000, 50)) == Reaction::none);
 }
 
 TEST_CASE("Health: slower statements warn, then ask") {
@@ -144,9 +155,9 @@ TEST_CASE("Health: slower statements warn, then ask") {
         return health;
     };
     const Health before = calls(10'000, 10'000);
-    CHECK(after(before, before, calls(20'000, 21'000)) == Advice::fine);
-    CHECK(after(before, before, calls(20'000, 23'000)) == Advice::warn);
-    CHECK(after(before, before, calls(20'000, 26'000)) == Advice::ask);
+    CHECK(after(before, before, calls(20'000, 21'000)) == Reaction::none);
+    CHECK(after(before, before, calls(20'000, 23'000)) == Reaction::warn);
+    CHECK(after(before, before, calls(20'000, 26'000)) == Reaction::ask);
 }
 
 TEST_CASE("Health: the gateway's own figures are read from its metrics") {
