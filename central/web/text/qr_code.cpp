@@ -17,7 +17,7 @@ Html qr_code(const std::string& text, const Html& label) {
             ErrorKind::data,
             "qr_code",
             "the QR code can't be made",
-            "use `tapline-central devices enroll`"
+            "use `tapline-central devices enroll NAME`"
         );
     }
     constexpr int margin = 4;  // scanners need this much white around it

@@ -96,7 +96,7 @@ void approve_one(pg::Session& session, const std::string& name, const std::strin
             ErrorKind::refused,
             "nothing_pending",
             fmt::format("{} is {} and has no certificate awaiting approval", name, status),
-            "enrol a new or revoked device with `tapline-central devices enroll`"
+            "enrol a new or revoked device with `tapline-central devices enroll NAME`"
         );
     }
     session.query(set_status_sql, name, "enrolled", "approved", who);
