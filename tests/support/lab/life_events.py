@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import re
 import shutil
 from collections.abc import Callable
 from contextlib import closing
@@ -12,14 +13,14 @@ from functools import partial
 from .backend import STATUS, Backend, Endpoint
 from .journals import sql
 from .life_bar import CONFIRM, Output, Pi, Server, is_integer
-from .life_model import CENTS_PER_ML, GUESTS, Model, Pour, key
+from .life_model import BEERS, GUESTS, Model, key
 from .life_operator import Operator
 from .live_tap import columns_of
 from .programs import program
 from .waiting import TimedOut, wait_until
 
 DEPLOY = f"tapline-central deploy --timeout 15s {CONFIRM}"
-WAITING = 6  # the exit code of `deploy`
+REFUSED, WAITING = 3, 6  # exit codes
 POURS_AS_PROOF = 21
 SENT_WITHIN_S = 30
 SENT_AFTER_APPROVAL_S = 120  # A Pi that waits for approval asks about once a minute.
@@ -28,10 +29,11 @@ RECORDS_WITHIN_S = 90
 
 @dataclass
 class Project:
-    """What the developer has written, by the names of the added columns."""
+    """What the developer has written, by the names of the added columns and tables."""
     commit: str
     alembic_head: str = ""
     columns: set[str] = field(default_factory=set)
+    tables: dict[str, int] = field(default_factory=dict)  # with the number of rows that revisions have inserted
 
 
 class Life:
@@ -39,14 +41,20 @@ class Life:
         self.server, self.model = server, Model(server)
         self.operator = Operator(server, {
             "Update the program on every tap": self.update_all_programs,
+            "only for a device that is gone for good": self.retire_again,
             "systemctl restart tapline-report": self.report_everywhere,
-            r"Pour a beer|\b20\b[^.]*pours": lambda: self.pour_everywhere(POURS_AS_PROOF),
+            r"Pour a beer| 20 [^.]*pours": lambda: self.pour_everywhere(POURS_AS_PROOF),
             "will start within about a minute": lambda: self.wait_for_pis(SENT_AFTER_APPROVAL_S),
-            r"Tap (\d+) Card (\w+) .*(tapline-central \S+ resolve \d+ --guest GUEST .*? WHY)": self.ask_staff,
-        }, {r"(\S+) is left out of rollouts.*? (tapline-agent journal downgrade FILE -1 \S+)": self.run_on_stopped_pi})
+            r"(tapline-central \S+ resolve (\d+) --(?:guest GUEST|candidate N) .*?WHY)": self.ask_staff,
+        }, {r"(\S+) is left out of rollouts.*? (tapline-agent journal downgrade FILE -1 \S+)": self.run_on_stopped_pi},
+            self.agrees)
         self.dice = random.Random(0)
         self.columns: set[str] = set()  # in the files
+        self.tables: dict[str, int] = {}
         self.deployed = Project("")
+        self.planned: list[str] = []  # the commits whose plans the unfinished deployment has shown
+        self.may_lose: set[str] = set()  # the columns that the running undo takes back
+        self.was_restored = False
         self.before_deployment: Project | None = None
         self.is_deploying = False
         self.names = 0
@@ -84,9 +92,9 @@ class Life:
     def commit_files(self) -> None:
         self.server.must("git add -A && { git diff --cached --quiet || git commit -qm revisions; }")
 
-    def start_backend(self) -> None:
+    def start_backend(self, version: str = "head") -> None:
         if self.server.kind == "alembic":
-            self.server.must("alembic upgrade head")
+            self.server.must(f"alembic upgrade {version}")
 
     def report_everywhere(self) -> None:
         for pi in self.pis():
@@ -98,7 +106,7 @@ class Life:
         pour_id, values = wait_until(lambda: pi.record(card, volume_ml, odd_column), RECORDS_WITHIN_S,
                                      f"{pi.name} records", 2)
         values.pop(odd_column, None)
-        self.model.pours[pour_id] = Pour(self.model.cards[card], volume_ml, values)
+        self.model.record(pour_id, card, pi.tap, volume_ml, values)
 
     def pour_everywhere(self, count: int) -> None:
         for pi in self.pis() * count:
@@ -108,11 +116,21 @@ class Life:
         for pi in self.server.pis.values():
             pi.written_columns &= self.columns
 
-    def ask_staff(self, tap: str, card: str, command: str) -> None:
-        """They know who had the card, which keg was on the tap, and its price."""
-        keg = self.server.cluster.one("SELECT keg_id::text FROM taps WHERE tap_id = %s", (int(tap),))
-        self.server.run(command.replace("GUEST", key(1, self.model.cards[card])).replace("KEY", keg)
-                        .replace("MONEY", str(CENTS_PER_ML * 10)).replace("WHY", "advised"))
+    def ask_staff(self, command: str, number: str) -> None:
+        """They know who drank the beer, from which keg, and at what price."""
+        shown = json.loads(self.server.must(f"tapline-central quarantine show {number} --json"))
+        pour = self.model.pours[shown["client_tx_id"]]
+        if "--candidate N" in command:
+            true = [one["number"] for one in shown["candidates"] if pour.is_charged_as(one)]
+            assert true, f"no candidate is {pour}"
+            command = command.replace("--candidate N", f"--candidate {true[0]}")
+        self.operator.run(command.replace("GUEST", key(1, pour.guest)).replace("KEY", pour.keg)
+                          .replace("MONEY", str(pour.cents_per_ml * 10)).replace("WHY", "advised"))
+
+    def retire_again(self) -> None:
+        """A restore brings back the Pis that were sold after its backup."""
+        for name in self.retired:
+            self.server.run(f"tapline-central devices retire {name} --reason sold")
 
     def run_on_stopped_pi(self, name: str, command: str) -> None:
         [pi] = [pi for pi in self.pis() if pi.name == name]
@@ -122,6 +140,33 @@ class Life:
 
     def waits_for_a_pi(self, output: Output) -> bool:
         return output.code == WAITING and any(pi.name in output.text for pi in self.pis(running=False))
+
+    def insist_on_all_pis(self, command: str) -> Output:
+        """A Pi that is off is switched on once the command has stopped and named it."""
+        absent = self.pis(running=False)
+
+        def lacks_only_absent_pis(output: Output) -> bool:
+            named = {pi for pi in self.server.pis.values() if pi.name in output.text}
+            return self.waits_for_a_pi(output) or (output.code == REFUSED and bool(named) and named <= set(absent))
+
+        output = self.operator.insist(command, lacks_only_absent_pis)
+        if output.code == 0:
+            return output
+        for pi in absent:
+            self.start(pi)
+        return self.operator.insist(command)
+
+    def agrees(self, flag: str) -> bool:
+        name, _, value = flag.partition(" ")
+        if name == "--lose":
+            lost = set(re.findall(r"--lose (\S+)", flag))
+            allowed = {f"public.{self.model.table}.{column}" for column in self.may_lose}
+            assert lost <= allowed, f"it would lose {lost - allowed}"
+            return True
+        if name == "--assume-applied":
+            return value in self.server.must("alembic history -r :current")
+        # A chore updates the taps' programs. Pours can end a stage's wait, so --widen is never needed.
+        return name in ("--taps-updated", "--contract")
 
     # The events follow.
 
@@ -143,7 +188,16 @@ class Life:
         self.model.give_card(self.dice.randrange(GUESTS))
 
     def change_keg(self) -> None:
-        self.model.put_keg_on(self.dice.choice(self.pis()).tap)
+        self.model.put_keg_on(self.dice.choice(self.pis()).tap, self.dice.randrange(len(BEERS)))
+
+    def hand_card_over(self) -> None:
+        card = self.dice.choice(sorted(self.model.cards))
+        self.model.hand_card_over(card, (self.model.cards[card] + self.dice.randrange(1, GUESTS)) % GUESTS)
+        self.pour_everywhere(2)
+
+    def change_price(self) -> None:
+        self.model.set_price(self.dice.randrange(len(BEERS)), self.dice.randrange(1, 6))
+        self.pour_everywhere(1)
 
     def refund(self) -> None:
         pour_id = self.dice.choice(self.refundable())
@@ -160,20 +214,27 @@ class Life:
         self.commit(f"revision --drop-column {name}")
         self.columns.remove(name)
 
-    def write_revision(self, columns: str = "id int PRIMARY KEY") -> None:
-        table = self.new_name("notes")
-        upgrade, downgrade = f"CREATE TABLE {table} ({columns});", f"DROP TABLE {table};"
+    def commit_sql(self, name: str, upgrade: str, downgrade: str) -> None:
         if self.server.kind == "alembic":
-            self.server.write_alembic_revision(table, upgrade, downgrade)
+            self.server.write_alembic_revision(name, upgrade, downgrade)
             self.commit_files()
             return
         file = self.server.home / "revision.sql"
         file.write_text(f"-- tapline: upgrade\n{upgrade}\n-- tapline: downgrade\n{downgrade}\n")
-        self.commit(f"revision --lineage app -m {table} --upgrade-sql {file}")
+        self.commit(f"revision --lineage app -m {name} --upgrade-sql {file}")
+
+    def write_revision(self, rows: int = 0) -> None:
+        table = self.new_name("notes")
+        inserts = "".join(f"\nINSERT INTO {table} VALUES ({row});" for row in range(rows))
+        self.commit_sql(table, f"CREATE TABLE {table} (id int PRIMARY KEY);{inserts}", f"DROP TABLE {table};")
+        self.tables[table] = rows
+
+    def seed_rows(self) -> None:
+        self.write_revision(rows=2)
 
     def write_wrong_revision(self) -> None:
         good = self.head()
-        self.write_revision("id no_such_type")
+        self.commit_sql("wrong", "CREATE TABLE wrong (id no_such_type);", "DROP TABLE wrong;")
         output = self.server.run(DEPLOY)
         assert output.code != 0 and "no_such_type" in output.text, "the reason isn't given"
         self.server.must(f"git reset -q --hard {good}")
@@ -185,10 +246,26 @@ class Life:
         self.add_column()
         self.server.must("git checkout -q main")
         self.add_column()
+        self.merge(branch)
+
+    def merge(self, branch: str) -> None:
         self.server.must(f"git merge -q --no-edit {branch}")
         if self.server.kind == "alembic":
             self.server.must("alembic merge heads")
         self.commit("merge heads")
+
+    def hotfix(self) -> None:
+        """A branch from the deployed commit goes out before the revisions that wait on main, and is then merged."""
+        if not has_news(self):
+            self.dice.choice([self.write_revision, self.add_column])()
+        columns, tables, base, branch = self.columns, self.tables, self.deployed, self.new_name("hotfix")
+        self.columns, self.tables = set(base.columns), dict(base.tables)
+        self.server.must(f"git checkout -qb {branch} {base.commit}")
+        self.write_revision()
+        self.deploy()
+        self.server.must("git checkout -q main")
+        self.columns, self.tables = columns, self.tables | tables
+        self.merge(branch)
 
     def update_program_early(self) -> None:
         """The new program adds its column to the journal itself."""
@@ -199,32 +276,38 @@ class Life:
         self.pour_at(pi)
         self.deploy()
 
+    def note_plan(self, output: Output) -> None:
+        # A revision that only Alembic applies is no deployment of tapline's, and has no plan.
+        if "The plan for" in output.text:
+            self.planned.append(self.head())
+
     def deploy(self) -> None:
-        # A deployment that was resumed may count as several, so only a plain one is undone.
-        has_changes = not self.is_deploying and self.head() != self.deployed.commit
         output = self.operator.insist(DEPLOY, self.waits_for_a_pi)
+        self.note_plan(output)
         self.is_deploying = output.code != 0
-        # A revision that only Alembic applies is no deployment of tapline's.
-        is_undoable = has_changes and not self.is_deploying and "The plan for" in output.text
-        self.before_deployment = self.deployed if is_undoable else None
+        self.before_deployment = None
         if self.is_deploying:
             return
+        # Revisions that were written while it waited are a second deployment, and an undo takes back only one.
+        if set(self.planned) == {self.head()} and self.head() != self.deployed.commit:
+            self.before_deployment = self.deployed
+        self.planned = []
         if self.server.kind == "alembic":
             self.operator.follow(output.text)
             self.commit_files()
             self.start_backend()
-        self.deployed = Project(self.head(), self.server.alembic_head(), set(self.columns))
+        self.deployed = Project(self.head(), self.server.alembic_head(), set(self.columns), dict(self.tables))
 
     def interrupt_deployment(self) -> None:
-        self.server.run(DEPLOY, interrupt_after_s=self.dice.uniform(0.5, 8))
-        self.is_deploying = True
+        self.note_plan(self.server.run(DEPLOY, interrupt_after_s=self.dice.uniform(0.5, 8)))
         self.deploy()
 
     def undo(self) -> None:
         assert self.before_deployment is not None
         undone, self.deployed, self.before_deployment = self.deployed, self.before_deployment, None
-        self.columns = set(self.deployed.columns)
-        output = self.operator.insist(f"{DEPLOY} --undo")
+        self.columns, self.may_lose = set(self.deployed.columns), undone.columns - self.deployed.columns
+        output = self.insist_on_all_pis(f"{DEPLOY} --undo")
+        self.may_lose = set()
         for pour in self.model.pours.values():  # The plan has announced this loss.
             pour.values = {name: value for name, value in pour.values.items() if name in self.columns}
         if self.deployed.alembic_head:
@@ -232,8 +315,15 @@ class Life:
         self.operator.follow(output.text.rpartition("Recent")[2])
         if self.dice.random() < 0.5:
             self.server.must(f"git reset -q --hard {self.deployed.commit}")
+            self.tables = dict(self.deployed.tables)
         else:
             self.columns = undone.columns  # The files stay, to be deployed again.
+
+    def undo_merge(self) -> None:
+        self.hotfix()
+        self.deploy()
+        if can_undo(self):
+            self.undo()
 
     def update_program(self) -> None:
         self.dice.choice(self.pis()).written_columns = self.columns & self.deployed.columns
@@ -251,7 +341,9 @@ class Life:
             wait_until(partial(is_named, pi), SENT_WITHIN_S, f"status names {pi.name}", 3)
 
     def switch_on(self) -> None:
-        pi = self.dice.choice(self.pis(running=False))
+        self.start(self.dice.choice(self.pis(running=False)))
+
+    def start(self, pi: Pi) -> None:
         pi.agent.start()
         expected = self.to_be_resent & pi.recorded()
         self.to_be_resent -= expected
@@ -260,7 +352,7 @@ class Life:
     def add_pi(self) -> None:
         pi = Pi(self.server, len(list(self.server.home.glob("pi-*.log"))) + 1)
         self.server.pis[pi.tap] = pi
-        self.model.put_keg_on(pi.tap)
+        self.model.put_keg_on(pi.tap, pi.tap % len(BEERS))
         pi.put_in_new_card()
 
     def give_up_card(self, pi: Pi) -> None:
@@ -357,23 +449,49 @@ class Life:
             self.model.pours[pour_id].may_be_lost = True
         self.to_be_resent = {pour_id for pi in self.pis(running=False) for pour_id in pi.recorded()}
         self.to_be_refunded = {pour_id for pour_id, pour in self.model.pours.items() if pour.is_refunded}
-        self.start_backend()
-        for statement in self.model.backend_writes:
-            server.cluster.rows(statement)
+        self.was_restored, self.before_deployment = True, None
         server.start_central()
-        for name in self.retired:
-            server.run(f"tapline-central devices retire {name} --reason sold")
-        self.pour_everywhere(1)
-        self.wait_for_pis()
-        assert "gap" in self.problem_codes(), "the loss isn't announced"
+        self.insist_on_all_pis(f"{DEPLOY} --recorded")
+        self.start_backend(self.deployed.alembic_head)
+        for pi in self.pis(running=False):  # The runbook starts them all, but one may be out of reach.
+            if self.dice.random() < 0.5:
+                self.start(pi)
+        self.fill_gap()
         self.notice_absent_pis()
-        self.operator.follow(server.run("tapline-central status --all").text)
-        self.is_deploying = self.operator.insist(DEPLOY, self.waits_for_a_pi).code != 0
         self.judge_status()
         self.wait_for_pis(SENT_AFTER_APPROVAL_S)
-        self.before_deployment = None
+        self.review_charges()
         self.repeat_refunds()
         self.take_backup()
+
+    def fill_gap(self) -> None:
+        server = self.server
+        gap = re.search(r"pours seen --gap \d+", server.run("tapline-central status").text)
+        assert gap, "the loss isn't announced"
+        self.model.enter_again()
+        self.retire_again()
+        self.pour_everywhere(1)
+        self.wait_for_pis()
+        self.operator.run("tapline-central quarantine retry --all")
+        self.operator.follow(server.run("tapline-central quarantine list").text)
+        self.review_charges()
+        for command in (gap[0], "quarantine retry --all", "pours seen --flag history_lost"):
+            self.operator.run(f"tapline-central {command}")
+
+    def review_charges(self) -> None:
+        """Staff correct only the charges that the runbook shows them, so any other wrong one fails the model."""
+        if not (self.was_restored and self.model.charges):
+            return
+        for row in self.model.stored_pours():
+            pour_id = str(row["client_tx_id"])
+            pour = self.model.pours[pour_id]
+            if row["volume_ml"] == 0 or pour.is_charged_as(row):
+                continue
+            flags = "history_lost resent" if pour.is_amended else "history_lost"
+            if pour_id in self.server.must(f"tapline-central pours list --id {pour_id} --flag {flags} --json"):
+                self.server.must(f"tapline-central pours amend {pour_id} --guest {key(1, pour.guest)} --keg {pour.keg}"
+                                 f" --amount {pour.volume_ml * pour.cents_per_ml / 100:.2f} --reason gap")
+                pour.is_amended = True
 
     def repeat_refunds(self) -> None:
         for pour_id in sorted(self.to_be_refunded & self.settled()):
@@ -382,7 +500,8 @@ class Life:
 
     def renew_ca(self) -> None:
         for step in ("", "--finish", "--remove-old"):
-            self.operator.insist(f"tapline-central tls rotate {step}")
+            assert step != "--remove-old" or not self.pis(running=False), "the CA was switched without a Pi"
+            self.insist_on_all_pis(f"tapline-central tls rotate {step}")
             self.server.start_central()
         for pi in self.pis():
             shutil.rmtree(pi.spare_card, ignore_errors=True)  # The manual says that it is cut off.
@@ -425,9 +544,12 @@ class Life:
         self.judge_status()
         self.wait_for_pis(SENT_AFTER_APPROVAL_S)
         wait_until(self.taps_can_record, SENT_AFTER_APPROVAL_S, "every journal has its columns", 0.3)
+        self.review_charges()
         self.repeat_refunds()
         waiting = {pour for pi in self.pis(running=False) for pour in pi.unsent()} | self.to_be_resent
         differences = self.model.differences(waiting, self.columns & self.deployed.columns)
+        if not self.is_deploying:
+            differences += self.model.table_differences(self.deployed.tables)
         assert not differences, f"status accepts this: {differences[:10]}"
         if self.server.is_old or self.pis(running=False):
             return
@@ -459,7 +581,7 @@ def has_news(life: Life) -> bool:
 
 def can_undo(life: Life) -> bool:
     before = life.before_deployment
-    return before is not None and before.columns <= life.columns and not has_news(life) and not life.pis(False)
+    return before is not None and before.columns <= life.columns and not has_news(life)
 
 
 CONDITIONS: dict[str, Callable[[Life], object]] = {
@@ -468,17 +590,22 @@ CONDITIONS: dict[str, Callable[[Life], object]] = {
     "top_up": lambda life: life.model.charges,
     "give_card": lambda life: life.model.charges,
     "change_keg": lambda life: life.model.charges,
+    "hand_card_over": lambda life: life.model.charges,
+    "change_price": lambda life: life.model.charges,
     "refund": Life.refundable,
     "add_column": lambda life: True,
     "retire_column": lambda life: life.columns & life.deployed.columns,
     "write_revision": lambda life: True,
+    "seed_rows": lambda life: True,
+    "hotfix": lambda life: not life.is_deploying and life.server.kind != "alembic",
+    "undo_merge": lambda life: CONDITIONS["hotfix"](life) and life.deployed.columns <= life.columns,
     "write_wrong_revision": lambda life: not life.is_deploying and life.server.kind != "alembic",
     "merge_branches": lambda life: True,
     "update_program_early": lambda life: life.columns - life.deployed.columns,
-    "restore": lambda life: not has_news(life),
-    "rebuild": lambda life: not has_news(life),
+    "restore": lambda life: not life.is_deploying,
+    "rebuild": lambda life: not life.is_deploying,
     "upgrade": lambda life: life.server.can_upgrade,
-    "renew_ca": lambda life: not life.pis(running=False),
+    "renew_ca": lambda life: True,
     "close_period": lambda life: True,
     "deploy": has_news,
     "interrupt_deployment": has_news,

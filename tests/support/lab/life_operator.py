@@ -12,10 +12,13 @@ MAX_DEPTH = 2  # of advice that an advised command gives
 PAUSE_S = 6  # a little longer than a heartbeat
 COMMAND = re.compile(r"`((?:sudo )?(?:tapline-central|alembic upgrade) [^`]+)`"
                      r"|(?:^\s*|: +)((?:sudo )?tapline-central [^`\n]+)$", re.M)
-ADDED_FLAG = re.compile(r"\badd ((?: ?--lose \S+)+|--[a-z-]+(?=[.,;]| to\b|$))", re.M)
-# The operator learns that it is, when running Alembic has changed nothing.
-PAST_ALEMBIC = re.compile(r"If Alembic is past it, add (--assume-applied \w+)")
+ADDED_FLAG = re.compile(r"\badd ((?: ?--lose \S+)+|--assume-applied \w+|--[a-z-]+(?=[.,;]| to\b|$))", re.M)
 BLANK = re.compile(r" [A-Z]+\b(?!-)")
+# An advised command may find something, meet a gate or have to wait. It must not be misspelt, or crash.
+ORDINARY_EXIT_CODES = (0, 1, 3, 5, 6)
+# Advice that would do harm here must say when it applies, so that the operator can see that it doesn't.
+WRITE_OFF_CONDITION = re.compile(r"\bor `write-off`|`write-off` the pour if|write-off` if nobody should pay")
+RETIRE_CONDITION = re.compile(r"gone for good|won't return|will never return")
 # The physical things that the operator can do, by the words that ask for them. Each gets the groups of its pattern.
 Chores = dict[str, Callable[..., None]]
 
@@ -25,18 +28,32 @@ class DeadEnd(AssertionError):
 
 
 class Operator:
-    def __init__(self, server: Server, chores: Chores, last_resorts: Chores) -> None:
-        """Last resorts are those chores that the advice names in case its command doesn't help."""
-        self.server, self.chores, self.last_resorts = server, chores, last_resorts
+    def __init__(self, server: Server, chores: Chores, last_resorts: Chores, agrees: Callable[[str], bool]) -> None:
+        """Last resorts are those chores that the advice names in case its command doesn't help. `agrees` says whether
+        what an offered flag claims or accepts is true of the bar."""
+        self.server, self.chores, self.last_resorts, self.agrees = server, chores, last_resorts, agrees
+
+    def is_harmful(self, command: str, text: str) -> bool:
+        """Nobody retires a device that is still there, or gives a guest's beer away."""
+        in_use = "|".join(pi.name for pi in self.server.pis.values())
+        for pattern, condition in ((r"write-off", WRITE_OFF_CONDITION),
+                                   (rf"devices retire( ({in_use})\b(?!.*--journal)|$)", RETIRE_CONDITION)):
+            if re.search(pattern, command):
+                assert condition.search(" ".join(text.split())), f"`{command}` is advised without a condition:\n{text}"
+                return True
+        return False
 
     def advised_commands(self, text: str) -> list[str]:
-        """Those that can be run as they are printed, apart from a reason, and a choice that costs the same."""
+        """Those that can be run as they are printed, apart from a reason."""
         found = [" ".join((quoted or bare).split()).removeprefix("sudo ").replace("WHY", "advised")
-                 .replace("--candidate N", "--candidate 1") for quoted, bare in COMMAND.findall(text)]
-        # Nobody retires a device that is still there, or gives a guest's beer away.
-        in_use = [rf"devices retire {pi.name}\b(?!.*--journal)|devices retire$" for pi in self.server.pis.values()]
+                 for quoted, bare in COMMAND.findall(text)]
         return [command for command in dict.fromkeys(found)
-                if not BLANK.search(command) and not re.search("|".join(["write-off", *in_use]), command)]
+                if not self.is_harmful(command, text) and not BLANK.search(command)]
+
+    def run(self, command: str) -> Output:
+        output = self.server.run(command)
+        assert output.code in ORDINARY_EXIT_CODES, f"the advised `{command}` exits {output.code}:\n{output.text}"
+        return output
 
     def do_chores(self, chores: Chores, text: str) -> None:
         for words, chore in chores.items():
@@ -44,12 +61,16 @@ class Operator:
                 print(f"(the operator follows '{words}')", flush=True)
                 chore(*found.groups())
 
-    def follow(self, text: str, depth: int = 0) -> None:
+    def follow(self, text: str, depth: int = 0, done: set[str] | None = None) -> None:
+        """A command that several of the outputs advise is run once."""
+        done = set() if done is None else done
         self.do_chores(self.chores, text)
-        for command in self.advised_commands(text):
-            output = self.server.run(command)
+        commands = [command for command in self.advised_commands(text) if command not in done]
+        done.update(commands)
+        for command in commands:
+            output = self.run(command)
             if depth < MAX_DEPTH and not re.match(r"tapline-central (status|devices$|deploy)", command):
-                self.follow(output.text, depth + 1)
+                self.follow(output.text, depth + 1, done)
 
     def insist(self, command: str, may_wait: Callable[[Output], bool] = lambda _: False) -> Output:
         """Repeats the command, and follows its advice in between, until it succeeds or has a reason to wait."""
@@ -64,11 +85,8 @@ class Operator:
             if fruitless == MAX_FRUITLESS_STEPS:
                 break
             seen.add(state)
-            advice = " ".join(output.text.split())
-            offered = ADDED_FLAG.findall(advice) + (PAST_ALEMBIC.findall(advice) if fruitless else [])
-            # Pouring comes first, because --widen would hide that a pour doesn't end the wait.
-            has_to_pour = "Pour a beer" in advice and not fruitless
-            flags = [flag for flag in offered if flag not in command and not has_to_pour]
+            offered = ADDED_FLAG.findall(" ".join(output.text.split()))
+            flags = [flag for flag in offered if flag not in command and self.agrees(flag)]
             command = " ".join([command, *dict.fromkeys(flags)])
             self.follow(output.text)
             if fruitless > 1:
