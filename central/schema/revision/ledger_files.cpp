@@ -218,7 +218,8 @@ void store_files(
         return;
     }
     const Lineage& files = set.front().lineage;
-    IdSet ids = applied_with_files(files, heads.front());
+    const IdSet applied = applied_with_files(files, heads.front());
+    IdSet ids = applied;
     bool changes_ours = false;
     for (const PartStep& step : steps) {
         changes_ours |= step.part != 0;
@@ -237,8 +238,14 @@ void store_files(
     const IdSet stored(listed.begin(), listed.end());
     pg::ArrayBuilder digests;
     pg::ArrayBuilder texts;
+    const std::map<std::string, std::string> logged = Ledger(session).digests(LineageName::app);
     bool any = false;
     for (const std::string& id : ids) {
+        // Most have their copies already, and the log shows that without hashing the files again.
+        const auto run = logged.find(id);
+        if (applied.contains(id) && (run == logged.end() || stored.contains(run->second))) {
+            continue;
+        }
         if (const std::string key = digest(files.at(id)); !stored.contains(key)) {
             digests.text(key);
             texts.text(text_of_copy(files.at(id)));
