@@ -293,6 +293,34 @@ std::optional<Mismatch> find_vanished_in(
     return found;
 }
 
+/// An id whose file is probably elsewhere isn't worth a replay of all revisions.
+std::optional<Mismatch> find_foreign(
+    const Scope& scope, const revision::LineageSet& set, const revision::AppliedHeads& applied
+) {
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        Recognition one;
+        one.rows = one.unknown = applied[i];
+        std::erase_if(one.unknown, [&](const auto& id) { return set[i].lineage.find(id); });
+        if (!has_files_elsewhere({one})) {
+            continue;
+        }
+        one.state = revision::judge_version(set[i].lineage, true, one.rows, {});
+        one.other_files = true;  // Without a look at the schema, no stamp can be advised.
+        return Mismatch{
+            one.state,
+            fmt::format("{}: {}", to_string(set[i].name), describe_version_table(one)),
+            {},
+            fmt::format(
+                "{}; `tapline-central recognise{}` compares the schema with these files",
+                set[i].name == LineageName::app ? repair_advice({one}, scope, "")
+                                                : "a newer tapline has migrated it: install that",
+                revision::directory_option(scope.directory)
+            ),
+            true};
+    }
+    return std::nullopt;
+}
+
 /// Returns nothing unless this is a dev database that can revert its edited revisions.
 std::optional<std::string> edited_draft_hint(const Scope& scope, const Error& error) {
     pg::Session session(scope.connect);
@@ -489,6 +517,9 @@ std::optional<Mismatch> find_mismatch(
         pg::Session session(scope.connect);
         if (auto vanished = find_vanished_in(session, scope, set)) {
             return vanished;
+        }
+        if (auto foreign = find_foreign(scope, set, applied)) {
+            return foreign;
         }
     }
     const std::vector<Recognition> all = recognise(scope);

@@ -78,7 +78,7 @@ struct Mismatch {
 [[nodiscard]] std::optional<Mismatch> find_vanished(const Scope& scope);
 
 /// What `current` adds: rows that no file knows, or a schema without rows. Asks the catalog only
-/// when the rows look like that, and the log doesn't explain them.
+/// for the latter, and for ids of which nobody has files.
 [[nodiscard]] std::optional<Mismatch> find_mismatch(
     const Scope& scope, const revision::LineageSet& set, const revision::AppliedHeads& applied
 );

@@ -169,6 +169,13 @@ class StoredDowngrades(unittest.TestCase):
                              ["bonus"])
         self.assertEqual(self.columns(), ["cents", "gone"])
 
+    def test_current_leaves_an_id_that_never_ran_here_to_recognise(self):
+        self.central("upgrade")
+        self.cluster.rows("UPDATE alembic_version SET version_num = 'foreign'")
+        advice = self.central("current", code=1).stdout
+        self.assertIn("tapline-central recognise", advice)
+        self.assertNotIn("stamp", advice)
+
     def test_staging_refuses_an_edited_file(self):
         self.add_column("draft", "till", "first")
         self.central("upgrade")
