@@ -223,7 +223,16 @@ void draft_and_write(
         const std::string path = (destination.directory / each.file.file.name).string();
         list.push_back(described(destination, each.file.revision, path));
     }
-    print(context, draft_json(result, std::move(list)), draft_text(result, destination.directory));
+    std::string text = draft_text(result, destination.directory);
+    if (options.from.empty() && !result.revisions.empty()) {
+        text += fmt::format(
+            "this database has these changes already, so don't upgrade it. When the draft is "
+            "final, run `tapline-central stamp {}{}`\n",
+            result.revisions.back().file.revision.id,
+            revision::directory_option(options.directory)
+        );
+    }
+    print(context, draft_json(result, std::move(list)), text);
 }
 
 /// Returns whether nothing else is left to merge.

@@ -2,6 +2,7 @@
 
 import json
 import pathlib
+import re
 import shutil
 import unittest
 
@@ -175,6 +176,13 @@ class StoredDowngrades(unittest.TestCase):
         advice = self.central("current", code=1).stdout
         self.assertIn("tapline-central recognise", advice)
         self.assertNotIn("stamp", advice)
+
+    def test_a_draft_of_changes_made_by_hand_names_the_stamp_that_records_it(self):
+        self.central("upgrade")
+        self.cluster.rows("ALTER TABLE till RENAME cents TO amount")
+        printed = self.central("revision", "-m", "amount", "--autogenerate", "--rename", "till.cents=amount").stdout
+        self.central(*re.findall(r"`tapline-central (stamp \w+) --dir", printed)[0].split())
+        self.assertEqual(self.steps("upgrade"), [])
 
     def test_staging_refuses_an_edited_file(self):
         self.add_column("draft", "till", "first")
