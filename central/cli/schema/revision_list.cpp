@@ -1,5 +1,6 @@
 // current, history, heads, bases, branches, show: what there is, without changing anything. All but
 // current need no database unless asked to mark or begin at what is applied.
+#include <algorithm>
 #include <memory>
 
 #include <fmt/format.h>
@@ -11,6 +12,7 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/migration/version_mismatch.hpp"
 #include "central/schema/revision/half_done.hpp"
+#include "central/schema/revision/lineages/known_heads.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
@@ -77,6 +79,19 @@ void history(const Context& context, const ListOptions& options) {
         if (has_item(from, i) && has_item(to, i)) {
             add_entries(entries, set[i], list_range(set[i].lineage, rows[i], *range), rows[i]);
         }
+    }
+    // Ours are listed if they are all that was asked for, or known to be pending.
+    const auto is_ours = [](const Entry& entry) {
+        return entry.lineage->name == revision::LineageName::tapline;
+    };
+    if (!context.json && !std::ranges::all_of(entries, is_ours)) {
+        revision::IdSet applied;
+        for (std::size_t i = 0; i < set.size(); ++i) {
+            applied.merge(revision::applied_with_files(set[i].lineage, rows[i]));
+        }
+        std::erase_if(entries, [&](const Entry& entry) {
+            return is_ours(entry) && (!needs_current || applied.contains(entry.revision->id));
+        });
     }
     print_entries(context, entries, {options.verbose, options.mark_current, false});
 }
@@ -225,7 +240,8 @@ void add_history_verb(Command& app, Context& context) {
     verb->add_flag("-i,--indicate-current", options->mark_current, "mark the current revisions");
     verb->footer(
         "Examples:\n  tapline-central history\n  tapline-central history -r current: -i\n"
-        "  tapline-central history -r -3:head --lineage app"
+        "  tapline-central history -r -3:head --lineage app\n"
+        "  tapline-central history --lineage tapline"
     );
     verb->callback([&context, options] { history(context, *options); });
 }

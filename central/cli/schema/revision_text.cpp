@@ -131,6 +131,10 @@ ordered_json current_json(const LineageSet& set, const AppliedHeads& applied) {
 std::string current_text(const LineageSet& set, const AppliedHeads& applied, bool verbose) {
     std::string text;
     for (std::size_t i = 0; i < set.size(); ++i) {
+        if (set[i].name == revision::LineageName::tapline && set.size() > 1 && !verbose &&
+            applied[i] == set[i].lineage.real_heads()) {
+            continue;
+        }
         text += fmt::format("{}: {}\n", lineage_of(set, i), heads_line(set[i], applied[i]));
         text += pending_text(set[i].lineage, applied[i]);
         if (!verbose) {

@@ -120,10 +120,21 @@ class DailyUse(BooksCase):
             settings.write('[tls]\ndir = "elsewhere"\n')
         self.assertIn("central.example", self.type("tls show"))
 
+    def test_history_and_current_show_our_revisions_only_on_request_or_when_pending(self):
+        self.type("init migrations")
+        for command in ("history", "history -i", "current"):
+            self.assertNotIn("t00", self.type(command))
+            self.assertIn("t00", self.type(command + " --lineage tapline"))
+            self.assertIn("t00", self.type(command + " --json"))
+        behind = " --current 0001_m1_baseline,t0023_checks"
+        self.assertIn("pending: t0024", self.type("current" + behind))
+        self.assertRegex(self.type("history -i" + behind), "t0024_values")
+        self.assertNotIn("t0001", self.type("history -i" + behind))
+
     def test_a_revision_is_known_by_its_title_and_its_exact_inverse_is_no_finding(self):
         self.type("init migrations")
         self.type("revision -m 'add a nickname' --upgrade-sql -", stdin=NICKNAME)
-        self.assertRegex(self.type("history"), r"(?s)add a nickname.*t0001")
+        self.assertIn("add a nickname", self.type("history"))
         self.assertIn("0 findings", self.type("lint"))
         self.type("upgrade 'add a nickname'")
         self.assertIn('"add a nickname"', self.type("status", code=1))
