@@ -273,7 +273,8 @@ std::optional<Mismatch> find_vanished_in(
     if (access::environment_of(session).environment != access::Environment::dev) {
         found.advice = fmt::format(
             "your checkout may just be old: pull, and try again. If the revision was withdrawn on "
-            "purpose, {}`tapline-central deploy --undo{}` reverts its deployment",
+            "purpose, {}`tapline-central deploy --undo{}` reverts its deployment. If a restore has "
+            "brought back a revision that you had deleted, take its file from version control",
             stored ? "" : "take its file from version control for now; then ",
             revision::directory_option(scope.directory)
         );
