@@ -322,6 +322,35 @@ std::optional<Mismatch> find_foreign(
     return std::nullopt;
 }
 
+/// A corrected downgrade counts only beside the upgrade that ran, which its author may have lost.
+std::optional<std::string> failed_copy_hint(const Scope& scope, const Error& error) {
+    const auto* failure = dynamic_cast<const revision::StatementError*>(&error);
+    if (failure == nullptr || scope.directory.empty()) {
+        return std::nullopt;
+    }
+    try {
+        pg::Session session(scope.connect);
+        const auto applied = revision::find_stale_revisions(session, load_with_dependencies(scope));
+        if (!applied) {
+            return std::nullopt;
+        }
+        for (const revision::StaleRevision& stale : applied->stale) {
+            if (stale.copy.name == failure->file() &&
+                stale.kind != revision::StaleRevision::Kind::downgrade_corrected) {
+                return fmt::format(
+                    "the stored downgrade of {} has failed. Use this as its file for now, correct "
+                    "only the downgrade, and run `tapline-central downgrade`:\n{}",
+                    stale.id,
+                    stale.copy.bytes
+                );
+            }
+        }
+    } catch (const Error&) {
+        // The first error is the one that counts.
+    }
+    return std::nullopt;
+}
+
 /// Returns nothing unless this is a dev database that can revert its edited revisions.
 std::optional<std::string> edited_draft_hint(const Scope& scope, const Error& error) {
     pg::Session session(scope.connect);
@@ -569,6 +598,9 @@ void refuse_unstamped(
 std::optional<std::string> repair_hint(const Scope& scope, const Error& error) {
     if (error.code() == "insufficient_privilege") {
         return owner_hint(scope);
+    }
+    if (auto hint = failed_copy_hint(scope, error)) {
+        return hint;
     }
     if (!is_about_stale_files(error) && !suggests_wrong_version(error)) {
         return std::nullopt;

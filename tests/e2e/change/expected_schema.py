@@ -198,7 +198,7 @@ class ExpectedSchema(TenantBar):
         self.assertEqual(self.drift(), [])
 
         self.write(1, f"{HAPPY_HOURS[0]}\n{MUG_NOTE[0]}", "DROP INDEX by_volume;")
-        self.assertEqual(self.refusal("downgrade", "0001_m1_baseline", "--lineage", "app", *self.dir), "digest_changed")
+        self.assertIn("DROP TABEL x", self.say("downgrade", "0001_m1_baseline", "--lineage", "app", *self.dir, code=5))
         self.write(1, f"{HAPPY_HOURS[0]}\n{MUG_NOTE[0]}\nCREATE INDEX by_volume ON pours (volume_ml);",
                    f"DROP INDEX by_volume; {MUG_NOTE[1]} {HAPPY_HOURS[1]}")
         self.central("downgrade", "0001_m1_baseline", "--lineage", "app", "--discard-rows", *self.dir)

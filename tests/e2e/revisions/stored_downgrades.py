@@ -76,6 +76,14 @@ class StoredDowngrades(unittest.TestCase):
         self.add_column("draft", "till")
         self.assertEqual(self.steps("upgrade", "--revert"), ["-draft", "+draft"])
 
+    def test_a_stored_downgrade_that_fails_prints_the_file_to_correct(self):
+        self.write("draft", "till", "ALTER TABLE till ADD first int;", "ALTER TABLE till DROP mistyped;")
+        self.central("upgrade")
+        self.add_column("draft", "till", "second")
+        copy = self.central("upgrade", "--revert", code=5).stderr.split("`tapline-central downgrade`:\n")[1]
+        (self.app / "draft.sql").write_text(copy.replace("mistyped", "first"), encoding="utf-8")
+        self.assertEqual(self.steps("downgrade", "till"), ["-draft"])
+
     def test_one_command_switches_branches_and_leaves_the_rest_applied(self):
         self.add_bonus("till")
         self.add_column("east", "till")
