@@ -10,6 +10,7 @@
 #include "central/db/sql/text.hpp"
 #include "central/schema/catalog/accepted.hpp"
 #include "central/schema/catalog/expectation.hpp"
+#include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/catalog/recognise.hpp"
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/revision/execute.hpp"
@@ -30,25 +31,6 @@ using revision::PartStep;
 namespace {
 
 constexpr std::int64_t change_lock_key = revision::runner_lock_key + 1;
-
-std::string describe_drift(const catalog::Finding& finding) {
-    // Privileges of all roles are one value, and the wrong one may be the last.
-    constexpr std::size_t longest_value = 400;
-    std::string line = fmt::format("{} {}", finding.object, catalog::to_string(finding.change));
-    for (const auto& [name, value] : finding.found) {
-        const auto expected = finding.expected.find(name);
-        const bool both = expected != finding.expected.end();
-        if (finding.change == catalog::Change::changed) {
-            line += fmt::format(
-                ", {} {} instead of {}",
-                name,
-                printable(value, longest_value),
-                both ? printable(expected->second, longest_value) : "nothing"
-            );
-        }
-    }
-    return line;
-}
 
 }  // namespace
 
@@ -322,7 +304,7 @@ catalog::CheckOptions check_options(
 
 std::vector<std::string> drift_lines(const std::vector<catalog::Finding>& findings) {
     std::vector<std::string> lines;
-    std::ranges::transform(findings, std::back_inserter(lines), describe_drift);
+    std::ranges::transform(findings, std::back_inserter(lines), catalog::finding_line);
     return lines;
 }
 

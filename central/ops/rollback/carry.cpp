@@ -1,7 +1,6 @@
 #include "central/ops/rollback/carry.hpp"
 
 #include <algorithm>
-#include <cstdlib>
 #include <iterator>
 #include <optional>
 #include <set>
@@ -447,11 +446,10 @@ std::string charged_otherwise(pg::Session& failed, pg::Session& copy) {
     return pours <= 0 || (prices && prices == prices_of(copy))
                ? ""
                : fmt::format(
-                     "{}, charged {}.{:02}, would be charged again with the kegs and "
+                     "{}, charged {}, would be charged again with the kegs and "
                      "prices of the backup",
                      counted(pours, "pour"),
-                     cents / 100,
-                     std::abs(cents) % 100
+                     settle::money_text(cents)
                  );
 }
 

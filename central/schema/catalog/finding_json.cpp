@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "common/log.hpp"
+
 namespace tapline::catalog {
 
 namespace {
@@ -32,7 +34,11 @@ std::string value_text(const Attributes& attributes, const std::string& name) {
         return name == "privileges" ? "(the default ones)" : "(nothing)";
     }
     const std::string& value = found->second;
-    return value.size() <= longest_shown ? value : value.substr(0, longest_shown) + " …";
+    std::size_t end = longest_shown;
+    while (end < value.size() && (static_cast<unsigned char>(value[end]) & 0xC0U) == 0x80U) {
+        ++end;  // not inside a character
+    }
+    return value.size() <= end ? value : value.substr(0, end) + " …";
 }
 
 }  // namespace
@@ -77,6 +83,21 @@ std::string findings_text(const std::vector<Finding>& findings) {
         }
     }
     return text;
+}
+
+std::string finding_line(const Finding& finding) {
+    std::string line = fmt::format("{} {}", finding.object, to_string(finding.change));
+    if (finding.change == Change::changed) {
+        for (const std::string& name : attribute_names(finding.expected, finding.found)) {
+            line += fmt::format(
+                ", {} {} instead of {}",
+                name,
+                value_text(finding.found, name),
+                value_text(finding.expected, name)
+            );
+        }
+    }
+    return printable(line, std::string::npos);
 }
 
 }  // namespace tapline::catalog

@@ -18,4 +18,7 @@ namespace tapline::catalog {
 /// A line per object, indented lines per attribute that differs.
 [[nodiscard]] std::string findings_text(const std::vector<Finding>& findings);
 
+/// The same on one printable line, for gates and records.
+[[nodiscard]] std::string finding_line(const Finding& finding);
+
 }  // namespace tapline::catalog

@@ -11,7 +11,8 @@ from lab.old_release import OLD_HEAD, needs_old_release, old_program
 ADD_KEY = "ALTER TABLE child ADD CONSTRAINT has_parent FOREIGN KEY (parent_id) REFERENCES parent NOT VALID;"
 DROP_KEY = "ALTER TABLE child DROP CONSTRAINT has_parent;"
 ORPHANS = "INSERT INTO child SELECT generate_series(1, 10);"
-TABLES = revision("aaaa", "0001_m1_baseline", "CREATE TABLE parent (id int PRIMARY KEY);\nCREATE TABLE child (parent_id int);",
+TABLES = revision("aaaa", "0001_m1_baseline",
+                  "CREATE TABLE parent (id int PRIMARY KEY);\nCREATE TABLE child (parent_id int);",
                   "DROP TABLE child, parent;")
 
 
@@ -73,8 +74,8 @@ class Faults(ChangeCase):
         self.commit(bbbb=revision("bbbb", "aaaa", ADD_KEY, DROP_KEY))
         self.good("upgrade", "heads", "--dir", self.files)
         rename = "ALTER TABLE child RENAME CONSTRAINT {} TO {};"
-        self.commit(cccc=revision("cccc", "bbbb", "INSERT INTO parent VALUES (1), (2), (3);\n" + rename.format("has_parent", "renamed"),
-                                  rename.format("renamed", "has_parent")))
+        upgrade = "INSERT INTO parent VALUES (1), (2), (3);\n" + rename.format("has_parent", "renamed")
+        self.commit(cccc=revision("cccc", "bbbb", upgrade, rename.format("renamed", "has_parent")))
         self.prepared()
         self.assert_run("closed")
 

@@ -39,6 +39,12 @@ SELECT id, id, 1, 1, 'j0001', '', id, id, 100, 1, 10, 'exact', 0 FROM gen_random
         session->run("ALTER TABLE beverages RENAME sell_price_per_liter TO price");
     }
     CHECK_THAT(change::charged_otherwise(live, copy), Catch::Contains("charged again"));
+    live.run(R"sql(
+INSERT INTO tapline.receipt (pour_id, journal_id, epoch, seq, revision, row_hash, guest_id, keg_id, volume_ml, amount,
+    price_per_liter, time_quality, flags)
+SELECT id, id, 1, 1, 'j0001', '', id, id, 100, -1.50, 10, 'exact', 0 FROM gen_random_uuid() id
+)sql");
+    CHECK_THAT(change::charged_otherwise(live, copy), Catch::Contains("charged -0.50,"));
 }
 
 }  // namespace tapline::test

@@ -65,6 +65,17 @@ TEST_CASE("Each form of a plan's findings is written as earlier releases wrote i
     CHECK(exact_json_text(Json(parse_json<Json>(text).get<change::PlannedFinding>())) == text);
 }
 
+TEST_CASE("A line of drift names the attributes that were removed, too") {
+    catalog::Finding finding;
+    finding.object = "column public.kegs.note";
+    finding.change = catalog::Change::changed;
+    finding.expected = {{"default", "1"}};
+    finding.found = {{"comment", "a\nb"}};
+    const std::string line = change::drift_lines({finding}).at(0);
+    CHECK_THAT(line, Catch::Contains("default (nothing) instead of 1"));
+    CHECK_THAT(line, Catch::Contains("comment a\\x0ab instead of (nothing)"));
+}
+
 TEST_CASE("a plan of a release without both lineages is the same plan") {
     Json json = parse_json<Json>(stored);
     json.erase("both_lineages");
