@@ -421,6 +421,9 @@ class Life:
         server.programs, server.can_upgrade = os.path.dirname(program("tapline-central")), False
         server.start_central()
         self.operator.insist(f"tapline-central change apply {CONFIRM}")
+        if has_news(self):  # That change has applied the project's PostgreSQL revisions too.
+            self.is_deploying = True
+            self.planned.append(self.deployed.commit)
         for pi in server.pis.values():
             pi.agent.command[0] = program("tapline-agent")
         for pi in self.pis():
