@@ -142,7 +142,7 @@ Plan plan_upgrade(
 Plan plan_downgrade(
     const Lineage& lineage, const std::vector<std::string>& applied, std::string_view text
 ) {
-    Applied done(lineage, applied_set(lineage, applied));
+    const Applied done(lineage, applied_set(lineage, applied));
     const Ids heads = done.heads();
     const DowngradeTarget target = downgrade_target(lineage, heads, text);
     const Ids roots = roots_above(lineage, target);
@@ -154,10 +154,29 @@ Plan plan_downgrade(
     if ((target.id && going.empty() && !is_head) || (roots.empty() && forked)) {
         fail_not_below(lineage, target, heads, text);
     }
+    return plan_revert(lineage, applied, going);
+}
+
+Plan plan_revert(
+    const Lineage& lineage, const std::vector<std::string>& applied, const IdSet& ids
+) {
+    Applied done(lineage, applied_set(lineage, applied));
+    IdSet going = ids;
+    std::erase_if(going, [&](const std::string& id) { return !done.contains(id); });
     Ids order = lineage.in_order(going);
     std::reverse(order.begin(), order.end());
     Plan plan;
     for (const std::string& id : order) {
+        for (const std::string& later : lineage.dependents(id)) {
+            if (done.contains(later)) {
+                throw Error(
+                    ErrorKind::refused,
+                    "not_the_newest",
+                    fmt::format("{} was applied later, and depends on {}", later, id),
+                    "nothing was changed; undo that revision first, or fix forward with a new one"
+                );
+            }
+        }
         check_reversible(lineage.at(id));
         done.remove(id);
         plan.steps.push_back({id, Direction::downgrade, done.heads()});

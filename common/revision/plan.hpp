@@ -44,6 +44,12 @@ struct Plan {
     const Lineage& lineage, const std::vector<std::string>& applied, std::string_view target
 );
 
+/// Takes down exactly those of `ids` that are applied, newest first. Throws the errors of
+/// applied_set, irreversible, and not_the_newest naming an applied revision that needs one of them.
+[[nodiscard]] Plan plan_revert(
+    const Lineage& lineage, const std::vector<std::string>& applied, const IdSet& ids
+);
+
 /// What `stamp` makes of the version rows; heads_after of every step are the final rows. Nothing
 /// runs: a step is a row that is written (upgrade, downgrade: from where) or, for base, taken away.
 /// Rows of other branches stay. targets: as resolve. rows: of the version table.

@@ -52,6 +52,7 @@ void undo_change(
     const Context& context,
     const ChangeOptions& options,
     const std::vector<std::string>& lose,
+    bool by_downgrade,
     const change::HoldTimes& hold
 );
 

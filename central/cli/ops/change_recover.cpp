@@ -1,4 +1,5 @@
 // change undo and change recover. Both run the same rollback; undo previews it first.
+#include <algorithm>
 #include <iostream>
 #include <memory>
 
@@ -191,6 +192,24 @@ std::string pending_revisions_text(const change::Plan& plan) {
     );
 }
 
+std::string downgrade_outcome_text(const change::Record& record, const change::Change& undone) {
+    const change::Plan& plan = undone.planned();
+    if (change::newest_begun(record.directory().parent_path(), plan) > undone.id) {
+        return undone.id + " is rolled back, and the later changes stay\n";
+    }
+    std::vector<std::string> differing;
+    if (undone.rehearsal && undone.rollback) {
+        differing = undone.rehearsal->leftovers;
+        std::ranges::copy(undone.rehearsal->downgrade_loses, std::back_inserter(differing));
+    }
+    return fmt::format(
+        "{} is as it was before {}{}\n",
+        plan.database,
+        undone.id,
+        differing.empty() ? "" : ", apart from " + printable(joined(differing))
+    );
+}
+
 /// Records and prints the end of a rollback.
 void finish_rollback(
     const Context& context,
@@ -199,7 +218,8 @@ void finish_rollback(
     const change::RollbackStrategy& choice,
     const change::Restored& restored
 ) {
-    const change::Plan plan = change::fold(record).planned();
+    const change::Change undone = change::fold(record);
+    const change::Plan& plan = undone.planned();
     const auto lost_files = change::lost_files_of(record);
     const std::int64_t settled = settle_refused(context, record.id());
     Json recovered{
@@ -219,7 +239,7 @@ void finish_rollback(
     std::string text;
     if (restored.kept.empty()) {
         text = withdrawn == 0
-                   ? fmt::format("{} is as it was before {}\n", plan.database, record.id())
+                   ? downgrade_outcome_text(record, undone)
                    : fmt::format("{} is rolled back, but pours keep their charges\n", record.id());
         text += kept_rights_text(plan.settings);
     } else {
@@ -271,8 +291,9 @@ void recover(const Context& context, const RecoverOptions& options) {
     if (!options.phases.empty()) {
         return recover_phases(context, options, session, record, lock);
     }
-    const change::RollbackStrategy choice =
-        change::choose_rollback_strategy(session, record, options.by_restore);
+    const change::RollbackStrategy choice = change::choose_rollback_strategy(
+        context.connect_options(), session, record, options.asked_method()
+    );
     const std::string way = to_string(choice.way);
     std::cerr << fmt::format("{}: {} ({})\n", found.id, way, choice.why);
     change::Restored restored;
@@ -291,7 +312,7 @@ void recover(const Context& context, const RecoverOptions& options) {
         const auto site = rollback_context(context, options.common, record);
         restored = change::roll_back(site, options, session, record, choice);
     } else {
-        restored = change::clean_up_without_rollback(context.connect_options(), record, choice);
+        restored = change::clean_up_without_rollback(options.common.site(context), record, choice);
     }
     finish_rollback(context, options.common, record, choice, restored);
 }
@@ -364,7 +385,7 @@ void run_undo(const Context& context, RecoverOptions options) {
         );
     }
     if (choice.way == change::RollbackMethod::nothing) {
-        const auto restored = change::clean_up_without_rollback(site.connect, record, choice);
+        const auto restored = change::clean_up_without_rollback(site, record, choice);
         return finish_rollback(context, options.common, record, choice, restored);
     }
     try {
@@ -391,6 +412,12 @@ void add_rollback_options(Command& verb, RecoverOptions& options) {
     verb.add_flag(
         "--restore", options.by_restore, "restore the backup even if a downgrade would work"
     );
+    verb.add_flag(
+            "--downgrade",
+            options.by_downgrade,
+            "run the downgrade even if it doesn't bring all data back"
+    )
+        ->excludes("--restore");
     verb.add_flag(
         "--charge-again",
         options.charge_again,
@@ -426,11 +453,13 @@ void undo_change(
     const Context& context,
     const ChangeOptions& options,
     const std::vector<std::string>& lose,
+    bool by_downgrade,
     const change::HoldTimes& hold
 ) {
     RecoverOptions request;
     request.common = options;
     request.lose = lose;
+    request.by_downgrade = by_downgrade;
     request.hold = hold;
     run_undo(context, request);
 }
@@ -448,7 +477,8 @@ void add_change_recover(Command& family, Context& context) {
     add_rollback_options(*verb, *options);
     verb->add_option("--phases", options->phases, "roll back only these phases of a key conversion")
         ->one_of({"current", "current-and-previous"})
-        ->excludes("--restore");
+        ->excludes("--restore")
+        ->excludes("--downgrade");
     verb->footer(
         "No data written by taps is lost, unless you use --charge-again.\n"
         "Example:\n"

@@ -52,6 +52,7 @@ std::string rehearsal_text(const std::string& id, const change::Rehearsal& resul
     text += result.downgrade_proven
                 ? "  the rollback is a downgrade, which worked on this copy\n"
                 : fmt::format("  the rollback is a restore ({})\n", result.downgrade_failure);
+    text += change::downgrade_limits_text(result);
     return text + (result.passed ? fmt::format("{}: the rehearsal passed, {} ms\n", id, all)
                                  : fmt::format("{}: the rehearsal FAILED\n", id));
 }

@@ -105,7 +105,6 @@ class TerminalOperator final : public deploy::Operator {
         options.lineage = files.lineage;
         options.directory = files.directory;
         options.targets = {request.target};
-        options.discard_rows = request.discard_rows;
         options.is_rehearsed = request.is_rehearsed;
         cli::migrate(context_, options, request.direction);
     }
@@ -121,11 +120,13 @@ class TerminalOperator final : public deploy::Operator {
         return result;
     }
 
-    void undo_change(const std::string& id, const std::vector<std::string>& lose) override {
+    void undo_change(const std::string& id, const deploy::Request& request) override {
         ChangeOptions options = apply_.common;
         options.id = id;
         options.revisions = directory_;
-        cli::undo_change(context_, options, lose, apply_.run.migration.hold);
+        cli::undo_change(
+            context_, options, request.lose, request.by_downgrade, apply_.run.migration.hold
+        );
     }
 
   private:
@@ -294,6 +295,13 @@ void add_deploy_command(Command& app, Context& context) {
     command
         .add_option("--lose", options->lose, "data that you accept to lose, as named in the error")
         ->type_name("NAME")
+        ->needs(undo);
+    command
+        .add_flag(
+            "--downgrade",
+            options->by_downgrade,
+            "run the downgrade even if it doesn't bring all data back"
+        )
         ->needs(undo);
     command.add_flag("--widen", options->widen, "widen the stages without waiting for pours")
         ->excludes(undo);

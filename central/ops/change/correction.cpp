@@ -77,9 +77,10 @@ Rehearsal rehearse_correction(
         store, store.read(id), context.work, context.choose_trial_place(), context.restore_jobs
     );
     Rehearsal result = rehearse_plan(context, record, corrected.plan, set, copy);
-    if (result.downgrade_proven && has_written_pages(context.connect) &&
+    if (result.has_downgrade() && has_written_pages(context.connect) &&
         !missing_restore_right(context.connect)) {
         result.downgrade_proven = false;
+        result.downgrade_loses.clear();
         result.downgrade_failure = "a batch step wrote rows before it was corrected";
     }
     if (result.passed && !is_blocked_by_lint(corrected.plan, result)) {

@@ -37,6 +37,11 @@ Restored roll_back(
     Json started = RollbackStarted{
         choice.way, choice.why, option, std::nullopt, request.charge_again, request.lose};
     started["prices"] = read_prices(context.connect);
+    if (const std::string newest =
+            newest_begun(record.directory().parent_path(), fold(record).planned());
+        newest != record.id()) {
+        started[staying_change_key] = newest;
+    }
     record.add(EventKind::recovering, std::move(started));
     const std::string heads = backup::heads_of(session);
     // A downgrade can undo a part of a half-done step; a failed restore leaves it as it was.
@@ -69,10 +74,16 @@ Restored roll_back(
 }
 
 Restored clean_up_without_rollback(
-    const pg::ConnectOptions& connect, Record& record, const RollbackStrategy& choice
+    const ChangeContext& context, Record& record, const RollbackStrategy& choice
 ) {
-    withdraw_interrupted_restore(connect, record);
-    end_hold(connect, record.id());
+    withdraw_interrupted_restore(context.connect, record);
+    // A downgrade may have been killed before its check of the schema, or have failed that.
+    if (const Change change = fold(record); !choice.swapped && change.rollback &&
+                                            change.rollback->way == RollbackMethod::downgrade &&
+                                            change.planned().conversion.empty()) {
+        require_downgraded(context, change);
+    }
+    end_hold(context.connect, record.id());
     return choice.swapped ? restored_before(record) : Restored();
 }
 

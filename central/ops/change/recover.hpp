@@ -13,9 +13,17 @@ namespace tapline::change {
 struct RollbackRequest {
     HoldTimes hold;
     bool by_restore = false;
+    bool by_downgrade = false;  ///< although it doesn't bring all data back
     bool charge_again = false;
     std::vector<std::string> lose;  ///< the losses that the operator accepts
     std::set<std::string> shown;    ///< the lists of rows that a preview has printed
+
+    [[nodiscard]] std::optional<RollbackMethod> asked_method() const {
+        if (by_restore) {
+            return RollbackMethod::restore;
+        }
+        return by_downgrade ? std::optional(RollbackMethod::downgrade) : std::nullopt;
+    }
 };
 
 /// Records the attempt, then downgrades or restores. A failure that changed nothing leaves the
@@ -30,7 +38,7 @@ struct RollbackRequest {
 
 /// Ends what a killed process left open, when no step has to be undone.
 [[nodiscard]] Restored clean_up_without_rollback(
-    const pg::ConnectOptions& connect, Record& record, const RollbackStrategy& choice
+    const ChangeContext& context, Record& record, const RollbackStrategy& choice
 );
 
 /// Tells the operator if a restored copy is left on the server. Never throws an Error.

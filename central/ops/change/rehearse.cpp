@@ -12,7 +12,6 @@
 #include "central/ops/change/kinds/change_kind.hpp"
 #include "central/ops/change/monitoring/faults.hpp"
 #include "central/ops/change/restore_proof.hpp"
-#include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/external_write_tracker.hpp"
@@ -57,7 +56,7 @@ void must_settle(const pg::ConnectOptions& connect) {
 
 /// The copy's fleet is as old as the backup, so its contracts don't wait for it. The gate `fleet`
 /// checks the live one.
-revision::RunReport upgrade_copy(const RehearsedCopy& copy) {
+revision::RunReport upgrade_copy(const RehearsedCopy& copy, const std::string& target) {
     std::vector<compat::Contract> contracts;
     for (const revision::DatabaseLineage& part : copy.set) {
         for (const PlannedStep& step : copy.plan.steps) {
@@ -71,48 +70,134 @@ revision::RunReport upgrade_copy(const RehearsedCopy& copy) {
     }
     revision::Runner runner(copy.set, copy.run);
     compat::note_applied(runner.session(), contracts, revision::who());
-    return runner.upgrade(copy.plan.target);
+    return runner.upgrade(target);
+}
+
+bool is_irreversible(const RehearsedCopy& copy, const PlannedStep& step) {
+    return std::ranges::any_of(copy.set, [&step](const revision::DatabaseLineage& part) {
+        const revision::Revision* file = part.lineage.find(step.id);
+        return file != nullptr && file->irreversible;
+    });
+}
+
+/// Reverts the step that has just run, and applies it again.
+bool brings_rows_back(
+    RehearsedCopy copy, const std::string& step, const backup::TableSums& before
+) {
+    copy.run.discard_rows = true;
+    try {
+        revision::Runner(copy.set, copy.run).revert({step});
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable) {
+            throw;
+        }
+        return false;
+    }
+    const backup::TableSums after = kind_of(copy.plan).rehearsal_sums(copy.run.connect);
+    upgrade_copy(copy, step);
+    return backup::differences(before, after, true).empty();
 }
 
 /// The run also reads checksums while a step holds its locks, and that counts against the limit.
-revision::RunReport measure_upgrade(RehearsedCopy copy, catalog::SchemaRecorder& recorder) {
-    copy.run.after_step = [&](const revision::AppliedHeads& heads) { recorder.record(heads); };
+void measure_upgrade(
+    const RehearsedCopy& copy, catalog::SchemaRecorder& recorder, Rehearsal& result
+) {
+    RehearsedCopy measured = copy;
+    measured.run.after_step = [&](const revision::AppliedHeads& heads) { recorder.record(heads); };
+    const auto upgrade_to = [&](const std::string& target) {
+        for (const auto& step : upgrade_copy(measured, target).steps) {
+            result.steps.push_back({step.id, step.duration.count()});
+        }
+    };
     if (copy.plan.lock_limit_ms == 0) {
-        return upgrade_copy(copy);
+        return upgrade_to(copy.plan.target);
     }
     pg::Session catalog(copy.run.connect);
     ExternalWriteTracker tracker(copy.plan.writes, read_columns(catalog), {});
-    copy.run.inside = [&tracker](pg::Session& session, const std::string& step, bool done) {
+    measured.run.inside = [&tracker](pg::Session& session, const std::string& step, bool done) {
         tracker.inside(session, step, done);
     };
-    return upgrade_copy(copy);
+    // The whole change then has no downgrade that could show a rewrite to be harmless.
+    if (std::ranges::any_of(copy.plan.steps, [&](const auto& step) {
+            return is_irreversible(copy, step);
+        })) {
+        for (const PlannedStep& step : copy.plan.steps) {
+            const bool is_tried =
+                is_under_lock_limit(copy.plan, step.id) && !is_irreversible(copy, step);
+            const auto before = is_tried ? kind_of(copy.plan).rehearsal_sums(copy.run.connect)
+                                         : backup::TableSums();
+            upgrade_to(step.id);
+            if (is_tried && brings_rows_back(copy, step.id, before)) {
+                result.proven_steps.insert(step.id);
+            }
+        }
+    }
+    upgrade_to(copy.plan.target);
 }
 
-/// Down to where the change begins and up again: what a downgrade loses is seen in the rows.
-/// -> why not; empty: it is proven
-std::string verify_downgrade(const RehearsedCopy& copy, const Before& before) {
-    std::string why;
+/// The tables whose rows aren't what they were.
+std::vector<std::string> changed_tables(const backup::TableSums& before, backup::TableSums after) {
+    std::vector<std::string> tables;
+    for (const auto& [name, sum] : before) {
+        const auto now = after.extract(name);
+        if (now.empty() || now.mapped().rows != sum.rows || now.mapped().hash != sum.hash) {
+            tables.push_back(name);
+        }
+    }
+    for (const auto& [name, sum] : after) {
+        tables.push_back(name);
+    }
+    return tables;
+}
+
+/// An empty downgrade would keep the changed rows, and the next deployment would change them again.
+bool has_unwritten_downgrade(const RehearsedCopy& copy) {
+    return std::ranges::any_of(copy.plan.steps, [&copy](const PlannedStep& step) {
+        const revision::Revision* file = copy.set.front().lineage.find(step.id);
+        return file != nullptr && !file->upgrade.statements.empty() &&
+               file->downgrade.statements.empty();
+    });
+}
+
+/// Undoes the change as `change undo` would, compares schema and rows, and applies it again.
+void verify_downgrade(const RehearsedCopy& copy, const Before& before, Rehearsal& result) {
+    std::string& why = result.downgrade_failure;
     try {
         revision::RunOptions down = copy.run;
-        down.discard_rows |= traits_of(copy.plan).downgrade_discards_rows;
-        downgrade_to(copy.plan, copy.plan.begins_at, down);
-        const auto lost = backup::differences(
-            before.rows, kind_of(copy.plan).rehearsal_sums(copy.run.connect), true
-        );
-        if (!lost.empty()) {
-            why = "the rows differ after the downgrade: " + lost.front();
-        } else if (settling_rules(copy.run.connect) != before.rules) {
+        // Nobody else writes to the copy, so only the change itself has filled its new tables.
+        down.discard_rows = true;
+        revision::Runner(copy.set, down).revert(planned_ids(copy.plan));
+        std::vector<std::string> leftovers;
+        for (const catalog::Finding& finding :
+             drift_of(copy.set, copy.plan, copy.maker, *copy.context.work.catalogs)) {
+            if (finding.change == catalog::Change::added || is_added_enum_value(finding)) {
+                leftovers.push_back(finding.object);
+            } else if (why.empty()) {
+                why = "the schema differs after the downgrade: " + drift_lines({finding}).front();
+            }
+        }
+        if (why.empty() && settling_rules(copy.run.connect) != before.rules) {
             why = "the downgrade doesn't restore the previous settling rules";
         }
+        const bool restores_schema = why.empty();
+        const backup::TableSums rows = kind_of(copy.plan).rehearsal_sums(copy.run.connect);
+        if (const auto lost = backup::differences(before.rows, rows, true); !lost.empty()) {
+            why = "the rows differ after the downgrade: " + lost.front();
+        }
         must_settle(copy.run.connect);
-        upgrade_copy(copy);
+        upgrade_copy(copy, copy.plan.target);
+        if (restores_schema) {
+            result.leftovers = std::move(leftovers);
+        }
+        if (restores_schema && copy.plan.conversion.empty() && !has_unwritten_downgrade(copy)) {
+            result.downgrade_loses = changed_tables(before.rows, rows);
+        }
     } catch (const Error& error) {
         if (error.kind() == ErrorKind::unreachable) {
             throw;
         }
         why = strip_error_detail(error.what());
     }
-    return why;
 }
 
 /// A change of the bar's own may leave our schema below those that this program settles into.
@@ -171,12 +256,9 @@ Rehearsal rehearse(const RehearsedCopy& copy) {
                      ? drift_of(copy.set, copy.plan, copy.maker, catalogs)
                      : std::vector<catalog::Finding>();
     const std::vector<Fault> faults = read_faults(copy.run.connect);
-    const revision::RunReport report = measure_upgrade(copy, recorder);
+    measure_upgrade(copy, recorder, result);
     refuse_new_faults(copy.run.connect, faults);
     refuse_unplanned_drops(copy.run.connect, objects, copy.plan, copy.set);
-    for (const auto& step : report.steps) {
-        result.steps.push_back({step.id, step.duration.count()});
-    }
     must_settle(copy.run.connect);
     result.schemas = recorder.schemas();
     if (drift.empty()) {
@@ -190,8 +272,11 @@ Rehearsal rehearse(const RehearsedCopy& copy) {
         prove_restorable(copy, schema);
     }
     result.smoke = smoke_failures(copy.plan.settings.smoke, copy.run.connect);
-    result.downgrade_failure = brings_tapline(copy.plan) ? "the change installs tapline itself"
-                                                         : verify_downgrade(copy, before);
+    if (brings_tapline(copy.plan)) {
+        result.downgrade_failure = "the change installs tapline itself";
+    } else {
+        verify_downgrade(copy, before, result);
+    }
     result.downgrade_proven = result.downgrade_failure.empty();
     // Last, because it leaves pours.
     result.replayed = replay(copy.run.connect);

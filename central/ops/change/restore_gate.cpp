@@ -30,6 +30,10 @@ std::string rollback_without_restore(const GateInput& input) {
     if (!change.rehearsal) {
         return "the rehearsal will show whether one is needed";
     }
+    if (const auto& tables = change.rehearsal->downgrade_loses; !tables.empty()) {
+        return "the downgrade needs none, but loses what the change removes or overwrites in " +
+               joined(tables);
+    }
     return change.rehearsal->downgrade_proven
                ? "the downgrade needs none, but a half-done step must be finished before it"
                : "";

@@ -367,7 +367,9 @@ std::string review_text(const Record& record, const Change& change, ReviewDetail
     }
     text += database_roles_text(plan) +
             review_notes_text(review_notes(record, change, planned->steps), detail);
-    return text + rollback_text(change) + change.several_roles();
+    return text + rollback_text(change) +
+           (change.rehearsal ? downgrade_limits_text(*change.rehearsal) : "") +
+           change.several_roles();
 }
 
 std::string review_sections(const Record& record, const Change& change) {

@@ -35,6 +35,13 @@ RollbackPreview preview_strategy(
     pg::Session session(context.connect);
     losses.resume_from(backup::heads_of(session));
     preview_restore(context, {request.hold, request.charge_again}, record, losses);
+    if (!request.by_restore && change.rehearsal && !change.rehearsal->downgrade_loses.empty()) {
+        report_lines(fmt::format(
+            "with --downgrade instead, edits since the backup stay; that loses what the change "
+            "removed or overwrote in {}, and what others wrote to its new tables and columns\n",
+            joined(change.rehearsal->downgrade_loses)
+        ));
+    }
     return {strategy, losses.unaccepted(), losses.shown()};
 }
 
@@ -56,6 +63,9 @@ std::string find_change_to_undo(pg::Session& session, const std::string& directo
     std::string undone;
     bool is_open = false;
     for (const Change& change : changes_of_database(directory, database)) {
+        if (is_open) {
+            break;  // Its rollback was interrupted, and the later changes stay.
+        }
         if (change.state == State::recovered) {
             undone = change.id;
         } else if (change.state >= State::running && change.state < State::recovered) {
@@ -97,10 +107,12 @@ void continue_interrupted_rollback(const Change& change, RollbackRequest& reques
         ));
     }
     // What was accepted for a downgrade doesn't cover the losses of a restore.
-    if (request.by_restore && begun->way != RollbackMethod::restore) {
+    if (request.asked_method().value_or(begun->way) != begun->way) {
         return;
     }
     request.by_restore = begun->way == RollbackMethod::restore;
+    const bool is_lossy = change.rehearsal && !change.rehearsal->downgrade_loses.empty();
+    request.by_downgrade |= is_lossy && begun->way == RollbackMethod::downgrade;
     request.charge_again = request.charge_again || begun->charge_again;
     request.lose.insert(request.lose.end(), begun->lose.begin(), begun->lose.end());
 }
@@ -111,7 +123,8 @@ RollbackPreview preview_rollback(
     pg::Session& session,
     Record& record
 ) {
-    RollbackStrategy strategy = choose_rollback_strategy(session, record, request.by_restore);
+    RollbackStrategy strategy =
+        choose_rollback_strategy(context.connect, session, record, request.asked_method());
     if (const auto begun = fold(record).unfinished_rollback();
         begun && begun->way == strategy.way) {
         strategy.why = begun->why;
@@ -119,13 +132,14 @@ RollbackPreview preview_rollback(
     try {
         return preview_strategy(context, request, record, strategy);
     } catch (const Error& error) {
-        if (strategy.way != RollbackMethod::downgrade || !is_caused_by_rows(error)) {
+        if (strategy.way != RollbackMethod::downgrade || request.by_downgrade ||
+            !is_caused_by_rows(error)) {
             throw;
         }
         // The message may quote a guest's data, so it stays out of the recorded reason.
         report_lines(fmt::format("  {}\n", printable(strip_error_detail(error.what()))));
     }
-    strategy = choose_rollback_strategy(session, record, true);
+    strategy = choose_rollback_strategy(context.connect, session, record, RollbackMethod::restore);
     strategy.why = "the downgrade fails on rows that were written since the rehearsal";
     return preview_strategy(context, request, record, strategy);
 }

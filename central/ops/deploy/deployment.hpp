@@ -49,7 +49,7 @@ struct Deployment {
     /// This database's changes, the oldest first, also those of other centrals. None outside
     /// production.
     [[nodiscard]] std::vector<change::Change> read_changes() const;
-    /// Runs `upgrade` or `downgrade`.
+    /// Runs `upgrade`.
     void migrate_directly(const migration::Request& migration);
 };
 

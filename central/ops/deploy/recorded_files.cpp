@@ -9,6 +9,7 @@
 #include "central/ops/deploy/store.hpp"
 #include "central/ops/plan/change.hpp"
 #include "central/ops/plan/steps.hpp"
+#include "central/ops/rollback/rollback_strategy.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/lineages/embedded_files.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
@@ -75,6 +76,8 @@ std::vector<StartedChange> list_started(pg::Session& session, const fs::path& di
     // An undo leaves no trace in the record that approved its deployment.
     for (StartedChange& each : changes) {
         each.is_in_force = each.is_in_force && !(each.is_split && each.started_at <= undone_at);
+        // The copy of a hotfix still has the revisions that were undone beneath it.
+        each.is_in_force = each.is_in_force && !change::has_outlasted_undo(each.record);
     }
     std::ranges::sort(changes, std::greater(), [](const StartedChange& each) {
         return std::tuple(each.is_in_force, each.started_at, each.record.id());

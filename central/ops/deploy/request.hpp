@@ -28,6 +28,7 @@ struct Request {
     std::chrono::milliseconds timeout{};  ///< of each wait for devices
     bool dry_run = false;
     bool undo = false;
+    bool by_downgrade = false;  ///< although it doesn't bring all data back
     bool widen = false;
     bool when_closed = false;
     bool taps_updated = false;
@@ -74,7 +75,7 @@ class Operator {
     [[nodiscard]] virtual change::ApplyResult apply_change(
         const change::PlanRequest& request, const std::function<void()>& on_confirmed
     ) = 0;
-    virtual void undo_change(const std::string& id, const std::vector<std::string>& lose) = 0;
+    virtual void undo_change(const std::string& id, const Request& request) = 0;
 };
 
 }  // namespace tapline::deploy

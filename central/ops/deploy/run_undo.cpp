@@ -8,6 +8,8 @@
 #include "central/ops/deploy/settling.hpp"
 #include "central/ops/deploy/store.hpp"
 #include "central/ops/deploy/undo.hpp"
+#include "central/ops/plan/steps.hpp"
+#include "central/ops/rollback/rollback_strategy.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -18,6 +20,36 @@
 namespace tapline::deploy {
 
 namespace {
+
+/// A later change, such as a hotfix, stays if it needs nothing of the deployment's changes.
+void drop_staying_changes(std::vector<change::Change>& changes, const std::vector<Step>& deployed) {
+    std::vector<change::Change> own;
+    std::erase_if(changes, [&](const change::Change& each) {
+        const revision::IdSet ids = change::planned_ids(each.planned());
+        if (std::ranges::any_of(deployed, [&ids](const Step& step) {
+                return step.kind == StepKind::postgresql &&
+                       std::ranges::any_of(step.revisions, [&ids](const auto& id) {
+                           return ids.contains(id);
+                       });
+            })) {
+            own.push_back(each);
+            return false;
+        }
+        return !own.empty() && std::ranges::all_of(own, [&each](const change::Change& earlier) {
+            return change::can_stay(each, earlier);
+        });
+    });
+}
+
+const char* method_text(const Deployment& deployment, const change::Change& change) {
+    const auto& rehearsal = change.rehearsal;
+    if (!rehearsal || !rehearsal->has_downgrade()) {
+        return "restore of its backup";
+    }
+    return rehearsal->downgrade_proven || deployment.request.by_downgrade
+               ? "downgrade"
+               : "restore of its backup, or a downgrade that loses data (--downgrade)";
+}
 
 /// Makes each change of the deployment a step's target. A change that failed, or whose rollback was
 /// killed, is open even if none of its revisions is applied.
@@ -38,6 +70,13 @@ void assign_changes(Deployment& deployment, const std::vector<Step>& deployed) {
     std::erase_if(changes, [](const change::Change& each) {
         return each.state < change::State::running || each.state >= change::State::recovered;
     });
+    // The files that the changes were planned with may not know a later revision.
+    for (change::Change& each : changes) {
+        if (each.plan && !each.plan->files.empty()) {
+            each.plan->files = deployment.request.directory;
+        }
+    }
+    drop_staying_changes(changes, deployed);
     const auto is_newest = [&changes](const Step& step) {
         return step.kind == StepKind::postgresql && !changes.empty() &&
                std::ranges::any_of(
@@ -64,11 +103,10 @@ void assign_changes(Deployment& deployment, const std::vector<Step>& deployed) {
             );
         }
         for (; is_newest(step); changes.pop_back()) {
-            const auto& rehearsal = changes.back().rehearsal;
             deployment.person.report(fmt::format(
                 "The rehearsed rollback of {} is a {}.\n",
                 changes.back().id,
-                rehearsal && rehearsal->downgrade_proven ? "downgrade" : "restore of its backup"
+                method_text(deployment, changes.back())
             ));
             steps.push_back({step.kind, changes.back().id, step.revisions});
         }
@@ -132,7 +170,7 @@ void accept_undo_losses(Deployment& deployment, const std::vector<Loss>& losses)
 void undo_postgresql(Deployment& deployment, const Step& step) {
     if (deployment.is_production()) {
         deployment.has_begun_postgresql = true;
-        deployment.person.undo_change(step.target, deployment.request.lose);
+        deployment.person.undo_change(step.target, deployment.request);
         return;
     }
     // Values may have arrived while the journals were rolled back.
@@ -140,16 +178,58 @@ void undo_postgresql(Deployment& deployment, const Step& step) {
     const State state = read_state(session, deployment.files, deployment.lineages);
     const auto losses = plan_undo(session, deployment.files, state).losses;
     require_accepted(deployment.request, losses);
-    for (const std::string& id : step.revisions) {
-        // Without the branch, it would also revert the parent's other children.
-        const auto& parents = deployment.files.app.at(id).revises;
-        const std::string target = id + "@" + (parents.empty() ? "base" : parents.front());
-        // Its losses have been accepted.
-        deployment.migrate_directly(
-            {.direction = revision::Direction::downgrade, .target = target, .discard_rows = true}
+    revision::RunOptions run = deployment.context().run;
+    run.discard_rows = true;  // Its losses have been accepted.
+    deployment.has_begun_postgresql = true;
+    revision::Runner(deployment.lineages, run)
+        .revert({step.revisions.begin(), step.revisions.end()});
+}
+
+/// Production's changes check the schema themselves. Elsewhere people edit it by hand, so only the
+/// differences that the undo has caused count.
+class SchemaCheck {
+  public:
+    explicit SchemaCheck(const Deployment& deployment) : deployment_(deployment) {
+        if (deployment.is_production()) {
+            return;
+        }
+        try {
+            before_ = read_drift();
+        } catch (const Error& error) {
+            deployment.person.warn(
+                fmt::format("warning: the schema can't be checked: {}\n", printable(error.what()))
+            );
+        }
+    }
+
+    void require_reverted() const {
+        if (!before_) {
+            return;
+        }
+        std::vector<catalog::Finding> drift = read_drift();
+        std::erase_if(drift, [this](const catalog::Finding& finding) {
+            return std::ranges::count(*before_, finding.object, &catalog::Finding::object) > 0;
+        });
+        change::require_reverted_schema(
+            deployment_.context().connect,
+            drift,
+            {},
+            "the revisions are reverted; mend their downgrade, and the schema with "
+            "`tapline-central check --sql`"
         );
     }
-}
+
+  private:
+    [[nodiscard]] std::vector<catalog::Finding> read_drift() const {
+        change::Plan files;
+        files.files = deployment_.request.directory;
+        const change::ChangeContext& site = deployment_.context();
+        return change::drift_of(deployment_.lineages, files, site.connect, *site.work.catalogs);
+    }
+
+    const Deployment& deployment_;
+    std::optional<std::vector<catalog::Finding>> before_;
+};
 
 }  // namespace
 
@@ -190,8 +270,10 @@ Result undo_deployment(Deployment& deployment) {
     SettlingGuard settling(deployment);
     for (const Step& step : deployment.steps) {
         if (step.kind == StepKind::postgresql) {
+            const SchemaCheck schema(deployment);
             undo_postgresql(deployment, step);
             settling.grant_rights();
+            schema.require_reverted();
             continue;
         }
         Facts facts = deployment.read_facts(step);

@@ -41,7 +41,7 @@ void require_undoable(const rollout::Publication& files, const Step& step, const
     throw Error(
         ErrorKind::refused,
         "not_the_newest",
-        fmt::format("{} was applied after the last deployment", id),
+        fmt::format("{} was applied after the last deployment, and depends on it", id),
         "undo that first, with `change undo`, `downgrade` or `rollout rollback`"
     );
 }
@@ -76,9 +76,17 @@ bool is_rolled_out_above(const rollout::Plan& plan, std::size_t ordinal) {
     });
 }
 
-/// Counts the values in the tables and columns that `after` lacks.
+// A revision writes its line in the log in its own transaction, so they share an xmin.
+constexpr std::string_view not_written_by_revision_sql = R"sql(
+WHERE NOT EXISTS (SELECT FROM tapline.revision_log l
+    WHERE l.lineage = 'app' AND l.revision_id = $1 AND l.action = 'upgrade' AND l.xmin = t.xmin)
+)sql";
+
+/// Counts the values in the tables and columns that `after` lacks. The rows that the revision `id`
+/// has put into its table don't count while they are unchanged.
 void add_losses(
     pg::Session& session,
+    const std::string& id,
     const lint::Catalog& before,
     const lint::Catalog& after,
     std::vector<Loss>& losses
@@ -90,9 +98,13 @@ void add_losses(
         const auto add = [&](const std::string& column) {
             const std::string lost = sql::quote(table) + (column.empty() ? "" : "." + column);
             if (std::ranges::count(losses, lost, &Loss::name) == 0) {
-                const auto count = session.run(fmt::format(
-                    "SELECT count({}) FROM {}", column.empty() ? "*" : column, sql::quote(table)
-                ));
+                const std::string count_sql = fmt::format(
+                    "SELECT count({}) FROM {} t ", column.empty() ? "*" : column, sql::quote(table)
+                );
+                const auto count =
+                    column.empty()
+                        ? session.query(count_sql + std::string(not_written_by_revision_sql), id)
+                        : session.run(count_sql);
                 losses.push_back({lost, count[0].integer(0)});
             }
         };
@@ -124,7 +136,7 @@ std::vector<Loss> find_losses(
     // A later downgrade may add a column again, but not its values.
     for (auto id = ids.rbegin(); id != ids.rend(); ++id) {
         lint::apply(after, app.at(*id).downgrade, *id);
-        add_losses(session, before, after, losses);
+        add_losses(session, *id, before, after, losses);
     }
     return losses;
 }

@@ -13,8 +13,6 @@ struct ChangeTraits {
     /// The review summarises the steps instead of showing their SQL.
     bool is_generated = false;
     bool can_downgrade_half_done_step = false;
-    /// The downgrade drops tables that the change itself has filled.
-    bool downgrade_discards_rows = false;
     int reminder_lead_hours = 24;
     /// For a step whose rollback is half done: the advice of the gate, and that of `change status`
     /// with {} for the change's id.
@@ -27,7 +25,6 @@ struct ChangeTraits {
         .is_online = true,
         .is_generated = true,
         .can_downgrade_half_done_step = true,
-        .downgrade_discards_rows = true,
         .reminder_lead_hours = 7 * 24,
         .half_done_advice = "finish that phase with `change recover --phases current` first",
         .half_done_status =

@@ -7,7 +7,9 @@
 #include "central/schema/lint/hazard.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
+#include "common/log.hpp"
 #include "common/row_hash.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -101,6 +103,23 @@ bool is_under_lock_limit(const Plan& plan, const std::string& step) {
     return std::ranges::count(plan.findings, step, &PlannedFinding::limited_step) > 0;
 }
 
+std::string downgrade_limits_text(const Rehearsal& rehearsal) {
+    std::string text;
+    if (!rehearsal.downgrade_loses.empty()) {
+        text += fmt::format(
+            "  the downgrade works too (--downgrade), but loses what the change removes or "
+            "overwrites in {}\n",
+            joined(rehearsal.downgrade_loses)
+        );
+    }
+    for (const std::string& object : rehearsal.leftovers) {
+        text += fmt::format(
+            "  the downgrade leaves this as the change made it: {}\n", printable(object)
+        );
+    }
+    return text;
+}
+
 std::vector<std::string> lock_limit_violations(const Plan& plan, const Rehearsal& rehearsal) {
     std::vector<std::string> violations;
     for (const TimedStep& step : rehearsal.steps) {
@@ -117,6 +136,7 @@ std::vector<std::string> lock_limit_violations(const Plan& plan, const Rehearsal
     for (const PlannedFinding& finding : plan.findings) {
         const auto hazard = lint::parse_hazard(finding.hazard);
         if (!rehearsal.downgrade_proven && !finding.limited_step.empty() &&
+            !rehearsal.proven_steps.contains(finding.limited_step) &&
             (hazard == lint::Hazard::table_rewrite || hazard == lint::Hazard::whole_table_write)) {
             violations.push_back(fmt::format(
                 "{} line {} writes rows and no downgrade is proven, so it needs `-- tapline: allow "
@@ -247,6 +267,14 @@ void to_json(Json& json, const Rehearsal& rehearsal) {
         json["smoke"] = rehearsal.smoke;
         json["way_back"] = {
             {"proven", rehearsal.downgrade_proven}, {"why_not", rehearsal.downgrade_failure}};
+        const auto put_if_any = [&json](const char* key, const auto& values) {
+            if (!values.empty()) {
+                json["way_back"][key] = values;
+            }
+        };
+        put_if_any("leftovers", rehearsal.leftovers);
+        put_if_any("loses", rehearsal.downgrade_loses);
+        put_if_any("proven_steps", rehearsal.proven_steps);
         json["replayed"] = rehearsal.replayed;
     } else {
         json["error"] = rehearsal.error;
@@ -266,6 +294,9 @@ void from_json(const Json& json, Rehearsal& rehearsal) {
     if (const auto back = json.find("way_back"); back != json.end()) {
         take(*back, "proven", rehearsal.downgrade_proven);
         take(*back, "why_not", rehearsal.downgrade_failure);
+        take(*back, "leftovers", rehearsal.leftovers);
+        take(*back, "loses", rehearsal.downgrade_loses);
+        take(*back, "proven_steps", rehearsal.proven_steps);
     }
     take(json, "replayed", rehearsal.replayed);
     take(json, "rows", rehearsal.rows);

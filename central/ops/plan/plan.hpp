@@ -146,6 +146,11 @@ struct Rehearsal {
     std::vector<std::string> smoke;
     bool downgrade_proven = false;  ///< a downgrade does it
     std::string downgrade_failure;
+    std::vector<std::string> leftovers;  ///< objects that stay after the downgrade, or keep a value
+    /// The downgrade restores the schema, but not the rows of these tables. It isn't proven then.
+    std::vector<std::string> downgrade_loses;
+    /// Steps whose own downgrade brought all rows back, where another step is irreversible.
+    std::set<std::string> proven_steps;
     std::vector<ReplayedPours> replayed;
     std::map<std::string, std::int64_t> rows;  ///< of each table in the backup
     std::string backup;
@@ -153,7 +158,14 @@ struct Rehearsal {
     std::string plan;  ///< its digest
     /// catalog::RecordedSchemas. They are stored as a file, so a Change doesn't have them.
     std::map<std::string, std::string> schemas;
+
+    [[nodiscard]] bool has_downgrade() const {
+        return downgrade_proven || !downgrade_loses.empty();
+    }
 };
+
+/// Indented lines on what the downgrade leaves and what it loses; mostly empty.
+[[nodiscard]] std::string downgrade_limits_text(const Rehearsal& rehearsal);
 
 /// Why this rehearsal doesn't permit the steps under the lock limit; empty if it does.
 [[nodiscard]] std::vector<std::string> lock_limit_violations(

@@ -6,80 +6,16 @@
 
 #include "central/db/access/grants.hpp"
 #include "central/db/level/schema_level.hpp"
+#include "central/ops/plan/reporter.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/revision/legacy_settings.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "central/schema/revision/user_sql.hpp"
 #include "common/error.hpp"
-#include "common/revision/retirement.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
-
-namespace {
-
-/// A target for each branch that has grown since `before`. A plain one would also revert the side
-/// contracts of its revision, and miss those of earlier ones.
-std::vector<std::string> branches_above(
-    const revision::Lineage& lineage,
-    const std::vector<std::string>& before,
-    const std::vector<std::string>& applied
-) {
-    const revision::IdSet kept = lineage.with_ancestors(before);
-    std::vector<std::string> targets;
-    for (const std::string& id : lineage.with_ancestors(applied)) {
-        const std::vector<std::string>& parents = lineage.at(id).revises;
-        const auto is_kept = [&kept](const std::string& each) { return kept.contains(each); };
-        if (!is_kept(id) && std::ranges::all_of(parents, is_kept)) {
-            targets.push_back(id + "@" + (parents.empty() ? "base" : parents.front()));
-        }
-    }
-    return targets;
-}
-
-/// act: with the runner of each lineage that is further than it was before, and where it goes.
-void for_each_lineage_to_downgrade(
-    const Plan& plan,
-    const revision::AppliedHeads& before,
-    const revision::RunOptions& options,
-    const std::function<
-        void(revision::Runner&, const revision::LineageSet&, const std::string& target)>& act
-) {
-    const revision::LineageSet all = planned_files(plan);
-    for (std::size_t i = all.size(); i-- > 0;) {
-        revision::LineageOptions only;
-        if (!plan.files.empty()) {
-            only.directory = plan.files;
-        }
-        only.only = all[i].name;
-        const revision::LineageSet set = revision::load_lineages(only);
-        revision::Runner runner(set, options);
-        const revision::Lineage& lineage = set.front().lineage;
-        const std::vector<std::string> applied = runner.applied().front();
-        if (revision::main_heads(lineage, applied) != applied) {
-            for (const std::string& target : branches_above(lineage, before[i], applied)) {
-                act(runner, set, target);
-            }
-            continue;
-        }
-        if (before[i].size() > 1) {
-            throw Error(
-                ErrorKind::refused,
-                "several_heads",
-                fmt::format(
-                    "a downgrade isn't possible, because {} was at several heads before the change",
-                    revision::to_string(all[i].name)
-                ),
-                "roll back with `tapline-central change recover --restore`"
-            );
-        }
-        if (applied != before[i]) {
-            act(runner, set, before[i].empty() ? "base" : before[i].front());
-        }
-    }
-}
-
-}  // namespace
 
 bool has_edited_files(
     pg::Session& session, const revision::LineageSet& set, const revision::AppliedHeads& heads
@@ -98,15 +34,60 @@ bool has_edited_files(
     return false;
 }
 
-void downgrade_to(
-    const Plan& plan, const revision::AppliedHeads& before, const revision::RunOptions& options
-) {
-    for_each_lineage_to_downgrade(
-        plan,
-        before,
-        options,
-        [](revision::Runner& runner, const auto&, const auto& target) { runner.downgrade(target); }
+revision::IdSet planned_ids(const Plan& plan) {
+    revision::IdSet ids;
+    for (const PlannedStep& step : plan.steps) {
+        ids.insert(step.id);
+    }
+    return ids;
+}
+
+bool is_added_enum_value(const catalog::Finding& finding) {
+    if (finding.change != catalog::Change::changed || finding.found.size() != 1 ||
+        finding.expected.size() != 1 || !finding.found.contains("values") ||
+        !finding.expected.contains("values")) {
+        return false;
+    }
+    const auto found = split_at(" " + finding.found.at("values"), ',');
+    return std::ranges::all_of(
+        split_at(" " + finding.expected.at("values"), ','),
+        [&found](const std::string& value) { return has_item(found, value); }
     );
+}
+
+void require_reverted_schema(
+    const pg::ConnectOptions& connect,
+    std::vector<catalog::Finding> drift,
+    const std::vector<std::string>& leftovers,
+    const std::string& hint
+) {
+    std::vector<catalog::Acceptance> staying;
+    std::erase_if(drift, [&](const catalog::Finding& finding) {
+        const bool stays =
+            is_added_enum_value(finding) ||
+            (finding.change == catalog::Change::added && has_item(leftovers, finding.object));
+        if (stays) {
+            staying.push_back({finding, "an undo left it"});
+            report_lines(
+                fmt::format("this stays, and isn't drift: {}\n", drift_lines({finding}).front())
+            );
+        }
+        return stays;
+    });
+    if (!staying.empty()) {
+        pg::Session session(connect);
+        pg::Transaction transaction(session);
+        catalog::write_accepted(session, staying, revision::who());
+        transaction.commit();
+    }
+    if (!drift.empty()) {
+        throw Error(
+            ErrorKind::data,
+            "drift",
+            "the rollback didn't restore the previous schema: " + drift_lines(drift).front(),
+            hint
+        );
+    }
 }
 
 DowngradeTrialResult try_downgrade(
@@ -123,20 +104,17 @@ DowngradeTrialResult try_downgrade(
     };
 
     std::vector<Downgrade> steps;
-    for_each_lineage_to_downgrade(
-        plan,
-        plan.begins_at,
-        options,
-        [&steps](revision::Runner& runner, const auto& set, const auto& target) {
-            for (const auto& one : runner.preview(revision::Direction::downgrade, target).steps) {
-                const revision::Revision& file = set[one.part].lineage.at(one.step.id);
-                const auto settings = revision::settings_of_step(
-                    runner.session(), set[one.part].name, file, revision::Direction::downgrade
-                );
-                steps.push_back({file.id, file.downgrade, settings});
-            }
+    {
+        const revision::LineageSet set = planned_files(plan);
+        revision::Runner runner(set, options);
+        for (const revision::PartStep& one : runner.preview_revert(planned_ids(plan)).steps) {
+            const revision::Revision& file = set[one.part].lineage.at(one.step.id);
+            const auto settings = revision::settings_of_step(
+                runner.session(), set[one.part].name, file, revision::Direction::downgrade
+            );
+            steps.push_back({file.id, file.downgrade, settings});
         }
-    );
+    }
     if (steps.size() < min_steps) {
         return {steps.size(), false};
     }

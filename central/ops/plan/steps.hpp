@@ -27,10 +27,19 @@ void write_stamp(
     pg::Session& session, const revision::LineageSet& set, const revision::AppliedHeads& heads
 );
 
-/// Where a restored copy, or the database itself, goes back to. Throws as Runner; `why` of a way
-/// back that isn't there.
-void downgrade_to(
-    const Plan& plan, const revision::AppliedHeads& before, const revision::RunOptions& options
+/// What the rehearsal and the undo of a change both give to Runner::revert.
+[[nodiscard]] revision::IdSet planned_ids(const Plan& plan);
+
+/// Whether the only difference is that an enum has more values, which no SQL can remove.
+[[nodiscard]] bool is_added_enum_value(const catalog::Finding& finding);
+
+/// Ends an undo: accepts the `drift` that `leftovers` names, and added enum values, so that they
+/// aren't drift from now on. Throws Error{data, "drift"} with this hint for any other difference.
+void require_reverted_schema(
+    const pg::ConnectOptions& connect,
+    std::vector<catalog::Finding> drift,
+    const std::vector<std::string>& leftovers,
+    const std::string& hint
 );
 
 struct DowngradeTrialResult {
@@ -38,9 +47,9 @@ struct DowngradeTrialResult {
     bool whole = false;     ///< each was tried
 };
 
-/// The same steps in the session's transaction, for the caller to roll back: what one of several
-/// would refuse is known before the first one is done. after: called with each step's id. Ends
-/// before a step that can't be in a transaction, and tries nothing if there are fewer than
+/// The plan's downgrades in the session's transaction, for the caller to roll back: what one of
+/// several would refuse is known before the first one is done. after: called with each step's id.
+/// Ends before a step that can't be in a transaction, and tries nothing if there are fewer than
 /// `min_steps`: a single step refuses for itself.
 DowngradeTrialResult try_downgrade(
     pg::Session& session,

@@ -134,13 +134,14 @@ void Losses::check_before_step(pg::Session& session) {
         return !checked_ || !was_there(base, name) || newer_.contains(name);
     });
     std::vector<Loss> lost;
+    const std::set<std::string> staying = added_by_later_changes();
     for (const auto& [name, sum] : now) {
         const auto known = left_.find(name);
         const bool same = known != left_.end() ? known->second == sum : sum == no_rows;
         if (!was_there(base, name)) {
             const bool written = !same || (change_.others_wrote.contains(name) && sum != no_rows);
             // Our downgrade doesn't drop what the bar's own Alembic has added.
-            if (written && !change_.planned().keeps_alembic) {
+            if (written && !change_.planned().keeps_alembic && !staying.contains(name)) {
                 lost.push_back({name, {}, dropped(session, name, now)});
             }
         } else if (!only_renamed.contains(name) && (checked_ || is_newer(name, sum, same))) {
@@ -159,8 +160,39 @@ void Losses::check_before_step(pg::Session& session) {
                 "these values are only renamed, and writing them again would undo later updates";
         }
     }
+    add_unrestored_tables(lost);
     checked_ = true;
     refuse(lost);
+}
+
+void Losses::add_unrestored_tables(std::vector<Loss>& lost) const {
+    if (checked_ || !change_.rehearsal) {
+        return;
+    }
+    for (const std::string& table : change_.rehearsal->downgrade_loses) {
+        lost.push_back(
+            {table,
+             "the downgrade doesn't bring back the values of before the change; only its backup "
+             "has them"}
+        );
+    }
+}
+
+std::set<std::string> Losses::added_by_later_changes() const {
+    std::set<std::string> names;
+    for (const Change& later :
+         changes_of_database(record_.directory().parent_path(), change_.planned())) {
+        if (later.id <= change_.id || later.state != State::closed || later.left.is_null()) {
+            continue;
+        }
+        const auto before = later.columns.get<Columns>();
+        for (const auto& [name, sum] : later.left.get<Fingerprint>()) {
+            if (!was_there(before, name)) {
+                names.insert(name);
+            }
+        }
+    }
+    return names;
 }
 
 Fingerprint Losses::newer_now(pg::Session& session) const {

@@ -85,6 +85,8 @@ class Losses {
     void add_lost_requirement(pg::Session& failed, std::vector<Loss>& all) const;
     void add_lost_decisions(const std::vector<LostDecisions>& decisions, std::vector<Loss>& all);
     [[nodiscard]] std::string flag_to_accept(const Loss& loss, const std::string& token) const;
+    void add_unrestored_tables(std::vector<Loss>& lost) const;
+    [[nodiscard]] std::set<std::string> added_by_later_changes() const;
     void collect(const Loss& loss, bool is_accepted);
     void refuse(const std::vector<Loss>& lost);
     [[nodiscard]] std::string others_since(const std::string& name) const;

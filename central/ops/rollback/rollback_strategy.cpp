@@ -1,5 +1,6 @@
 #include "central/ops/rollback/rollback_strategy.hpp"
 
+#include <algorithm>
 #include <set>
 #include <sstream>
 
@@ -9,8 +10,10 @@
 #include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/legacy_record.hpp"
 #include "central/ops/plan/steps.hpp"
+#include "central/ops/rollback/restore_rights.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::change {
 
@@ -57,13 +60,85 @@ std::vector<std::string> tapline_heads(pg::Session& session) {
     return revision::Ledger(session).heads(revision::LineageName::tapline);
 }
 
+/// The heads that the change neither began at nor applied.
+std::vector<std::string> later_heads(pg::Session& session, const Change& change) {
+    std::set<std::string> own;
+    for (const auto& heads : change.planned().begins_at) {
+        own.insert(heads.begin(), heads.end());
+    }
+    // Also of a lineage whose files the plan didn't have.
+    std::istringstream before(change.planned().heads_text);
+    for (std::string head; before >> head;) {
+        own.insert(head);
+    }
+    for (const PlannedStep& step : change.planned().steps) {
+        own.insert(step.id);
+    }
+    std::istringstream heads(
+        change.planned().keeps_alembic ? joined(tapline_heads(session), " ")
+                                       : backup::heads_of(session)
+    );
+    std::vector<std::string> later;
+    for (std::string head; heads >> head;) {
+        if (!own.contains(head)) {
+            later.push_back(head);
+        }
+    }
+    return later;
+}
+
+/// Whether the revision is, or stands on, one of the plan's. nullopt: no file tells.
+std::optional<bool> needs_plan(const std::string& id, const Plan& plan) {
+    try {
+        for (const revision::DatabaseLineage& part : planned_files(plan)) {
+            if (part.lineage.find(id) != nullptr) {
+                const revision::IdSet needed = part.lineage.with_ancestors({id});
+                return std::ranges::any_of(plan.steps, [&needed](const PlannedStep& step) {
+                    return needed.contains(step.id);
+                });
+            }
+        }
+    } catch (const Error&) {
+        return std::nullopt;
+    }
+    return std::nullopt;
+}
+
+/// Only a downgrade of the user's own revisions can leave a later revision in place.
+bool is_independent(const std::string& id, const Change& change) {
+    const Plan& plan = change.planned();
+    const auto is_users = [](const PlannedStep& step) { return step.lineage == "app"; };
+    return change.rehearsal && change.rehearsal->has_downgrade() && plan.conversion.empty() &&
+           !plan.steps.empty() && std::ranges::all_of(plan.steps, is_users) &&
+           needs_plan(id, plan) == false;
+}
+
+/// Why a restore of the change's backup would undo more than the change; empty if it wouldn't.
+std::string moved_since(pg::Session& session, const Record& record, const Change& change) {
+    if (has_alembic_moved(session, change.planned())) {
+        return "the bar's Alembic has migrated the database";
+    }
+    if (const auto later = later_heads(session, change); !later.empty()) {
+        return "the database has moved to " + joined(later);
+    }
+    return has_outlasted_undo(record) ? "an earlier change was undone" : "";
+}
+
 /// Asks the files only where a downgrade may be the way: they may be gone.
-RollbackStrategy choose(pg::Session& session, const Change& change) {
+/// may_lose: a downgrade will do although it doesn't bring all data back.
+RollbackStrategy choose(pg::Session& session, const Change& change, bool may_lose) {
     const std::string half = half_done_step(session);
     const Plan& plan = change.planned();
     const bool at_start = plan.keeps_alembic ? tapline_heads(session) == plan.rows_before.at(0)
                                              : backup::heads_of(session) == plan.heads_text;
-    if (half.empty() && at_start) {
+    const auto is_reverted = [&] {
+        return change.rollback && change.rollback->way == RollbackMethod::downgrade &&
+               std::ranges::all_of(
+                   split_at(backup::heads_of(session), ' '),
+                   [&](const std::string& head) { return is_independent(head, change); }
+               );
+    };
+    if (half.empty() && (at_start || is_reverted())) {
         return {RollbackMethod::nothing, "no step is done: the schema is as it was"};
     }
     if (!half.empty() && !traits_of(plan).can_downgrade_half_done_step) {
@@ -77,6 +152,10 @@ RollbackStrategy choose(pg::Session& session, const Change& change) {
     }
     if (!change.rehearsal) {
         return {RollbackMethod::restore, "the last rehearsal failed, so no downgrade is proven"};
+    }
+    if (may_lose && !change.rehearsal->downgrade_loses.empty()) {
+        require_files(change);
+        return {RollbackMethod::downgrade, "it doesn't bring all data back"};
     }
     if (!change.rehearsal->downgrade_proven) {
         return {RollbackMethod::restore, "no downgrade: " + change.rehearsal->downgrade_failure};
@@ -114,28 +193,67 @@ std::string newest_begun(const std::string& directory, const Plan& plan) {
     return newest;
 }
 
+bool can_stay(const Change& later, const Change& change) {
+    const Plan& plan = later.planned();
+    return later.state == State::closed && plan.stamp.empty() && !plan.steps.empty() &&
+           std::ranges::all_of(plan.steps, [&change](const PlannedStep& step) {
+               return is_independent(step.id, change);
+           });
+}
+
+bool has_outlasted_undo(const Record& record) {
+    const std::filesystem::path directory = record.directory().parent_path();
+    for (const std::string& id : list_changes(directory)) {
+        if (id >= record.id()) {
+            break;
+        }
+        const Record earlier(directory, id, {}, Record::Trust::any);
+        std::string staying;
+        for (const Event& event : earlier.events()) {
+            if (event.kind() == EventKind::recovering) {
+                staying = event.data.value(staying_change_key, "");
+            }
+        }
+        if (staying >= record.id() && fold(earlier).state != State::closed) {
+            return true;
+        }
+    }
+    return false;
+}
+
 RollbackStrategy choose_rollback_strategy(
-    pg::Session& session, const Record& record, bool by_restore
+    const pg::ConnectOptions& connect,
+    pg::Session& session,
+    const Record& record,
+    std::optional<RollbackMethod> asked
 ) {
     if (is_swapped(session, record)) {
         return {RollbackMethod::nothing, "the restored database is in its place already", true};
     }
     const Change change = fold(record);
+    const std::string moved = moved_since(session, record, change);
+    // The operator must still accept each loss, so nothing is chosen for them here.
+    const bool may_lose = asked == RollbackMethod::downgrade || !moved.empty() ||
+                          (change.host_snapshot.empty() && missing_restore_right(connect));
     RollbackStrategy choice =
-        by_restore
+        asked == RollbackMethod::restore
             ? RollbackStrategy{RollbackMethod::restore, legacy::reason_for(RollbackOption::restore)}
-            : choose(session, change);
-    if (choice.way == RollbackMethod::restore && has_alembic_moved(session, change.planned())) {
+            : choose(session, change, may_lose);
+    if (choice.way == RollbackMethod::restore && asked == RollbackMethod::downgrade) {
+        throw Error(
+            ErrorKind::refused,
+            "no_downgrade",
+            fmt::format("{} can't be rolled back by a downgrade ({})", change.id, choice.why),
+            "nothing was changed; without --downgrade, its backup is restored"
+        );
+    }
+    if (choice.way == RollbackMethod::restore && !moved.empty()) {
         throw Error(
             ErrorKind::refused,
             "not_the_newest",
-            fmt::format(
-                "the bar's Alembic has migrated the database since {}, and a restore would undo "
-                "that",
-                change.id
-            ),
-            "nothing was changed; return to the earlier revision with the bar's Alembic first, or "
-            "fix forward: docs/guides/change-schema.md"
+            fmt::format("{} since {}, and a restore would undo that", moved, change.id),
+            "nothing was changed; return to the earlier revision first, or fix forward: "
+            "docs/guides/change-schema.md"
         );
     }
     return choice;
@@ -148,19 +266,26 @@ void require_recoverable(
     // Without the option, the advice would roll back much more than was asked for.
     const std::string instead = phases.empty() ? newest : newest + " --phases " + phases;
     const bool begun = change.state >= State::running && change.state <= State::failed;
-    if (begun && newest != change.id) {
+    std::vector<Change> blocking = changes_of_database(directory, change.planned());
+    std::erase_if(blocking, [&](const Change& later) {
+        return later.id <= change.id || later.state < State::running ||
+               later.state >= State::recovered || (phases.empty() && can_stay(later, change));
+    });
+    if (begun && !blocking.empty()) {
+        const revision::IdSet ids = planned_ids(blocking.back().planned());
         throw Error(
             ErrorKind::refused,
             "not_the_newest",
             fmt::format(
-                "change {1} can't be rolled back, because the later change {0} has been run",
-                newest,
-                change.id
+                "change {1} can't be rolled back, because the later change {0} has been run{2}",
+                blocking.back().id,
+                change.id,
+                ids.empty() ? "" : ", which applied " + first_few({ids.begin(), ids.end()}, 5)
             ),
             fmt::format(
                 "changes are rolled back newest first: begin with `change recover {}`. To keep "
                 "that change, fix forward instead: docs/guides/change-schema.md",
-                instead
+                phases.empty() ? blocking.back().id : instead
             )
         );
     }
@@ -182,24 +307,8 @@ void require_recoverable(
 }
 
 void require_own_heads(pg::Session& session, const Change& change) {
-    std::set<std::string> own;
-    for (const auto& heads : change.planned().begins_at) {
-        own.insert(heads.begin(), heads.end());
-    }
-    // Also of a lineage whose files the plan didn't have.
-    std::istringstream before(change.planned().heads_text);
-    for (std::string head; before >> head;) {
-        own.insert(head);
-    }
-    for (const PlannedStep& step : change.planned().steps) {
-        own.insert(step.id);
-    }
-    std::istringstream heads(
-        change.planned().keeps_alembic ? joined(tapline_heads(session), " ")
-                                       : backup::heads_of(session)
-    );
-    for (std::string head; heads >> head;) {
-        if (!own.contains(head)) {
+    for (const std::string& head : later_heads(session, change)) {
+        if (!is_independent(head, change)) {
             throw Error(
                 ErrorKind::refused,
                 "not_the_newest",
@@ -238,6 +347,20 @@ void withdraw_interrupted_restore(const pg::ConnectOptions& connect, Record& rec
         EventKind::stays,
         {{"why", "the restore was interrupted before it replaced the database"},
          {"interrupted", true}}
+    );
+}
+
+void require_downgraded(const ChangeContext& context, const Change& change) {
+    const Plan& plan = change.planned();
+    require_reverted_schema(
+        context.connect,
+        drift_of(planned_files(plan), plan, context.connect, *context.work.catalogs),
+        change.rehearsal ? change.rehearsal->leftovers : std::vector<std::string>(),
+        fmt::format(
+            "mend the schema (`tapline-central check --sql`) and repeat this command, or restore "
+            "the backup instead: `tapline-central change recover {} --restore`",
+            change.id
+        )
     );
 }
 
@@ -284,19 +407,9 @@ void roll_back_by_downgrade(
             losses.check_before_step(session);
         }
     };
-    hold.pause_during([&] { downgrade_to(plan, plan.begins_at, run); });
-    const auto drift = drift_lines(drift_of(set, plan, context.connect, *context.work.catalogs));
-    if (!drift.empty()) {
-        throw Error(
-            ErrorKind::data,
-            "drift",
-            "the rollback didn't restore the previous schema: " + drift.front(),
-            fmt::format(
-                "restore the backup instead: `tapline-central change recover {} --restore`",
-                change.id
-            )
-        );
-    }
+    hold.pause_during([&] { revision::Runner(set, run).revert(planned_ids(plan)); });
+    test_stop_at("undo.reverted");
+    require_downgraded(context, change);
     hold.release();
     pg::Session session(context.connect);
     drop_copy(session, copy_name(change));

@@ -1,6 +1,7 @@
 // Chooses how to roll back a failed change, from its rehearsal and the state of the database.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "central/ops/plan/change_context.hpp"
@@ -16,13 +17,29 @@ struct RollbackStrategy {
     bool swapped = false;  ///< by a recovery that was killed afterwards
 };
 
-/// by_restore: asked for, although a downgrade may do. Changes nothing. Throws Error{refused,
-/// "other_files"} when a downgrade is the way and the planned files aren't there.
+/// asked: the method that the operator has chosen, if any. Changes nothing. Throws Error{refused,
+/// "other_files"} when a downgrade is the way and the planned files aren't there, "no_downgrade" if
+/// the rehearsal found none, and "not_the_newest" if a restore would undo more than this change.
 [[nodiscard]] RollbackStrategy choose_rollback_strategy(
-    pg::Session& session, const Record& record, bool by_restore
+    const pg::ConnectOptions& connect,
+    pg::Session& session,
+    const Record& record,
+    std::optional<RollbackMethod> asked
 );
 
-/// One that ended well is rolled back as well, until the next one begins. directory: of the
+/// Whether a downgrade of the change can leave the later one in force.
+[[nodiscard]] bool can_stay(const Change& later, const Change& change);
+
+/// Whether an earlier change of this directory was rolled back while this one stayed.
+[[nodiscard]] bool has_outlasted_undo(const Record& record);
+
+/// The event `recovering` has this member if later changes stay, with the id of the newest.
+inline constexpr const char* staying_change_key = "staying_change";
+
+/// Throws as require_reverted_schema(), if the change's downgrades haven't restored the schema.
+void require_downgraded(const ChangeContext& context, const Change& change);
+
+/// One that ended well is rolled back as well, unless a later one can't stay. directory: of the
 /// changes. phases: the value of --phases, or empty. Throws Error{refused, "not_the_newest" or
 /// "wrong_state"}.
 void require_recoverable(

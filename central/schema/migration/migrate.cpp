@@ -206,8 +206,9 @@ std::optional<revision::RunReport> Migration::run_from_stored_files() {
     for (const revision::StaleRevision& revision : applied->stale) {
         stale.insert(revision.id);
     }
-    const revision::Plan plan =
-        revision::plan_reverting(applied->set.front().lineage, runner_.applied().front(), stale);
+    const revision::Lineage& ran = applied->set.front().lineage;
+    stale = ran.with_descendants({stale.begin(), stale.end()});
+    const revision::Plan plan = revision::plan_revert(ran, runner_.applied().front(), stale);
     if (!request_.allows_revert || !request_.allows_revert(describe_revert(*applied, plan))) {
         return std::nullopt;
     }

@@ -1,7 +1,6 @@
 #include "central/schema/revision/execute.hpp"
 
 #include <algorithm>
-#include <iterator>
 #include <thread>
 
 #include <fmt/format.h>
@@ -95,28 +94,6 @@ IdSet unstamped(
 
 }  // namespace
 
-Plan plan_reverting(
-    const Lineage& lineage, const std::vector<std::string>& heads, const IdSet& ids
-) {
-    const IdSet applied = applied_set(lineage, heads);
-    std::vector<std::string> roots;
-    std::ranges::set_intersection(ids, applied, std::back_inserter(roots));
-    std::vector<std::string> order = lineage.in_order(lineage.with_descendants(roots));
-    std::erase_if(order, [&applied](const std::string& id) { return !applied.contains(id); });
-    std::ranges::reverse(order);
-    Plan plan{{}, heads};
-    for (const std::string& id : order) {
-        // Going to its latest parent on its own branch reverts only this revision.
-        const std::vector<std::string>& revises = lineage.at(id).revises;
-        const auto parents = lineage.in_order({revises.begin(), revises.end()});
-        const std::string target = id + "@" + (parents.empty() ? "base" : parents.back());
-        Plan step = plan_downgrade(lineage, plan.heads_after, target);
-        plan.steps.insert(plan.steps.end(), step.steps.begin(), step.steps.end());
-        plan.heads_after = std::move(step.heads_after);
-    }
-    return plan;
-}
-
 Runner::Runner(const LineageSet& set, RunOptions options)
     : set_(set),
       options_(std::move(options)),
@@ -165,20 +142,14 @@ RunReport Runner::downgrade(const std::string& target) {
 }
 
 RunReport Runner::revert(const IdSet& ids) {
+    return run(preview_revert(ids));
+}
+
+Runner::Preview Runner::preview_revert(const IdSet& ids) {
     Preview planned{lock_and_check_files(Direction::downgrade), {}};
-    std::vector<LineagePart> parts;
-    for (std::size_t i = 0; i < set_.size(); ++i) {
-        const Lineage& lineage = set_[i].lineage;
-        parts.push_back(
-            {std::string(to_string(set_[i].name)),
-             &lineage,
-             planned.heads[i],
-             plan_reverting(lineage, planned.heads[i], ids)}
-        );
-    }
-    planned.steps = interleave(parts, applied_elsewhere());
+    planned.steps = plan_set_revert(set_, planned.heads, ids, applied_elsewhere());
     check_steps(Direction::downgrade, planned);
-    return run(std::move(planned));
+    return planned;
 }
 
 void Runner::take_runner_lock() {

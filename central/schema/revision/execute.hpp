@@ -59,12 +59,6 @@ struct StampRequest {
     std::function<void(pg::Session&)> beside;
 };
 
-/// Plans to revert those of `ids` that are applied and everything that needs them, newest first.
-/// Throws the errors of plan_downgrade.
-[[nodiscard]] Plan plan_reverting(
-    const Lineage& lineage, const std::vector<std::string>& heads, const IdSet& ids
-);
-
 /// One connection, used for one verb.
 class Runner {
   public:
@@ -81,8 +75,7 @@ class Runner {
 
     RunReport upgrade(const std::string& target);
     RunReport downgrade(const std::string& target);
-    /// Reverts those of these revisions that are applied, with all of their lineages that need
-    /// them.
+    /// Downgrades exactly those of `ids` that are applied. Throws as plan_revert.
     RunReport revert(const IdSet& ids);
 
     /// Everything that upgrade or downgrade does before its first step, refusals included; then the
@@ -93,6 +86,7 @@ class Runner {
     };
 
     [[nodiscard]] Preview preview(Direction direction, const std::string& target);
+    [[nodiscard]] Preview preview_revert(const IdSet& ids);
     /// Writes version rows without running anything, and takes the files as they are now for what
     /// is applied. targets, purge: see plan_stamp.
     RunReport stamp(const std::vector<std::string>& targets, bool purge = false);

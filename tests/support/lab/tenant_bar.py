@@ -43,7 +43,13 @@ class TenantBar(ExistingBar):
     def write(self, number: int, upgrade: str, downgrade: str = "", base: str = "0001_m1_baseline") -> None:
         """Commits r00NUMBER, which revises the number before it."""
         parent = base if number == 1 else f"r{number - 1:03}"
-        (self.files / f"app/r{number:03}.sql").write_text(revision(f"r{number:03}", parent, upgrade, downgrade))
+        self.write_revision(f"r{number:03}", [parent], upgrade, downgrade)
+
+    def write_revision(self, name: str, parents: list[str], upgrade: str, downgrade: str | None) -> None:
+        """Commits it. Without a downgrade it is irreversible."""
+        more = "-- Irreversible: it is final\n" if downgrade is None else ""
+        text = revision(name, ", ".join(parents), upgrade, downgrade or "", more)
+        (self.files / f"app/{name}.sql").write_text(text)
         for words in ("init", "add .", "-c user.name=lab -c user.email=lab@example.org commit --allow-empty -m r"):
             subprocess.run(["git", *words.split()], cwd=self.files, check=True, capture_output=True)
 

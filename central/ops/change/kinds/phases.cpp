@@ -109,7 +109,8 @@ class PhaseRollback {
           target_(rollback_.target.value()),
           partly_(has_step(plan_, target_)) {
         pg::Session session(context.connect);
-        if (const RollbackStrategy way = choose_rollback_strategy(session, record, false);
+        if (const RollbackStrategy way =
+                choose_rollback_strategy(context.connect, session, record, std::nullopt);
             way.way == RollbackMethod::restore) {
             throw Error(
                 ErrorKind::refused,

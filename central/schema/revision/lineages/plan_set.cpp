@@ -156,6 +156,22 @@ std::vector<PartStep> plan_set(
     return interleave(parts, elsewhere);
 }
 
+std::vector<PartStep> plan_set_revert(
+    const LineageSet& set, const AppliedHeads& applied, const IdSet& ids, const IdSet& elsewhere
+) {
+    std::vector<LineagePart> parts;
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        const Lineage& lineage = set[i].lineage;
+        parts.push_back(
+            {std::string(to_string(set[i].name)),
+             &lineage,
+             applied[i],
+             plan_revert(lineage, applied[i], ids)}
+        );
+    }
+    return interleave(parts, elsewhere);
+}
+
 OfflineSteps plan_set_offline(const LineageSet& set, Direction direction, const std::string& text) {
     OfflineSteps offline;
     if (set.size() == 1) {

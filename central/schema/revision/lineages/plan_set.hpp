@@ -22,6 +22,14 @@ namespace tapline::revision {
     const IdSet& elsewhere = {}
 );
 
+/// The downgrades of exactly those of `ids` that are applied. Throws as plan_revert and interleave.
+[[nodiscard]] std::vector<PartStep> plan_set_revert(
+    const LineageSet& set,
+    const AppliedHeads& applied,
+    const IdSet& ids,
+    const IdSet& elsewhere = {}
+);
+
 struct OfflineSteps {
     AppliedHeads from;
     std::vector<PartStep> steps;

@@ -1,0 +1,119 @@
+"""An undo reverts exactly its own revisions, by their downgrades, and says what stays and what is lost."""
+# ctest: busy
+
+import unittest
+
+from lab.existing_bar import CONFIRM
+from lab.tenant_bar import TenantBar
+
+BASE = ["0001_m1_baseline"]
+SIZES = ("CREATE TABLE sizes (name text PRIMARY KEY, ml int); INSERT INTO sizes VALUES ('pint', 568), ('half', 284);",
+         "DROP TABLE sizes;")
+LOSSY = ("-- tapline: allow whole_table_write: it is small\nUPDATE beverages SET name = 'Beer';", "SELECT 1;")
+
+
+def column(name):
+    return f"ALTER TABLE guests ADD {name} text;", f"ALTER TABLE guests DROP {name};"
+
+
+class UndoExactly(TenantBar):
+    def deploy(self, *options, code=0):
+        return " ".join(self.say("deploy", *self.dir, "--spread", "0", *CONFIRM, *options, code=code).split())
+
+    def heads(self):
+        return sorted(row[0] for row in self.sql("SELECT version_num FROM alembic_version"))
+
+    def forbid_restores(self):
+        self.cluster.rows("ALTER ROLE tenant NOCREATEDB", database="postgres")
+
+    def check_seed_rows(self, environment):
+        self.open_bar(environment)
+        self.write_revision("sizes", BASE, *SIZES)
+        self.deploy()
+        self.assertIn("downgrade sizes", self.deploy("--undo"))
+        self.deploy()
+        self.sql("UPDATE sizes SET ml = 500 WHERE name = 'pint'")
+        self.assertIn("--lose public.sizes", self.deploy("--undo", code=3))
+        self.deploy("--undo", "--lose", "public.sizes")
+        self.assertEqual(self.heads(), BASE)
+
+    def test_seed_rows_are_a_loss_only_once_edited_in_production(self):
+        self.check_seed_rows("production")
+
+    def test_seed_rows_are_a_loss_only_once_edited_on_staging(self):
+        self.check_seed_rows("staging")
+
+    def test_a_named_leftover_is_no_drift_even_after_a_kill(self):
+        self.open_bar()
+        self.write_revision("kinds", BASE, "CREATE TYPE kind AS ENUM ('steel');", "DROP TYPE kind;")
+        self.deploy()
+        self.write_revision("plastic", ["kinds"], "ALTER TYPE kind ADD VALUE IF NOT EXISTS 'plastic';"
+                            " CREATE OR REPLACE VIEW names AS SELECT name FROM beverages;", "SELECT 1;")
+        self.assertRegex(self.deploy(), "leaves this as the change made it: type public.kind .* view public.names")
+        self.say("change", "undo", "--spread", "0", *CONFIRM, code=-9, TAPLINE_TEST_STOP_AT="undo.reverted:1")
+        self.assertIn("apart from type public.kind", self.undo())
+        self.assertEqual(self.drift(), [])
+        self.deploy()
+
+    def test_a_downgrade_that_leaves_another_schema_is_no_success(self):
+        self.open_bar("staging")
+        self.write_revision("abv", BASE, "ALTER TABLE beverages ALTER name SET DEFAULT 'x';", "SELECT 1;")
+        self.deploy()
+        self.assertIn("didn't restore the previous schema", self.deploy("--undo", code=5))
+
+    def test_a_downgrade_that_leaves_another_schema_is_not_promised(self):
+        self.open_bar()
+        self.write_revision("abv", BASE, "ALTER TABLE beverages ALTER name SET DEFAULT 'x';", "SELECT 1;")
+        self.assertIn("the schema differs after the downgrade", self.deploy())
+        self.assertIn("can't be rolled back by a downgrade", self.undo("--downgrade", code=3))
+
+    def test_a_lossy_downgrade_is_offered_beside_the_restore(self):
+        self.open_bar()
+        self.write_revision("names", BASE, *LOSSY)
+        self.assertIn("loses what the change removes or overwrites in public.beverages", self.deploy())
+        self.sql("UPDATE beverages SET sell_price_per_liter = 12")
+        self.assertRegex(self.deploy("--undo", code=3), "method: restore .* with --downgrade instead")
+        self.assertIn("--lose public.beverages", self.deploy("--undo", "--downgrade", code=3))
+        self.deploy("--undo", "--downgrade", "--lose", "public.beverages")
+        self.assertEqual((self.heads(), self.sql("SELECT min(sell_price_per_liter) FROM beverages")), (BASE, [(12,)]))
+
+    def test_a_role_that_cannot_restore_deploys_a_lossy_downgrade(self):
+        self.open_bar()
+        self.forbid_restores()
+        self.write_revision("names", BASE, *LOSSY)
+        self.assertIn("the downgrade needs none, but loses", self.deploy())
+        self.assertIn("--lose public.beverages", self.deploy("--undo", code=3))
+        self.deploy("--undo", "--lose", "public.beverages")
+        self.assertEqual(self.heads(), BASE)
+
+    def test_an_independent_hotfix_stays_and_a_dependent_one_is_named(self):
+        self.open_bar()
+        self.write_revision("nick", BASE, *column("nick"))
+        self.deploy()
+        self.write_revision("hotfix", BASE, *column("hotfix"))
+        self.apply()
+        self.sql("UPDATE guests SET hotfix = 'kept'")
+        self.write_revision("above", ["nick"], *column("above"))
+        self.apply()
+        self.assertIn("above was applied after the last deployment", self.deploy("--undo", code=3))
+        self.assertIn("which applied above", self.undo("c0001", code=3))
+        self.undo()
+        (self.files / "app/above.sql").unlink()
+        self.assertIn("a restore would undo that", self.undo("c0001", "--restore", code=3))
+        self.assertIn("the later changes stay", self.deploy("--undo"))
+        self.assertEqual((self.heads(), self.sql("SELECT hotfix FROM guests")), (["hotfix"], [("kept",)]))
+        self.assertIn("an earlier change was undone", self.undo("c0002", "--restore", code=3))
+        self.undo("c0002", "--lose", "public.guests.hotfix")
+        self.assertEqual((self.heads(), self.drift()), (BASE, []))
+
+    def test_a_type_change_is_proven_beside_an_irreversible_revision(self):
+        self.open_bar()
+        self.write_revision("wider", BASE, "ALTER TABLE kegs ALTER initial_volume_ml TYPE bigint;",
+                            "ALTER TABLE kegs ALTER initial_volume_ml TYPE integer;")
+        self.write_revision("final", ["wider"], "CREATE TABLE final (id int);", None)
+        self.deploy()
+        self.assertEqual(self.heads(), ["final"])
+
+
+if __name__ == "__main__":
+    unittest.main()
