@@ -53,10 +53,11 @@ std::string advice_after_failure(const change::Change& failed) {
 ApplyReport describe_result(const change::ApplyResult& result, const change::ChangeContext& site) {
     const change::Change& found = result.change;
     // Earlier steps of a deployment may have changed something.
-    const std::string unchanged = found.state >= change::State::running
-                                      ? found.id + " stays as it was"
-                                  : found.planned().by_deploy ? found.id + " has changed nothing"
-                                                              : "nothing was changed";
+    const std::string unchanged =
+        found.state >= change::State::running && found.state != change::State::abandoned
+            ? found.id + " stays as it was"
+        : found.planned().by_deploy ? found.id + " has changed nothing"
+                                    : "nothing was changed";
     switch (result.outcome) {
         case change::ApplyOutcome::closed:
             break;

@@ -330,6 +330,12 @@ void add_deploy_command(Command& app, Context& context) {
             "how long each step waits for devices and pours (10m)"
         )
         ->duration();
+    command
+        .add_option(
+            "--accept", options->apply.plan.accept, "a schema difference to accept, with the reason"
+        )
+        ->type_name("OBJECT=REASON")
+        ->excludes(undo);
     add_title_and_window_options(command, options->apply.plan);
     options->apply.add_to(command);
     command.callback([&context, options] { run_deploy(context, *options); });

@@ -73,7 +73,7 @@ class ApplySequence {
             later.emplace_back("lint");
         }
         if (auto obstacles = failed_except(later); !obstacles.empty()) {
-            return {ApplyOutcome::gate_failed, fold(record_), std::move(obstacles)};
+            return refuse(std::move(obstacles));
         }
         const bool needs_rehearsal =
             has_failed("rehearsal") || has_failed("growth") || has_failed("lint");
@@ -88,7 +88,7 @@ class ApplySequence {
                 ApplyOutcome::needs_approval, fold(record_), failed_except({"window"}), summary()};
         }
         if (!failed_.empty()) {
-            return {ApplyOutcome::gate_failed, fold(record_), failed_};
+            return refuse(failed_);
         }
         const DatabaseLock database_lock(context_.connect);
         request_.confirm(fold(record_), summary());
@@ -107,6 +107,20 @@ class ApplySequence {
     }
 
   private:
+    /// A draft that `deploy` made, and nobody else has approved, would only block what comes next.
+    ApplyResult refuse(std::vector<Gate> gates) {
+        const Change change = fold(record_);
+        const bool only_waits = std::ranges::all_of(gates, [](const Gate& gate) {
+            return gate.name == "window" || gate.name == "fleet";
+        });
+        if (change.planned().by_deploy && change.state < State::running &&
+            change.people.size() == 1 && !only_waits) {
+            record_.add(EventKind::abandoned, {{"reason", "it didn't pass its checks"}});
+            announce(context_.connect, record_);
+        }
+        return {ApplyOutcome::gate_failed, fold(record_), std::move(gates)};
+    }
+
     /// Returns a result if there is a correction that may not run.
     std::optional<ApplyResult> adopt_correction() {
         Change change = fold(record_);

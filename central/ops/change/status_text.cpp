@@ -141,7 +141,9 @@ void add_progress_and_hold(
 }
 
 /// A restore leaves the failed database, a refused restore its copy. Nothing removes them.
-void add_retained_databases(const Connect& connect, const Plan& plan, ChangeStatus& status) {
+void add_retained_databases(
+    const Connect& connect, const std::string& database, ChangeStatus& status
+) {
     constexpr std::string_view kept_sql =
         "SELECT datname, pg_size_pretty(pg_database_size(oid)), format('DROP DATABASE %I', "
         "datname), current_date - to_date(substring(datname FROM "
@@ -151,7 +153,7 @@ void add_retained_databases(const Connect& connect, const Plan& plan, ChangeStat
     Json kept = Json::array();
     try {
         pg::Session session(connect());
-        for (const pg::Row row : session.query(kept_sql, plan.database)) {
+        for (const pg::Row row : session.query(kept_sql, database)) {
             const auto days = row.optional_integer(3);
             kept.push_back(
                 {{"database", row.text(0)},
@@ -550,6 +552,12 @@ std::string window_text(const Plan& plan) {
                                            );
 }
 
+std::string retained_databases_text(const Connect& connect, const std::string& database) {
+    ChangeStatus status;
+    add_retained_databases(connect, database, status);
+    return status.text;
+}
+
 ChangeStatus describe_status(
     const Connect& connect,
     const std::string& directory,
@@ -594,7 +602,7 @@ ChangeStatus describe_status(
         add_progress_and_hold(connect, plan, place, status);
     }
     if (is_over(change.state)) {
-        add_retained_databases(connect, plan, status);
+        add_retained_databases(connect, plan.database, status);
         add_lost_files_of_others(record, status);
     }
     if (change.state == State::recovered || change.rollback) {

@@ -26,6 +26,11 @@ struct ChangeStatus {
     const Record& record
 );
 
+/// A line for each database that a restore has left beside this one, with the SQL that drops it.
+[[nodiscard]] std::string retained_databases_text(
+    const Connect& connect, const std::string& database
+);
+
 inline constexpr const char* blocked_advice =
     "lint will stop the run: use the safe form that `lint REVISION --dir DIR` shows, run `change "
     "abandon --reason "

@@ -208,6 +208,7 @@ Result Reviewer::apply(std::span<const Step> rest, const std::function<void()>& 
     if (result.outcome == change::ApplyOutcome::closed) {
         add(result.change);
         open_.reset();
+        deployment_.request.plan.accept.clear();  // They are no differences for the next change.
     }
     return stop_of_change(result);
 }

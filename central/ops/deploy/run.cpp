@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/ops/change/status_text.hpp"
 #include "central/ops/deploy/alembic.hpp"
 #include "central/ops/deploy/fleet.hpp"
 #include "central/ops/deploy/review.hpp"
@@ -12,6 +13,7 @@
 #include "central/ops/deploy/store.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/log.hpp"
+#include "common/revision/retirement.hpp"
 #include "common/strings.hpp"
 #include "common/system/output.hpp"
 #include "common/system/shell.hpp"
@@ -82,6 +84,18 @@ void name_pending_devices(const Deployment& deployment) {
         ));
     }
     deployment.person.warn(lines.empty() ? "" : first_few(lines, 10, "\n") + "\n");
+}
+
+void name_several_heads(const Deployment& deployment) {
+    const revision::Lineage& app = deployment.files.app;
+    const auto heads = revision::main_heads(app, app.heads());
+    if (deployment.state.manages_app && heads.size() > 1) {
+        deployment.person.warn(fmt::format(
+            "note: the revisions have several heads, and all are deployed: {}. `tapline-central "
+            "merge heads` joins them\n",
+            first_few(heads, 5)
+        ));
+    }
 }
 
 class Runner {
@@ -246,6 +260,7 @@ Result deploy_files(Deployment& deployment) {
     const std::vector<change::Change> changes = deployment.read_changes();
     plan_deployment(deployment, changes);
     deployment.person.warn(removal_warnings(deployment.files, deployment.state));
+    name_several_heads(deployment);
     deployment.person.report(deployment.plan_text());
     if (deployment.site) {
         name_pending_devices(deployment);
@@ -304,8 +319,22 @@ Stop run_without_files(Deployment& deployment) {
 
 Stop run(Deployment& deployment) {
     deployment.read();
+    if (!deployment.request.plan.accept.empty() && !deployment.is_production()) {
+        throw Error(
+            ErrorKind::usage,
+            "accept",
+            "`deploy` accepts differences only in production",
+            "here, run `tapline-central stamp REVISION --accept 'OBJECT=WHY'` with the revision "
+            "that `current` shows"
+        );
+    }
     const Result stop =
         deployment.request.undo ? undo_deployment(deployment) : deploy_files(deployment);
+    if (deployment.is_production()) {
+        deployment.person.warn(change::retained_databases_text(
+            [&deployment] { return deployment.context().connect; }, deployment.database
+        ));
+    }
     // The fill of the added columns may have been cut short.
     if ((!stop || stop->exit_code == 0) && deployment.is_interrupted()) {
         return {"interrupted", "It was interrupted, and may not have finished. Run it again."};

@@ -17,6 +17,10 @@ def column(name):
 
 
 class UndoExactly(TenantBar):
+    def tearDown(self):
+        for name, in self.cluster.rows("SELECT datname FROM pg_database WHERE datname ~ '^bar_(failed|c0)'"):
+            self.cluster.rows(f"DROP DATABASE {name} WITH (FORCE)", database="postgres")
+
     def deploy(self, *options, code=0):
         return " ".join(self.say("deploy", *self.dir, "--spread", "0", *CONFIRM, *options, code=code).split())
 
@@ -113,6 +117,23 @@ class UndoExactly(TenantBar):
         self.write_revision("final", ["wider"], "CREATE TABLE final (id int);", None)
         self.deploy()
         self.assertEqual(self.heads(), ["final"])
+
+    def test_a_refused_deployment_blocks_nothing_and_its_advice_works(self):
+        self.open_bar()
+        self.sql("CREATE TABLE by_hand (id int)")
+        self.write_revision("left", BASE, *column("one"))
+        self.write_revision("right", BASE, *column("other"))
+        self.assertRegex(self.deploy(code=3), "several heads, and all are deployed: left, right.* --accept")
+        self.assertIn("abandoned", self.say("change", "list"))
+        self.deploy("--accept", "table public.by_hand=ours")
+        self.assertEqual(self.heads(), ["left", "right"])
+
+    def test_a_deployment_names_what_a_restore_has_left(self):
+        self.open_bar()
+        self.write_revision("nick", BASE, *column("nick"))
+        self.deploy()
+        self.undo("--restore")
+        self.assertIn("run: DROP DATABASE bar_failed_", self.deploy())
 
 
 if __name__ == "__main__":
