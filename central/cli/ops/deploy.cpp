@@ -18,11 +18,13 @@
 #include "central/cli/support/typed_word.hpp"
 #include "central/ops/deploy/recorded_files.hpp"
 #include "central/ops/deploy/run.hpp"
+#include "central/ops/deploy/undo.hpp"
 #include "central/ops/plan/record_sync.hpp"
 #include "common/command_line.hpp"
 #include "common/quantity.hpp"
 #include "common/strings.hpp"
 #include "common/system/output.hpp"
+#include "common/system/temporary_directory.hpp"
 #include "common/system/terminal.hpp"
 
 namespace tapline::cli {
@@ -238,6 +240,15 @@ void copy_revisions_offsite(Context context, const deploy::Deployment& deploymen
 void run_deploy(Context& context, DeployOptions options) {
     if (options.is_recorded) {
         options.directory = unpack_recorded(context, options);
+    }
+    std::optional<TemporaryDirectory> completed;
+    if (options.undo && !options.is_recorded && !options.directory.empty()) {
+        completed.emplace(context.environment("TMPDIR").value_or("/var/tmp"), "tapline-undo");
+        pg::Session session(context.connect_options());
+        const std::string stored =
+            deploy::add_vanished_files(session, options.directory, completed->path());
+        std::cerr << stored;
+        options.directory = stored.empty() ? options.directory : completed->path().string();
     }
     options.timeout = read_duration(options.timeout_text, {}, std::chrono::days(7));
     options.stages = context.settings().deploy_stages;

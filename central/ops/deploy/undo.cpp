@@ -7,11 +7,19 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/ingest/rollout/removals.hpp"
+#include "central/ingest/rollout/store.hpp"
 #include "central/ops/deploy/store.hpp"
+#include "central/ops/plan/revision_copy.hpp"
 #include "central/schema/lint/lint.hpp"
 #include "central/schema/preflight/hazards.hpp"
+#include "central/schema/revision/ledger_files.hpp"
+#include "central/schema/revision/lineages/journal_lineage.hpp"
+#include "central/schema/revision/lineages/selection.hpp"
 #include "common/error.hpp"
+#include "common/revision/tap_statements.hpp"
 #include "common/strings.hpp"
+#include "common/system/output.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace tapline::deploy {
 
@@ -74,6 +82,12 @@ bool is_rolled_out_above(const rollout::Plan& plan, std::size_t ordinal) {
     return std::ranges::any_of(plan.rollouts, [&](const rollout::Rollout& each) {
         return !each.is_rollback && plan.ordinal_of(each.target) > ordinal;
     });
+}
+
+/// ordinal: of a journal revision; 0 if it isn't published.
+bool is_in_force(pg::Session& session, const rollout::Plan& plan, std::size_t ordinal) {
+    return ordinal > 0 && (is_rolled_out_above(plan, ordinal - 1) ||
+                           !rollout::devices_above(session, plan, ordinal - 1).empty());
 }
 
 // A revision writes its line in the log in its own transaction, so they share an xmin.
@@ -141,7 +155,65 @@ std::vector<Loss> find_losses(
     return losses;
 }
 
+/// The last deployment's journal revisions that are still rolled out, and have no file here.
+change::TextsByName vanished_journal_files(pg::Session& session, const std::string& checkout) {
+    const revision::UserRevisions here = revision::read_journal_lineage(checkout);
+    const rollout::Plan plan = read_published(session);
+    change::TextsByName files;
+    for (const Step& step : last_deployment(session).steps) {
+        const std::size_t first = plan.ordinal_of(step.revisions.front()).value_or(0);
+        if (step.kind != StepKind::journals || !is_in_force(session, plan, first)) {
+            continue;
+        }
+        for (const std::string& id : step.revisions) {
+            const auto text = rollout::read_published_file(session, id);
+            if (text && here.lineage.find(id) == nullptr) {
+                files["journal/" + id + ".sql"] = revision::without_tap_statements(*text);
+            }
+        }
+    }
+    return files;
+}
+
 }  // namespace
+
+std::string add_vanished_files(
+    pg::Session& session, const std::string& checkout, const std::filesystem::path& into
+) {
+    if (!bar::has_rollout_tables(session)) {
+        return {};
+    }
+    const bool has_folders = revision::has_lineage_folders(checkout);
+    change::TextsByName files =
+        has_folders ? vanished_journal_files(session, checkout) : change::TextsByName();
+    std::string text;
+    for (const auto& [name, bytes] : files) {
+        text += fmt::format(
+            "{} is rolled out, but isn't here; it was published as:\n{}\n", name, trimmed(bytes)
+        );
+    }
+    const auto applied = revision::find_stale_revisions(
+        session, revision::load_lineages({.directory = checkout, .only = {}, .both = true})
+    );
+    // An edited file stays as it is, so that it is refused.
+    if (applied && !applied->ids(revision::StaleRevision::Kind::vanished).empty()) {
+        text += applied->describe();
+        for (const revision::StaleRevision& stale : applied->stale) {
+            if (stale.kind == revision::StaleRevision::Kind::vanished) {
+                files[(has_folders ? "app/" : "") + stale.id + ".sql"] = stale.copy.bytes;
+            }
+        }
+    }
+    if (!files.empty()) {
+        files.merge(change::read_revision_tree(checkout));
+    }
+    for (const auto& [name, bytes] : files) {
+        std::error_code reported_by_write;
+        std::filesystem::create_directories((into / name).parent_path(), reported_by_write);
+        write_secret_file(into / name, bytes);
+    }
+    return terminal_text(text);
+}
 
 UndoPlan plan_undo(pg::Session& session, const rollout::Publication& files, const State& state) {
     bar::require_rollout_tables(session);
@@ -167,7 +239,7 @@ UndoPlan plan_undo(pg::Session& session, const rollout::Publication& files, cons
                 return !state.applied.contains(id);
             });
             undone.insert(step.revisions.begin(), step.revisions.end());
-        } else if (first > 0 && (is_rolled_out_above(plan, first - 1) || !rollout::devices_above(session, plan, first - 1).empty())) {
+        } else if (is_in_force(session, plan, first)) {
             highest = std::max(highest, first - 1 + step.revisions.size());
             step.target = plan.id_at(first - 1);
         } else {

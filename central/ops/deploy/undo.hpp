@@ -1,6 +1,8 @@
 // What it takes to reverse the last deployment, and what that would lose.
 #pragma once
 
+#include <filesystem>
+
 #include "central/ops/deploy/steps.hpp"
 
 namespace tapline::deploy {
@@ -15,6 +17,13 @@ struct UndoPlan {
     std::vector<Step> steps;
     std::vector<Loss> losses;
 };
+
+/// If applied revisions have no file in `checkout`, fills the empty directory `into` with the
+/// checkout's files and the database's copies of those. Returns their downgrades as text for
+/// people; empty if nothing was written.
+[[nodiscard]] std::string add_vanished_files(
+    pg::Session& session, const std::string& checkout, const std::filesystem::path& into
+);
 
 /// Throws Error{refused, "nothing_to_undo" | "not_deployed" | "other_files" | "not_the_newest" |
 /// "irreversible"}.

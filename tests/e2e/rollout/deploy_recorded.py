@@ -63,6 +63,14 @@ class Recorded(PouringCase):
         self.assertEqual((newest["heads"].split()[0], newest["change"]), ("0001_m1_baseline", ""))
         self.assertTrue((offsite / f"{newest['backup']}.sealed").exists())
 
+    def test_a_reverted_commit_is_undone_from_the_database(self):
+        self.add_column("glass")
+        self.shell("rm migrations/*/*_glass.sql")
+        undo = f"{WORD} --undo --taps-updated"
+        self.assertEqual(self.deploy(undo), "done")
+        self.assertEqual(self.have("glass"), [False] * 3)
+        self.assertEqual(self.deploy(undo), "done")
+
     def test_a_waiting_contract_is_kept(self):
         self.add_column("glass")
         self.stage.agents[1].stop()

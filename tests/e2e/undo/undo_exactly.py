@@ -9,7 +9,7 @@ from lab.tenant_bar import TenantBar
 BASE = ["0001_m1_baseline"]
 SIZES = ("CREATE TABLE sizes (name text PRIMARY KEY, ml int); INSERT INTO sizes VALUES ('pint', 568), ('half', 284);",
          "DROP TABLE sizes;")
-LOSSY = ("-- tapline: allow whole_table_write: it is small\nUPDATE beverages SET name = 'Beer';", "SELECT 1;")
+LOSSY = ("-- tapline: allow whole_table_write: it is small\nUPDATE beverages SET name = name || '!';", "SELECT 1;")
 
 
 def column(name):
@@ -47,27 +47,43 @@ class UndoExactly(TenantBar):
     def test_seed_rows_are_a_loss_only_once_edited_on_staging(self):
         self.check_seed_rows("staging")
 
+    def check_vanished_file(self, environment):
+        self.open_bar(environment)
+        self.write_revision("nick", BASE, *column("nick"))
+        self.deploy()
+        self.sql("UPDATE guests SET nick = 'Paulie'")
+        (self.files / "app/nick.sql").unlink()
+        self.assertRegex(self.deploy("--undo", code=3), "ALTER TABLE guests DROP nick;.*--lose public.guests.nick")
+        self.deploy("--undo", "--lose", "public.guests.nick")
+        self.assertEqual((self.heads(), self.drift()), (BASE, []))
+
+    def test_a_vanished_file_is_undone_in_production(self):
+        self.check_vanished_file("production")
+
+    def test_a_vanished_file_is_undone_on_staging(self):
+        self.check_vanished_file("staging")
+
     def test_a_named_leftover_is_no_drift_even_after_a_kill(self):
         self.open_bar()
         self.write_revision("kinds", BASE, "CREATE TYPE kind AS ENUM ('steel');", "DROP TYPE kind;")
         self.deploy()
         self.write_revision("plastic", ["kinds"], "ALTER TYPE kind ADD VALUE IF NOT EXISTS 'plastic';"
                             " CREATE OR REPLACE VIEW names AS SELECT name FROM beverages;", "SELECT 1;")
-        self.assertRegex(self.deploy(), "leaves this as the change made it: type public.kind .* view public.names")
+        self.assertRegex(self.deploy(), "leaves this as the change made it: type kind .* view names")
         self.say("change", "undo", "--spread", "0", *CONFIRM, code=-9, TAPLINE_TEST_STOP_AT="undo.reverted:1")
-        self.assertIn("apart from type public.kind", self.undo())
+        self.assertIn("apart from type kind", self.undo())
         self.assertEqual(self.drift(), [])
         self.deploy()
 
     def test_a_downgrade_that_leaves_another_schema_is_no_success(self):
         self.open_bar("staging")
-        self.write_revision("abv", BASE, "ALTER TABLE beverages ALTER name SET DEFAULT 'x';", "SELECT 1;")
+        self.write_revision("default", BASE, "ALTER TABLE beverages ALTER name SET DEFAULT 'x';", "SELECT 1;")
         self.deploy()
         self.assertIn("didn't restore the previous schema", self.deploy("--undo", code=5))
 
     def test_a_downgrade_that_leaves_another_schema_is_not_promised(self):
         self.open_bar()
-        self.write_revision("abv", BASE, "ALTER TABLE beverages ALTER name SET DEFAULT 'x';", "SELECT 1;")
+        self.write_revision("default", BASE, "ALTER TABLE beverages ALTER name SET DEFAULT 'x';", "SELECT 1;")
         self.assertIn("the schema differs after the downgrade", self.deploy())
         self.assertIn("can't be rolled back by a downgrade", self.undo("--downgrade", code=3))
 
@@ -123,9 +139,9 @@ class UndoExactly(TenantBar):
         self.sql("CREATE TABLE by_hand (id int)")
         self.write_revision("left", BASE, *column("one"))
         self.write_revision("right", BASE, *column("other"))
-        self.assertRegex(self.deploy(code=3), "several heads, and all are deployed: left, right.* --accept")
+        self.assertRegex(self.deploy(code=3), "--accept .* several heads, and all are deployed: left, right")
         self.assertIn("abandoned", self.say("change", "list"))
-        self.deploy("--accept", "table public.by_hand=ours")
+        self.deploy("--accept", "table by_hand=ours")
         self.assertEqual(self.heads(), ["left", "right"])
 
     def test_a_deployment_names_what_a_restore_has_left(self):
