@@ -232,6 +232,26 @@ class Life:
     def seed_rows(self) -> None:
         self.write_revision(rows=2)
 
+    def revert_commit(self) -> None:
+        """`git revert` deletes the file of a deployed revision, which would add another row if it ran again."""
+        self.write_revision()
+        table = f"notes_{self.names}"
+        self.deploy()
+        self.commit_sql(self.new_name("bonus"), f"INSERT INTO {table} SELECT count(*) FROM {table};",
+                        f"DELETE FROM {table} WHERE id = 0;")
+        self.tables[table] = 1
+        self.deploy()
+        self.server.must("git revert --no-edit HEAD")
+        output = self.server.run(DEPLOY)
+        assert output.code != 0, "deploy overlooks that a deployed revision has vanished"
+        assert not self.model.table_differences(self.tables), "it was reverted unasked"
+        undos = [command for command in self.operator.advised_commands(output.text) if "undo" in command]
+        assert undos, f"no undo is offered:\n{output.text}"
+        self.operator.follow(self.operator.insist(f"{undos[0]} {CONFIRM}").text.rpartition("Recent")[2])
+        assert not self.model.table_differences(self.tables | {table: 0}), "the undo has left the row"
+        self.server.must("git revert --no-edit HEAD")
+        self.deploy()
+
     def write_wrong_revision(self) -> None:
         good = self.head()
         self.commit_sql("wrong", "CREATE TABLE wrong (id no_such_type);", "DROP TABLE wrong;")
@@ -602,6 +622,7 @@ CONDITIONS: dict[str, Callable[[Life], object]] = {
     "seed_rows": lambda life: True,
     "hotfix": lambda life: not life.is_deploying and life.server.kind != "alembic",
     "undo_merge": lambda life: CONDITIONS["hotfix"](life) and life.deployed.columns <= life.columns,
+    "revert_commit": lambda life: not has_news(life) and life.server.kind != "alembic",
     "write_wrong_revision": lambda life: not life.is_deploying and life.server.kind != "alembic",
     "merge_branches": lambda life: True,
     "update_program_early": lambda life: life.columns - life.deployed.columns,
