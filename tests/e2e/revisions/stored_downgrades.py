@@ -34,10 +34,12 @@ class StoredDowngrades(unittest.TestCase):
             f"-- tapline: upgrade\n{up}\n-- tapline: downgrade\n{down}\n", encoding="utf-8")
 
     def add_column(self, name, revises, column=None):
-        self.write(name, revises, f"ALTER TABLE till ADD {column or name} int;", f"ALTER TABLE till DROP {column or name};")
+        self.write(name, revises, f"ALTER TABLE till ADD {column or name} int;",
+                   f"ALTER TABLE till DROP {column or name};")
 
     def add_bonus(self, revises):
-        self.write("bonus", revises, ALLOW + "UPDATE till SET cents = cents + 5;", ALLOW + "UPDATE till SET cents = cents - 5;")
+        self.write("bonus", revises, ALLOW + "UPDATE till SET cents = cents + 5;",
+                   ALLOW + "UPDATE till SET cents = cents - 5;")
 
     def remove(self, *names):
         for name in names:

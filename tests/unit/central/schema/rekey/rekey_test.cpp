@@ -81,9 +81,10 @@ TEST_CASE("Rekey.ABatchStepTakesQuotedNamesAndAWithThatDeletesNothing") {
 
 TEST_CASE("Matrix.EachDefaultBeginsAtItsThreshold") {
     const auto reaction = [](double failing, double seconds, std::int64_t bytes) {
-        const Figures baseline{{{"x", 1}}, {{"x", 100}}, {{"x", 1'000'000}}};
-        return change::compare(baseline, {{{"x", failing}}, {{"x", seconds}}, {{"x", bytes}}}, {})
-            .reaction;
+        const Figures baseline{{{"x", 1}}, {{"x", 100}}, {{"x", 1'000'000}}, {}};
+        const Figures now{{{"x", failing}}, {{"x", seconds}}, {{"x", bytes}}, {}};
+        const change::Settings settings;
+        return change::compare(baseline, now, settings, settings.rekey).reaction;
     };
     CHECK(reaction(10.9, 120, 3'999'999) == Reaction::none);
     CHECK(reaction(1, 100, 4'000'000) == Reaction::warn);
