@@ -43,8 +43,8 @@ class Work(ChangeCase):
         self.assertEqual(log.count("CREATE DATABASE tapline_restored"), 2)
         self.assertEqual(log.count("CREATE DATABASE tapline_scratch"), 1)
         self.assertEqual(log.count("CREATE TABLE tapline.receipt ("), 2, "only the restores make tapline's tables")
-        # The live schema before and after, two copies, the rehearsed copy before and after, and one replay.
-        self.assertEqual(log.count("'operator' AS _word"), 7)
+        # The live schema before and after, two copies, the rehearsed copy before, after and downgraded, and one replay.
+        self.assertEqual(log.count("'operator' AS _word"), 8)
         self.assertLess(log.count("connection authorized"), log.count("SHOW idle_in_transaction_session_timeout"))
         self.assertTrue(self.is_verified(applied["backup"]))
 
