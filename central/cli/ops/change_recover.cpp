@@ -288,6 +288,7 @@ void recover(const Context& context, const RecoverOptions& options) {
     change::require_planned_database(session, plan);
     const change::DatabaseLock alone(context.connect_options());
     change::require_own_heads(session, found);
+    change::require_hotfixes_stand(context.connect_options(), found);
     if (!options.phases.empty()) {
         return recover_phases(context, options, session, record, lock);
     }
@@ -368,6 +369,7 @@ void run_undo(const Context& context, RecoverOptions options) {
     change::require_planned_database(session, plan);
     const change::DatabaseLock alone(context.connect_options());
     change::require_own_heads(session, found);
+    change::require_hotfixes_stand(context.connect_options(), found);
     std::cerr << fmt::format("undo {} on {}: {}\n", found.id, plan.database, printable(plan.title));
     change::continue_interrupted_rollback(found, options);
     const auto site = rollback_context(context, options.common, record);

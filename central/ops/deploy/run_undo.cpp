@@ -178,11 +178,12 @@ void undo_postgresql(Deployment& deployment, const Step& step) {
     const State state = read_state(session, deployment.files, deployment.lineages);
     const auto losses = plan_undo(session, deployment.files, state).losses;
     require_accepted(deployment.request, losses);
+    const revision::IdSet reverted(step.revisions.begin(), step.revisions.end());
+    change::require_others_stand(deployment.lineages, reverted, deployment.context().connect);
     revision::RunOptions run = deployment.context().run;
     run.discard_rows = true;  // Its losses have been accepted.
     deployment.has_begun_postgresql = true;
-    revision::Runner(deployment.lineages, run)
-        .revert({step.revisions.begin(), step.revisions.end()});
+    revision::Runner(deployment.lineages, run).revert(reverted);
 }
 
 /// Production's changes check the schema themselves. Elsewhere people edit it by hand, so only the

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/sql/analyze.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/ingest/rollout/removals.hpp"
 #include "central/ingest/rollout/store.hpp"
@@ -96,6 +97,15 @@ WHERE NOT EXISTS (SELECT FROM tapline.revision_log l
     WHERE l.lineage = 'app' AND l.revision_id = $1 AND l.action = 'upgrade' AND l.xmin = t.xmin)
 )sql";
 
+/// What it has put into a new table may then be the only copy of the bar's data, and no seed.
+bool reads_rows(const revision::Revision& file) {
+    return std::ranges::any_of(file.upgrade.statements, [](const revision::Statement& statement) {
+        const sql::StatementInfo info = sql::analyze(statement.text);
+        return !info.reads.empty() || info.may_write_anything ||
+               std::ranges::any_of(info.writes, &sql::Write::has_returning);
+    });
+}
+
 /// Counts the values in the tables and columns that `after` lacks. The rows that the revision `id`
 /// has put into its table don't count while they are unchanged.
 void add_losses(
@@ -150,7 +160,7 @@ std::vector<Loss> find_losses(
     // A later downgrade may add a column again, but not its values.
     for (auto id = ids.rbegin(); id != ids.rend(); ++id) {
         lint::apply(after, app.at(*id).downgrade, *id);
-        add_losses(session, *id, before, after, losses);
+        add_losses(session, reads_rows(app.at(*id)) ? "" : *id, before, after, losses);
     }
     return losses;
 }

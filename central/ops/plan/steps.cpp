@@ -7,6 +7,7 @@
 #include "central/db/access/grants.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/ops/plan/reporter.hpp"
+#include "central/schema/catalog/expectation.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/revision/legacy_settings.hpp"
@@ -190,6 +191,39 @@ void write_stamp(
                 catalog::findings_text(parity.blocking)
             ),
             "nothing was stamped; plan again"
+        );
+    }
+}
+
+void require_others_stand(
+    const revision::LineageSet& set,
+    const revision::IdSet& reverted,
+    const pg::ConnectOptions& connect
+) {
+    pg::Session session(connect);
+    revision::AppliedHeads heads;
+    for (const revision::DatabaseLineage& part : set) {
+        heads.push_back(revision::Ledger(session).heads(part.name));
+    }
+    const revision::Lineage& app = set.front().lineage;
+    revision::IdSet staying = app.with_ancestors(heads.front());
+    std::erase_if(staying, [&reverted](const std::string& id) { return reverted.contains(id); });
+    const revision::IdSet below = app.with_ancestors({reverted.begin(), reverted.end()});
+    revision::IdSet beside = staying;
+    std::erase_if(beside, [&below](const std::string& id) { return below.contains(id); });
+    revision::AppliedHeads after = heads;
+    after.front() = app.heads_of(staying);
+    catalog::CheckOptions options;
+    options.connect = connect;
+    if (!beside.empty() && !catalog::try_replay(set, after, 0, options) &&
+        catalog::try_replay(set, heads, 0, options)) {
+        throw Error(
+            ErrorKind::refused,
+            "not_the_newest",
+            fmt::format(
+                "{} can't stay, because it uses what this undo would remove", joined(beside, " or ")
+            ),
+            "nothing was changed in PostgreSQL; undo that first, with `change undo` or `downgrade`"
         );
     }
 }

@@ -65,4 +65,12 @@ DowngradeTrialResult try_downgrade(
 /// Grants the plan's roles their rights, which new tables don't have yet.
 void give_grants(const Plan& plan, const pg::ConnectOptions& connect);
 
+/// Headers don't show that a revision on another branch uses the objects of `reverted`, but a
+/// replay without those does. Throws Error{refused, "not_the_newest"}.
+void require_others_stand(
+    const revision::LineageSet& set,
+    const revision::IdSet& reverted,
+    const pg::ConnectOptions& connect
+);
+
 }  // namespace tapline::change

@@ -173,7 +173,7 @@ void Losses::add_unrestored_tables(std::vector<Loss>& lost) const {
         lost.push_back(
             {table,
              "the downgrade doesn't bring back the values of before the change; only its backup "
-             "has them"}
+             "has them, and a repeated upgrade would change them again"}
         );
     }
 }

@@ -91,12 +91,13 @@ std::vector<std::string> later_heads(pg::Session& session, const Change& change)
 std::optional<bool> needs_plan(const std::string& id, const Plan& plan) {
     try {
         for (const revision::DatabaseLineage& part : planned_files(plan)) {
-            if (part.lineage.find(id) != nullptr) {
-                const revision::IdSet needed = part.lineage.with_ancestors({id});
-                return std::ranges::any_of(plan.steps, [&needed](const PlannedStep& step) {
-                    return needed.contains(step.id);
-                });
+            if (part.lineage.find(id) == nullptr) {
+                continue;
             }
+            const revision::IdSet needed = part.lineage.with_ancestors({id});
+            return std::ranges::any_of(plan.steps, [&needed](const PlannedStep& step) {
+                return needed.contains(step.id);
+            });
         }
     } catch (const Error&) {
         return std::nullopt;
@@ -317,6 +318,14 @@ void require_own_heads(pg::Session& session, const Change& change) {
                 "docs/guides/change-schema.md"
             );
         }
+    }
+}
+
+void require_hotfixes_stand(const pg::ConnectOptions& connect, const Change& change) {
+    if (pg::Session session(connect); !later_heads(session, change).empty()) {
+        require_others_stand(
+            planned_files(change.planned()), planned_ids(change.planned()), connect
+        );
     }
 }
 

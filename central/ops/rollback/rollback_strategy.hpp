@@ -74,4 +74,8 @@ void roll_back_by_downgrade(
 /// next attempt then replaces its saved SQL: both scripts would apply a balance's difference twice.
 void withdraw_interrupted_restore(const pg::ConnectOptions& connect, Record& record);
 
+/// Call it after require_own_heads(), which judges later revisions only by their headers. Throws as
+/// require_others_stand().
+void require_hotfixes_stand(const pg::ConnectOptions& connect, const Change& change);
+
 }  // namespace tapline::change

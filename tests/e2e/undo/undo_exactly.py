@@ -126,6 +126,42 @@ class UndoExactly(TenantBar):
         self.undo("c0002", "--lose", "public.guests.hotfix")
         self.assertEqual((self.heads(), self.drift()), (BASE, []))
 
+    def refuse_to_break_a_hotfix(self, environment):
+        self.open_bar(environment)
+        self.write_revision("nick", BASE, *column("nick"))
+        self.deploy()
+        self.write_revision("rule", BASE, "ALTER TABLE guests ADD CONSTRAINT named CHECK (nick <> '') NOT VALID;",
+                            "ALTER TABLE guests DROP CONSTRAINT named;")
+        if environment == "production":
+            self.apply()
+        else:
+            self.central("upgrade", *self.dir)
+        self.assertIn("rule can't stay", self.deploy("--undo", code=3))
+        self.assertEqual((self.heads(), self.drift()), (["nick", "rule"], []))
+
+    def test_a_hotfix_that_uses_the_column_is_named_in_production(self):
+        self.refuse_to_break_a_hotfix("production")
+
+    def test_a_hotfix_that_uses_the_column_is_named_on_staging(self):
+        self.refuse_to_break_a_hotfix("staging")
+
+    def test_copied_rows_are_no_seed_on_staging(self):
+        self.open_bar("staging")
+        self.write_revision("copy", BASE, "CREATE TABLE names AS SELECT last_name FROM guests;", "DROP TABLE names;")
+        self.deploy()
+        self.assertIn("--lose", self.deploy("--undo", code=3))
+
+    def test_seed_rows_dont_let_a_delete_take_rows_of_others(self):
+        self.open_bar()
+        self.write_revision("sizes", BASE, "CREATE TABLE sizes (name text PRIMARY KEY);", "DROP TABLE sizes;")
+        self.deploy()
+        self.write_revision("seed", ["sizes"], "CREATE TABLE more (i int); INSERT INTO more VALUES (1);",
+                            "DROP TABLE more;\n-- tapline: allow whole_table_write: small\nDELETE FROM sizes;")
+        self.deploy()
+        self.sql("INSERT INTO sizes VALUES ('mine')")
+        self.deploy("--undo", code=3)
+        self.assertEqual(self.sql("TABLE sizes"), [("mine",)])
+
     def test_a_type_change_is_proven_beside_an_irreversible_revision(self):
         self.open_bar()
         self.write_revision("wider", BASE, "ALTER TABLE kegs ALTER initial_volume_ml TYPE bigint;",
