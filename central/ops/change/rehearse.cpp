@@ -160,29 +160,13 @@ bool has_unwritten_downgrade(const RehearsedCopy& copy) {
     });
 }
 
-/// The list of losses doesn't see which of others' rows a DELETE would take along.
-bool has_deleting_downgrade(const RehearsedCopy& copy) {
-    const auto deletes = [](const revision::Statement& statement) {
-        return std::ranges::any_of(
-            sql::analyze(statement.text).writes,
-            [](const sql::Write& write) {
-                return write.kind == sql::Write::Kind::remove && write.table.schema != "tapline";
-            }
-        );
-    };
-    return std::ranges::any_of(copy.plan.steps, [&](const PlannedStep& step) {
-        const revision::Revision* file = copy.set.front().lineage.find(step.id);
-        return file != nullptr && std::ranges::any_of(file->downgrade.statements, deletes);
-    });
-}
-
 /// Undoes the change as `change undo` would, compares schema and rows, and applies it again.
 void verify_downgrade(const RehearsedCopy& copy, const Before& before, Rehearsal& result) {
     std::string& why = result.downgrade_failure;
     try {
         revision::RunOptions down = copy.run;
         // Nobody else writes to the copy, so only the change itself has filled its new tables.
-        down.discard_rows |= !copy.plan.conversion.empty() || !has_deleting_downgrade(copy);
+        down.discard_rows = true;
         revision::Runner(copy.set, down).revert(planned_ids(copy.plan));
         std::vector<std::string> leftovers;
         for (const catalog::Finding& finding :

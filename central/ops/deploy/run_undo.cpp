@@ -130,7 +130,8 @@ std::string undo_losses_text(const Deployment& deployment, const std::vector<Los
            (deployment.is_production()
                 ? "Pours and charges stay. A rollback that would lose anything else stops and "
                   "lists it.\n"
-                : "Outside production, a downgrade brings no dropped values back.\n");
+                : "Outside production, a downgrade brings no dropped values back, and the rows "
+                  "that it updates or deletes aren't listed.\n");
 }
 
 void require_accepted(const Request& options, const std::vector<Loss>& losses) {

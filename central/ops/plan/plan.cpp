@@ -108,7 +108,7 @@ std::string downgrade_limits_text(const Rehearsal& rehearsal) {
     if (!rehearsal.downgrade_loses.empty()) {
         text += fmt::format(
             "  the downgrade works too (--downgrade), but loses what the change removes or "
-            "overwrites in {}\n",
+            "overwrites in {}\n  for a role that can't restore, that downgrade is the rollback\n",
             joined(rehearsal.downgrade_loses)
         );
     }

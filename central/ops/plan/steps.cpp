@@ -215,13 +215,17 @@ void require_others_stand(
     after.front() = app.heads_of(staying);
     catalog::CheckOptions options;
     options.connect = connect;
-    if (!beside.empty() && !catalog::try_replay(set, after, 0, options) &&
-        catalog::try_replay(set, heads, 0, options)) {
+    if (!beside.empty() && !catalog::try_replay(set, after, 0, options)) {
         throw Error(
             ErrorKind::refused,
             "not_the_newest",
             fmt::format(
-                "{} can't stay, because it uses what this undo would remove", joined(beside, " or ")
+                "{} can't stay, because {}",
+                joined(beside, " or "),
+                catalog::try_replay(set, heads, 0, options)
+                    ? "it uses what this undo would remove"
+                    : "the revisions don't run on an empty database, so nothing shows that it "
+                      "works after this undo"
             ),
             "nothing was changed in PostgreSQL; undo that first, with `change undo` or `downgrade`"
         );

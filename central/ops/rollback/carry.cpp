@@ -349,6 +349,19 @@ std::vector<std::string> changed(const Fingerprint& before, const Fingerprint& n
     return {names.begin(), names.end()};
 }
 
+std::uint64_t checksum_shift(std::string_view from, std::string_view to) {
+    const auto sum_of_hashes = [](std::string_view checksum) {
+        checksum.remove_prefix(checksum.find(':') + 1);
+        const bool is_negative = take_prefix(checksum, "-");
+        std::uint64_t sum = 0;
+        for (const char digit : checksum) {
+            sum = sum * 10 + static_cast<std::uint64_t>(digit - '0');
+        }
+        return is_negative ? 0 - sum : sum;
+    };
+    return sum_of_hashes(to) - sum_of_hashes(from);
+}
+
 std::vector<std::string> not_sent_again(pg::Session& failed, pg::Session& copy) {
     struct CursorRow {
         std::string journal;

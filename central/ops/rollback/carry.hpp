@@ -60,6 +60,10 @@ struct Subject {
 /// Names that differ between two of them, or are in one only and not empty there. Pure.
 [[nodiscard]] std::vector<std::string> changed(const Fingerprint& before, const Fingerprint& now);
 
+/// Checksums add up over rows, so the same edit moves a table's checksum by the same amount,
+/// whatever its other rows are. The amount is taken modulo 2^64. Pure.
+[[nodiscard]] std::uint64_t checksum_shift(std::string_view from, std::string_view to);
+
 /// Pours of the failed database that agents can't send again to its restored copy: their devices
 /// may have deleted them since, or are retired. One line each.
 [[nodiscard]] std::vector<std::string> not_sent_again(pg::Session& failed, pg::Session& copy);

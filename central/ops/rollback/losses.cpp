@@ -65,6 +65,17 @@ std::map<std::string, bool> find_renamed(
     return renamed;
 }
 
+std::set<std::string> tables_deleted_from(pg::Session& session, const Plan& plan) {
+    std::set<std::string> tables;
+    for (const sql::Write& write : analyze_downgrades(plan).writes) {
+        if (write.kind == sql::Write::Kind::remove) {
+            const auto names = tables_called(session, write.table);
+            tables.insert(names.begin(), names.end());
+        }
+    }
+    return tables;
+}
+
 }  // namespace
 
 void Losses::resume_from(const std::string& heads) {
@@ -119,6 +130,9 @@ void Losses::check_before_step(pg::Session& session) {
         lock_writers_out(session, columns);
     }
     const auto renamed = find_renamed(session, record_, change_, columns);
+    if (!checked_) {
+        deleted_from_ = tables_deleted_from(session, change_.planned());
+    }
     std::set<std::string> only_renamed;
     for (const auto& [table, kept] : common(base, columns)) {
         if (kept != base.at(table)) {
@@ -144,9 +158,16 @@ void Losses::check_before_step(pg::Session& session) {
             if (written && !change_.planned().keeps_alembic && !staying.contains(name)) {
                 lost.push_back({name, {}, dropped(session, name, now)});
             }
-        } else if (!only_renamed.contains(name) && (checked_ || is_newer(name, sum, same))) {
-            newer_[name] = sum;
-            before_step_.insert_or_assign(name, at_risk(name)).first->second.remember(session);
+        } else if (!only_renamed.contains(name)) {
+            // A DELETE can also take rows from before the change, which the rehearsal may not have
+            // had.
+            const bool takes_old_rows = same && deleted_from_.contains(name);
+            if (checked_ || takes_old_rows || is_newer(name, sum, same)) {
+                newer_[name] = sum;
+                RowsAtRisk rows = takes_old_rows ? RowsAtRisk(base, name, "") : at_risk(name);
+                before_step_.insert_or_assign(name, std::move(rows))
+                    .first->second.remember(session);
+            }
         }
     }
     std::erase_if(lost, [&renamed](const Loss& loss) {
@@ -204,14 +225,26 @@ Fingerprint Losses::newer_now(pg::Session& session) const {
     });
 }
 
-/// Neither as others wrote it nor as it was before the change.
+/// Whether the downgrade, which has led to `sum`, took back the change's writes and no others.
+bool Losses::reverts_only_the_change(const std::string& name, const std::string& sum) const {
+    const auto began = began_.find(name);
+    // After a killed run, or with others writing during it, their rows look like the change's.
+    const bool has_ended = change_.left.contains(name);
+    if (began == began_.end() ||
+        (deleted_from_.contains(name) && (!has_ended || change_.others_wrote.contains(name)))) {
+        return false;
+    }
+    const std::string& before = newer_.at(name);
+    const std::string left = has_ended ? change_.left.at(name).get<std::string>() : before;
+    return checksum_shift(before, sum) == checksum_shift(left, began->second);
+}
+
 std::vector<Losses::Loss> Losses::cut(
     pg::Session& session, const Fingerprint& now, const std::string& step
 ) const {
     std::vector<Loss> lost;
     for (const auto& [name, sum] : now) {
-        const auto began = began_.find(name);
-        if (newer_.at(name) != sum && (began == began_.end() || began->second != sum)) {
+        if (newer_.at(name) != sum && !reverts_only_the_change(name, sum)) {
             lost.push_back(
                 {name,
                  fmt::format("the downgrade of {} changes its rows", step),

@@ -97,6 +97,8 @@ class Losses {
     [[nodiscard]] RowsAtRisk at_risk(const std::string& name) const;
     [[nodiscard]] bool is_newer(const std::string& name, const std::string& sum, bool same) const;
     [[nodiscard]] Fingerprint newer_now(pg::Session& session) const;
+    [[nodiscard]] bool reverts_only_the_change(const std::string& name, const std::string& sum)
+        const;
     [[nodiscard]] std::vector<Loss> cut(
         pg::Session& session, const Fingerprint& now, const std::string& step
     ) const;
@@ -107,7 +109,8 @@ class Losses {
     Mode mode_;
     std::vector<std::string> unaccepted_;
     std::set<std::string> previewed_;
-    std::set<std::string> narrowed_;  ///< tables that lack a column of before the change
+    std::set<std::string> narrowed_;      ///< tables that lack a column of before the change
+    std::set<std::string> deleted_from_;  ///< by a downgrade
     std::set<std::string> reported_;
     std::map<std::string, RowsAtRisk> before_step_;  ///< of newer_
     std::set<std::string> shown_;

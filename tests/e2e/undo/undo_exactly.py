@@ -151,16 +151,52 @@ class UndoExactly(TenantBar):
         self.deploy()
         self.assertIn("--lose", self.deploy("--undo", code=3))
 
-    def test_seed_rows_dont_let_a_delete_take_rows_of_others(self):
+    def deploy_seed(self, condition):
         self.open_bar()
-        self.write_revision("sizes", BASE, "CREATE TABLE sizes (name text PRIMARY KEY);", "DROP TABLE sizes;")
+        self.write_revision("sizes", BASE, *SIZES)
         self.deploy()
-        self.write_revision("seed", ["sizes"], "CREATE TABLE more (i int); INSERT INTO more VALUES (1);",
-                            "DROP TABLE more;\n-- tapline: allow whole_table_write: small\nDELETE FROM sizes;")
+        self.write_revision("seed", ["sizes"], "INSERT INTO sizes VALUES ('jug', 1000);",
+                            f"DELETE FROM sizes WHERE {condition};")
+        self.assertIn("rollback: a downgrade", self.deploy())
+
+    def test_a_delete_names_the_rows_of_others_that_it_takes(self):
+        self.deploy_seed("ml >= 1000")
+        self.sql("INSERT INTO sizes VALUES ('boot', 2000)")
+        self.assertRegex(self.deploy("--undo", code=3), "this row would be removed: name = 'boot'.* --lose")
+        self.assertEqual(len(self.sql("TABLE sizes")), 4)
+        self.deploy("--undo", "--lose", "public.sizes")
+        self.assertEqual(len(self.sql("TABLE sizes")), 2)
+
+    def test_a_seed_row_in_an_older_table_is_a_loss_only_once_edited(self):
+        self.deploy_seed("name = 'jug'")
+        self.sql("INSERT INTO sizes VALUES ('boot', 2000); UPDATE sizes SET ml = 500 WHERE name = 'pint'")
+        self.deploy("--undo")
+        self.assertEqual(self.sql("SELECT ml FROM sizes ORDER BY 1"), [(284,), (500,), (2000,)])
         self.deploy()
-        self.sql("INSERT INTO sizes VALUES ('mine')")
-        self.deploy("--undo", code=3)
-        self.assertEqual(self.sql("TABLE sizes"), [("mine",)])
+        self.sql("UPDATE sizes SET ml = 1500 WHERE name = 'jug'")
+        self.assertIn("ml = '1500'", self.deploy("--undo", code=3))
+
+    def test_a_delete_names_a_row_that_the_rehearsal_lacked(self):
+        self.open_bar()
+        self.write_revision("sizes", BASE, *SIZES)
+        self.deploy()
+        self.write_revision("seed", ["sizes"], "INSERT INTO sizes VALUES ('jug', 1000);",
+                            "DELETE FROM sizes WHERE ml >= 1000;")
+        self.assertIn("rollback: a downgrade", self.say("change", "apply", *self.dir, code=3))
+        self.sql("INSERT INTO sizes VALUES ('boot', 2000)")
+        self.apply()
+        self.assertIn("this row would be removed: name = 'boot'", self.undo(code=3))
+
+    def test_a_hotfix_that_cannot_be_checked_does_not_stay(self):
+        self.open_bar()
+        self.write_revision("nick", BASE, *column("nick"))
+        self.deploy()
+        self.write_revision("rule", BASE, "SELECT 1 / count(*) FROM guests;"
+                            " ALTER TABLE guests ADD CONSTRAINT named CHECK (nick <> '') NOT VALID;",
+                            "ALTER TABLE guests DROP CONSTRAINT named;")
+        self.apply()
+        self.assertIn("don't run on an empty database", self.deploy("--undo", code=3))
+        self.assertEqual(self.heads(), ["nick", "rule"])
 
     def test_a_type_change_is_proven_beside_an_irreversible_revision(self):
         self.open_bar()
