@@ -134,19 +134,6 @@ change::TextsByName app_files_of(const RecordedCopy& copy, const std::vector<std
     return files;
 }
 
-/// Whether the last deployment's undo has begun, and some of its revisions are still there.
-bool is_undo_unfinished(pg::Session& session, const std::vector<std::string>& heads) {
-    const LastDeployment last =
-        bar::has_rollout_tables(session) ? last_deployment(session) : LastDeployment();
-    const rollout::Plan plan = read_published(session);
-    return last.is_undone && std::ranges::any_of(last.steps, [&](const Step& step) {
-               const auto first = plan.ordinal_of(step.revisions.front());
-               return step.kind == StepKind::journals
-                          ? first && !rollout::devices_above(session, plan, *first - 1).empty()
-                          : has_item(heads, step.target);
-           });
-}
-
 /// What `init` would write. Empty unless that is all which the database has run.
 change::TextsByName built_in_files(pg::Session& session, const std::vector<std::string>& heads) {
     const auto sources = revision::from_embedded(
@@ -216,7 +203,7 @@ RecordedFiles find_recorded_files(pg::Session& session, const fs::path& changes_
                            ? std::vector<std::string>()
                            : revision::Ledger(session).heads(revision::LineageName::app);
     const std::optional<RecordedCopy> copy = find_copy(session, changes_directory, heads);
-    RecordedFiles found{.is_undo_unfinished = is_undo_unfinished(session, heads)};
+    RecordedFiles found{.is_undo_unfinished = is_undo_unfinished(session)};
     found.files = journal_files(session, copy, found.is_undo_unfinished);
     if (heads.empty()) {
         return found;

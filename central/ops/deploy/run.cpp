@@ -259,6 +259,10 @@ Result deploy_files(Deployment& deployment) {
     check_journal_files(deployment);
     const std::vector<change::Change> changes = deployment.read_changes();
     plan_deployment(deployment, changes);
+    if (deployment.site && !deployment.steps.empty()) {
+        pg::Session session = deployment.connect();
+        deployment.person.warn(check_unfinished_undo(session, deployment.files, deployment.steps));
+    }
     deployment.person.warn(removal_warnings(deployment.files, deployment.state));
     name_several_heads(deployment);
     deployment.person.report(deployment.plan_text());

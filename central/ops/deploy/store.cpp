@@ -14,6 +14,7 @@
 #include "central/ops/deploy/alembic.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
+#include "central/schema/revision/own_tables.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/revision/tap_statements.hpp"
@@ -57,6 +58,14 @@ revision::IdSet ids_in(const std::vector<Step>& steps) {
         }
     }
     return ids;
+}
+
+std::vector<Step> users_steps(const rollout::Publication& files, std::vector<Step> steps) {
+    std::erase_if(steps, [&](const Step& step) {
+        return step.revisions.empty() || step.is_left_over ||
+               files.tapline.find(step.revisions.back()) != nullptr;
+    });
+    return steps;
 }
 
 }  // namespace
@@ -191,11 +200,7 @@ void record_deployment(
     const std::vector<Step>& steps,
     const std::string& who
 ) {
-    std::vector<Step> own = steps;
-    std::erase_if(own, [&](const Step& step) {
-        return step.revisions.empty() || step.is_left_over ||
-               files.tapline.find(step.revisions.back()) != nullptr;
-    });
+    std::vector<Step> own = users_steps(files, steps);
     if (own.empty() || !bar::has_rollout_tables(session)) {
         return;
     }
@@ -203,8 +208,12 @@ void record_deployment(
     const bool has_files = std::ranges::all_of(last.steps, [&](const Step& step) {
         return find_file(files, step, step.target) != nullptr;
     });
-    if (has_files && !last.is_undone && std::ranges::includes(ids_in(last.steps), ids_in(own))) {
-        return;
+    if (has_files && std::ranges::includes(ids_in(last.steps), ids_in(own))) {
+        if (!last.is_undone) {
+            return;
+        }
+        // The steps that a cancelled undo hadn't reached still belong to the deployment.
+        own = is_undo_unfinished(session) ? last.steps : own;
     }
     nlohmann::ordered_json detail{{"version", 1}};
     for (const Step& step : own) {
@@ -239,6 +248,58 @@ LastDeployment last_deployment(pg::Session& session) {
         }
     }
     return last;
+}
+
+bool is_undo_unfinished(pg::Session& session) {
+    const auto heads = revision::keeps_alembic(session)
+                           ? std::vector<std::string>()
+                           : revision::Ledger(session).heads(revision::LineageName::app);
+    const LastDeployment last =
+        bar::has_rollout_tables(session) ? last_deployment(session) : LastDeployment();
+    const rollout::Plan plan = read_published(session);
+    return last.is_undone && std::ranges::any_of(last.steps, [&](const Step& step) {
+               const auto first = plan.ordinal_of(step.revisions.front());
+               return step.kind == StepKind::journals
+                          ? first && !rollout::devices_above(session, plan, *first - 1).empty()
+                          : has_item(heads, step.target);
+           });
+}
+
+std::string check_unfinished_undo(
+    pg::Session& session, const rollout::Publication& files, const std::vector<Step>& steps
+) {
+    if (!is_undo_unfinished(session)) {
+        return {};
+    }
+    const revision::IdSet undone = ids_in(last_deployment(session).steps);
+    std::vector<std::string> repeated;
+    std::vector<std::string> others;
+    for (const Step& step : users_steps(files, steps)) {
+        for (const std::string& id : step.revisions) {
+            (undone.contains(to_string(step.kind) + id) ? repeated : others).push_back(id);
+        }
+    }
+    if (repeated.empty()) {
+        return {};
+    }
+    if (others.empty()) {
+        return "note: the undo of the last deployment isn't finished, and this cancels it\n";
+    }
+    throw Error(
+        ErrorKind::refused,
+        "undo_unfinished",
+        fmt::format(
+            "the undo of the last deployment isn't finished, and this would deploy {} again",
+            first_few(repeated, 5)
+        ),
+        fmt::format(
+            "to apply a hotfix to PostgreSQL meanwhile, use `tapline-central change apply` "
+            "(outside "
+            "production, `upgrade`). Otherwise move the files of {} away, and first either finish "
+            "the undo with `deploy --undo` or cancel it with `deploy`",
+            first_few(others, 5)
+        )
+    );
 }
 
 }  // namespace tapline::deploy

@@ -62,4 +62,14 @@ struct LastDeployment {
 
 [[nodiscard]] LastDeployment last_deployment(pg::Session& session);
 
+/// Whether the last deployment's undo has begun, and some of its revisions are still there.
+[[nodiscard]] bool is_undo_unfinished(pg::Session& session);
+
+/// Steps that repeat a deployment during its undo cancel that undo. Returns the note that says so,
+/// or "". Throws Error{refused, "undo_unfinished"} if they apply other revisions too, because those
+/// would be undone along with it.
+[[nodiscard]] std::string check_unfinished_undo(
+    pg::Session& session, const rollout::Publication& files, const std::vector<Step>& steps
+);
+
 }  // namespace tapline::deploy

@@ -63,6 +63,21 @@ class Recorded(PouringCase):
         self.assertEqual((newest["heads"].split()[0], newest["change"]), ("0001_m1_baseline", ""))
         self.assertTrue((offsite / f"{newest['backup']}.sealed").exists())
 
+    def test_a_deployment_cancels_a_waiting_undo_only_by_itself(self):
+        self.add_column("glass")
+        self.pour(0, glass="pint")
+        undo = f"{WORD} --undo --taps-updated --lose public.pours.glass"
+        self.assertEqual(self.deploy(f"{undo} --timeout 0s", 6), "devices")
+        self.commit("revision --add-column foam:text")
+        self.assertEqual(self.deploy(f"{WORD} --widen", 3), "undo_unfinished")
+        self.shell("rm migrations/*/*_foam.sql")
+        self.shell("git commit -qam without_foam")
+        self.assertEqual(self.deploy(f"{WORD} --widen"), "done")
+        self.pour(0, 21)
+        self.pour(1, 21)
+        self.assertEqual(self.deploy(undo), "done")
+        self.assertEqual(self.have("glass"), [False] * 3)
+
     def test_a_reverted_commit_is_undone_from_the_database(self):
         self.add_column("glass")
         self.shell("rm migrations/*/*_glass.sql")
