@@ -65,7 +65,8 @@ class Migration final : private revision::Company {
     bool go() {
         try {
             monitor_ = kind_of(change_.planned()).monitor(context_, record_, watch_);
-            if (!apply() || (options_.watch.count() != 0 && !monitor_->watch(options_.watch))) {
+            const std::chrono::seconds watch = monitoring_time();
+            if (!apply() || (watch.count() != 0 && !monitor_->watch(watch))) {
                 notify_failure(fold(record_).failure.message);
                 return false;
             }
@@ -86,6 +87,17 @@ class Migration final : private revision::Company {
     }
 
   private:
+    /// Only monitoring can show that the fault which monitoring found is gone.
+    [[nodiscard]] std::chrono::seconds monitoring_time() const {
+        std::int64_t seconds = 0;
+        for (const Event& event : record_.events()) {
+            if (event.kind() == EventKind::failed) {
+                seconds = event.data.value(monitor_again_key, seconds);
+            }
+        }
+        return options_.watch.count() != 0 ? options_.watch : std::chrono::seconds(seconds);
+    }
+
     void react_to_monitoring() {
         try {
             if (monitor_) {

@@ -107,6 +107,9 @@ enum class FailureCode {
 /// How FailureCode::post_checks is stored in the event `failed`.
 inline constexpr const char* post_checks_code = "checks";
 
+/// A member of the event `failed`: for how many seconds a repeated run must monitor the bar.
+inline constexpr const char* monitor_again_key = "monitor_again_s";
+
 struct Failure {
     FailureCode code = FailureCode::none;
     std::string message{};  ///< only for people

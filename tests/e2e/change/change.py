@@ -195,7 +195,8 @@ class Watched(ChangeCase):
         failing = threading.Thread(target=fail)
         failing.start()
         try:
-            code, said, errors = self.run_it("--watch", "60s")
+            self.assertEqual(self.run_it("--watch", "60s")[0], 5)
+            code, said, errors = self.run_it()  # Nothing is mended, so the repeat monitors too.
         finally:
             stop.set()
             failing.join()

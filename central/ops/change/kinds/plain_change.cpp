@@ -85,6 +85,7 @@ class PlainMonitor final : public RunMonitor {
         record_.add(
             EventKind::failed,
             {{"code", seen.reaction > Reaction::ask ? "recover_now" : "decide"},
+             {monitor_again_key, seen.reaction > Reaction::ask ? length.count() : 0},
              {"message",
               fmt::format(
                   "{}: {}",
