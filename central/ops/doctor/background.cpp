@@ -37,7 +37,10 @@ void BackgroundChecks::run_if_due() {
     due_at_ = now + period_;
     try {
         pg::Session session = health::connect_for_checks(scope_.database().url, "tapline checks");
-        if (level::has(session, level::Feature::stored_checks)) {
+        // Between an upgrade and its `grants`, the problem missing_grants says what is wrong.
+        if (level::has(session, level::Feature::stored_checks) &&
+            session.run("SELECT has_table_privilege('tapline.check_result', 'INSERT')")[0].boolean(0
+            )) {
             run(session);
         }
         has_warned_ = false;
