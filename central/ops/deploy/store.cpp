@@ -50,6 +50,11 @@ WHERE e.action = 'deploy' AND has_table_privilege(r.oid, 'tapline.user_revision'
 ORDER BY e.at DESC LIMIT 1
 )sql";
 
+constexpr std::string_view applied_since_undo_sql = R"sql(
+SELECT FROM tapline.revision_log WHERE lineage = 'app' AND revision_id = $1 AND action = 'upgrade'
+AND outcome = 'done' AND finished_at > (SELECT max(at) FROM tapline.rollout_event WHERE action = 'undo')
+)sql";
+
 revision::IdSet ids_in(const std::vector<Step>& steps) {
     revision::IdSet ids;
     for (const Step& step : steps) {
@@ -261,7 +266,8 @@ bool is_undo_unfinished(pg::Session& session) {
                const auto first = plan.ordinal_of(step.revisions.front());
                return step.kind == StepKind::journals
                           ? first && !rollout::devices_above(session, plan, *first - 1).empty()
-                          : has_item(heads, step.target);
+                          : has_item(heads, step.target) &&
+                                session.query(applied_since_undo_sql, step.target).empty();
            });
 }
 
@@ -293,10 +299,11 @@ std::string check_unfinished_undo(
             first_few(repeated, 5)
         ),
         fmt::format(
-            "to apply a hotfix to PostgreSQL meanwhile, use `tapline-central change apply` "
-            "(outside "
-            "production, `upgrade`). Otherwise move the files of {} away, and first either finish "
-            "the undo with `deploy --undo` or cancel it with `deploy`",
+            "move the files of {} away, and first either finish the undo with `deploy --undo` or "
+            "cancel it with `deploy`. A hotfix for PostgreSQL that can't wait must revise a "
+            "revision "
+            "from before that deployment, or it blocks the undo; apply it with `tapline-central "
+            "change apply` (outside production, `upgrade`)",
             first_few(others, 5)
         )
     );
