@@ -97,11 +97,18 @@ WHERE NOT EXISTS (SELECT FROM tapline.revision_log l
     WHERE l.lineage = 'app' AND l.revision_id = $1 AND l.action = 'upgrade' AND l.xmin = t.xmin)
 )sql";
 
+constexpr std::string_view built_in_function_sql =
+    "SELECT FROM pg_proc WHERE proname = $1 AND pronamespace = 'pg_catalog'::regnamespace";
+
 /// What it has put into a new table may then be the only copy of the bar's data, and no seed.
-bool reads_rows(const revision::Revision& file) {
-    return std::ranges::any_of(file.upgrade.statements, [](const revision::Statement& statement) {
+bool reads_rows(pg::Session& session, const revision::Revision& file) {
+    const auto may_read = [&session](const sql::Name& function) {
+        return session.query(built_in_function_sql, function.name).empty();
+    };
+    return std::ranges::any_of(file.upgrade.statements, [&](const revision::Statement& statement) {
         const sql::StatementInfo info = sql::analyze(statement.text);
         return !info.reads.empty() || info.may_write_anything ||
+               std::ranges::any_of(info.calls, may_read) ||
                std::ranges::any_of(info.writes, &sql::Write::has_returning);
     });
 }
@@ -160,7 +167,7 @@ std::vector<Loss> find_losses(
     // A later downgrade may add a column again, but not its values.
     for (auto id = ids.rbegin(); id != ids.rend(); ++id) {
         lint::apply(after, app.at(*id).downgrade, *id);
-        add_losses(session, reads_rows(app.at(*id)) ? "" : *id, before, after, losses);
+        add_losses(session, reads_rows(session, app.at(*id)) ? "" : *id, before, after, losses);
     }
     return losses;
 }

@@ -9,6 +9,7 @@
 #include "central/ops/plan/reporter.hpp"
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/catalog/finding_json.hpp"
+#include "central/schema/preflight/hazards.hpp"
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/revision/legacy_settings.hpp"
 #include "central/schema/revision/own_tables.hpp"
@@ -17,6 +18,33 @@
 #include "common/strings.hpp"
 
 namespace tapline::change {
+
+namespace {
+
+/// A replay doesn't resolve the names in a function's body, but lint does for triggers.
+std::string find_broken_function(
+    const revision::LineageSet& set,
+    const revision::AppliedHeads& heads,
+    const revision::IdSet& reverted
+) {
+    const revision::Lineage& app = set.front().lineage;
+    lint::Catalog catalog = preflight::catalog_at(set, heads);
+    const std::vector<std::string> ids = app.in_order(reverted);
+    for (auto id = ids.rbegin(); id != ids.rend(); ++id) {
+        const lint::Report report = lint::lint_section(
+            catalog, app.at(*id).downgrade, {*id, revision::Direction::downgrade}
+        );
+        for (const lint::Finding& finding : report.findings) {
+            if (finding.hazard == lint::Hazard::breaks_function &&
+                finding.severity == lint::Severity::block) {
+                return "after this undo " + finding.message;
+            }
+        }
+    }
+    return {};
+}
+
+}  // namespace
 
 bool has_edited_files(
     pg::Session& session, const revision::LineageSet& set, const revision::AppliedHeads& heads
@@ -215,18 +243,18 @@ void require_others_stand(
     after.front() = app.heads_of(staying);
     catalog::CheckOptions options;
     options.connect = connect;
-    if (!beside.empty() && !catalog::try_replay(set, after, 0, options)) {
+    if (beside.empty()) {
+        return;
+    }
+    const std::string why =
+        catalog::try_replay(set, after, 0, options)
+            ? find_broken_function(set, heads, reverted)
+            : "it doesn't run on an empty database without what this undo removes";
+    if (!why.empty()) {
         throw Error(
             ErrorKind::refused,
             "not_the_newest",
-            fmt::format(
-                "{} can't stay, because {}",
-                joined(beside, " or "),
-                catalog::try_replay(set, heads, 0, options)
-                    ? "it uses what this undo would remove"
-                    : "the revisions don't run on an empty database, so nothing shows that it "
-                      "works after this undo"
-            ),
+            fmt::format("{} can't stay, because {}", joined(beside, " or "), why),
             "nothing was changed in PostgreSQL; undo that first, with `change undo` or `downgrade`"
         );
     }

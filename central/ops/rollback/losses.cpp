@@ -100,7 +100,9 @@ void Losses::note_step(pg::Session& session, const std::string& step) {
     ++steps_down_;
     std::set<std::string> newer;
     for (const auto& [name, sum] : newer_) {
-        newer.insert(name);
+        if (!untouched_.contains(name)) {
+            newer.insert(name);
+        }
     }
     // What the step itself did to the change's own tables is nobody's loss.
     left_ = fingerprint(session, change_.columns.get<Columns>());
@@ -162,7 +164,13 @@ void Losses::check_before_step(pg::Session& session) {
             // A DELETE can also take rows from before the change, which the rehearsal may not have
             // had.
             const bool takes_old_rows = same && deleted_from_.contains(name);
-            if (checked_ || takes_old_rows || is_newer(name, sum, same)) {
+            const bool by_others = checked_ ? !same : is_newer(name, sum, same);
+            if (by_others) {
+                untouched_.erase(name);
+            } else if (!checked_) {
+                untouched_.insert(name);
+            }
+            if (checked_ || takes_old_rows || by_others) {
                 newer_[name] = sum;
                 RowsAtRisk rows = takes_old_rows ? RowsAtRisk(base, name, "") : at_risk(name);
                 before_step_.insert_or_assign(name, std::move(rows))
@@ -233,6 +241,9 @@ bool Losses::reverts_only_the_change(const std::string& name, const std::string&
     if (began == began_.end() ||
         (deleted_from_.contains(name) && (!has_ended || change_.others_wrote.contains(name)))) {
         return false;
+    }
+    if (untouched_.contains(name) && sum == began->second) {
+        return true;
     }
     const std::string& before = newer_.at(name);
     const std::string left = has_ended ? change_.left.at(name).get<std::string>() : before;

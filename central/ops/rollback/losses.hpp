@@ -111,6 +111,7 @@ class Losses {
     std::set<std::string> previewed_;
     std::set<std::string> narrowed_;      ///< tables that lack a column of before the change
     std::set<std::string> deleted_from_;  ///< by a downgrade
+    std::set<std::string> untouched_;     ///< by others, since the change began
     std::set<std::string> reported_;
     std::map<std::string, RowsAtRisk> before_step_;  ///< of newer_
     std::set<std::string> shown_;

@@ -195,8 +195,40 @@ class UndoExactly(TenantBar):
                             " ALTER TABLE guests ADD CONSTRAINT named CHECK (nick <> '') NOT VALID;",
                             "ALTER TABLE guests DROP CONSTRAINT named;")
         self.apply()
-        self.assertIn("don't run on an empty database", self.deploy("--undo", code=3))
+        self.assertIn("doesn't run on an empty database", self.deploy("--undo", code=3))
         self.assertEqual(self.heads(), ["nick", "rule"])
+
+    def test_a_hotfix_whose_trigger_reads_the_column_does_not_stay(self):
+        self.open_bar()
+        self.write_revision("nick", BASE, *column("nick"))
+        self.deploy()
+        self.write_revision("tidy", BASE, "CREATE FUNCTION tidy() RETURNS trigger LANGUAGE plpgsql AS"
+                            " $$BEGIN NEW.nick := trim(NEW.nick); RETURN NEW; END$$;"
+                            " CREATE TRIGGER tidy BEFORE UPDATE ON guests FOR EACH ROW EXECUTE FUNCTION tidy();",
+                            "DROP TRIGGER tidy ON guests; DROP FUNCTION tidy;")
+        self.apply()
+        self.assertRegex(self.deploy("--undo", code=3), "tidy can't stay.* guests.nick is gone")
+
+    def test_rows_from_a_function_are_no_seed_on_staging(self):
+        self.open_bar("staging")
+        self.write_revision("copy", BASE, "CREATE FUNCTION names() RETURNS SETOF text LANGUAGE sql AS"
+                            " 'SELECT last_name FROM public.guests'; CREATE TABLE names AS SELECT * FROM names();",
+                            "DROP TABLE names; DROP FUNCTION names;")
+        self.deploy()
+        self.assertIn("--lose", self.deploy("--undo", code=3))
+
+    def test_seed_rows_are_no_loss_after_a_kill_between_their_downgrades(self):
+        self.open_bar()
+        self.write_revision("sizes", BASE, *SIZES)
+        self.deploy()
+        for name, parent in (("jugs", "sizes"), ("kegs", "jugs")):
+            self.write_revision(name, [parent], f"INSERT INTO sizes VALUES ('{name}', 1);",
+                                f"DELETE FROM sizes WHERE name = '{name}';")
+        self.deploy()
+        self.say("change", "undo", "--spread", "0", *CONFIRM, code=-9, TAPLINE_TEST_STOP_AT="revision.statement:4")
+        self.assertEqual(self.heads(), ["jugs"])
+        self.undo()
+        self.assertEqual(len(self.sql("TABLE sizes")), 2)
 
     def test_a_type_change_is_proven_beside_an_irreversible_revision(self):
         self.open_bar()
