@@ -300,10 +300,10 @@ std::string check_unfinished_undo(
         ),
         fmt::format(
             "move the files of {} away, and first either finish the undo with `deploy --undo` or "
-            "cancel it with `deploy`. A hotfix for PostgreSQL that can't wait must revise a "
-            "revision "
-            "from before that deployment, or it blocks the undo; apply it with `tapline-central "
-            "change apply` (outside production, `upgrade`)",
+            "cancel it with `deploy`. If a hotfix for PostgreSQL can't wait, name a revision from "
+            "before that deployment in its `Revises:` line, or it blocks the undo. Then apply it "
+            "with "
+            "`tapline-central change apply` (outside production, `upgrade`)",
             first_few(others, 5)
         )
     );

@@ -255,7 +255,9 @@ void require_others_stand(
             ErrorKind::refused,
             "not_the_newest",
             fmt::format("{} can't stay, because {}", joined(beside, " or "), why),
-            "nothing was changed in PostgreSQL; undo that first, with `change undo` or `downgrade`"
+            "nothing was changed in PostgreSQL; undo that first, with `change undo` or "
+            "`downgrade`, "
+            "and move its file away"
         );
     }
 }
