@@ -237,6 +237,7 @@ class Life:
         self.write_revision()
         table = f"notes_{self.names}"
         self.deploy()
+        without_bonus = self.deployed
         self.commit_sql(self.new_name("bonus"), f"INSERT INTO {table} SELECT count(*) FROM {table};",
                         f"DELETE FROM {table} WHERE id = 0;")
         self.tables[table] = 1
@@ -249,6 +250,7 @@ class Life:
         assert undos, f"no undo is offered:\n{output.text}"
         self.operator.follow(self.operator.insist(f"{undos[0]} {CONFIRM}").text.rpartition("Recent")[2])
         assert not self.model.table_differences(self.tables | {table: 0}), "the undo has left the row"
+        self.deployed = without_bonus
         self.server.must("git revert --no-edit HEAD")
         self.deploy()
 
@@ -290,11 +292,15 @@ class Life:
     def update_program_early(self) -> None:
         """The new program adds its column to the journal itself."""
         pi, name = self.dice.choice(self.pis()), self.dice.choice(sorted(self.columns - self.deployed.columns))
-        if name not in columns_of(pi.journal):
-            sql(pi.journal, f"ALTER TABLE pours ADD COLUMN {name} {'INTEGER' if is_integer(name) else 'TEXT'}")
         pi.written_columns.add(name)
+        self.add_early_columns(pi)
         self.pour_at(pi)
         self.deploy()
+
+    def add_early_columns(self, pi: Pi) -> None:
+        """Such a program does that on every card."""
+        for name in sorted(pi.written_columns - self.deployed.columns - set(columns_of(pi.journal))):
+            sql(pi.journal, f"ALTER TABLE pours ADD COLUMN {name} {'INTEGER' if is_integer(name) else 'TEXT'}")
 
     def note_plan(self, output: Output) -> None:
         # A revision that only Alembic applies is no deployment of tapline's, and has no plan.
@@ -399,6 +405,7 @@ class Life:
         shutil.rmtree(pi.card)
         pi.spare_card.rename(pi.card)
         pi.agent.start()
+        self.add_early_columns(pi)
         self.pour_at(pi)
 
     def use_new_card(self) -> None:
@@ -406,6 +413,7 @@ class Life:
         self.give_up_card(pi)
         shutil.rmtree(pi.spare_card, ignore_errors=True)  # Its key is replaced.
         pi.put_in_new_card()
+        self.add_early_columns(pi)
         self.pour_at(pi)
 
     def take_backup(self) -> None:
