@@ -118,7 +118,7 @@ class Life:
 
     def ask_staff(self, command: str, number: str) -> None:
         """They know who drank the beer, from which keg, and at what price."""
-        shown = json.loads(self.server.must(f"tapline-central quarantine show {number} --json"))
+        shown = json.loads(self.server.must(f"tapline-central quarantine show {number} --json 2>/dev/null"))
         pour = self.model.pours[shown["client_tx_id"]]
         if "--candidate N" in command:
             true = [one["number"] for one in shown["candidates"] if pour.is_charged_as(one)]
