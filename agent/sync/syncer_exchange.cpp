@@ -226,6 +226,7 @@ asio::awaitable<void> Syncer::write_down() {
         co_return;
     }
     unwritten_.reset();
+    storage_backoff_.worked();
     upkeep_.wrote();
 }
 

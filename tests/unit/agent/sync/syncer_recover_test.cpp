@@ -38,6 +38,22 @@ TEST_CASE("Syncer: an ack that the card doesn't take while central is away doesn
     }
 }
 
+TEST_CASE("Syncer: once the card has taken an ack, its next fault is retried soon again") {
+    Bar bar;
+    bar.start();
+    for (int fault = 1; fault <= 10; ++fault) {
+        bar.file.write_failure.emplace(ErrorKind::storage, "failing", "the card fails", "look");
+        bar.pour(1);
+        for (int step = 0; step < 1'000 && bar.state() != SyncState::storage_error; ++step) {
+            bar.run(10ms, 10ms);
+        }
+        REQUIRE(bar.state() == SyncState::storage_error);
+        bar.file.write_failure.reset();
+        bar.run(10s, 50ms);
+        REQUIRE(bar.file.identity.acked_through == fault);
+    }
+}
+
 TEST_CASE("Syncer: with nothing to write a card that the kernel stopped is noticed within a minute"
 ) {
     Bar bar;
