@@ -16,6 +16,20 @@
 
 namespace tapline::checks {
 
+namespace {
+
+std::vector<std::string> unchecked_ids(std::span<const Check> checks) {
+    std::vector<std::string> ids;
+    for (const Check& check : checks) {
+        if (check.verdict == Verdict::unknown && !has_item(ids, check.id)) {
+            ids.push_back(check.id);
+        }
+    }
+    return ids;
+}
+
+}  // namespace
+
 std::string_view name_of(Verdict verdict) noexcept {
     constexpr std::array<std::string_view, 5> names{"ok", "skip", "unknown", "warn", "fail"};
     return names.at(static_cast<std::size_t>(verdict));
@@ -42,12 +56,7 @@ std::string check_text(const Check& check) {
 }
 
 std::string unchecked_text(std::span<const Check> checks) {
-    std::vector<std::string> ids;
-    for (const Check& check : checks) {
-        if (check.verdict == Verdict::unknown && !has_item(ids, check.id)) {
-            ids.push_back(check.id);
-        }
-    }
+    const std::vector<std::string> ids = unchecked_ids(checks);
     return ids.empty() ? ""
                        : "Not checked, so a fault there would be missed: " + joined(ids) + ".\n";
 }
@@ -79,8 +88,8 @@ std::string report_text(std::vector<Check> checks, bool shows_passed) {
     }
     const auto failed = count(Verdict::fail);
     const auto warned = count(Verdict::warn);
-    return verdict_line(failed, warned, std::ssize(checks) - count(Verdict::ok) - failed - warned) +
-           terminal_text(text) + unchecked_text(checks);
+    return verdict_line(failed, warned, std::ssize(unchecked_ids(checks))) + terminal_text(text) +
+           unchecked_text(checks);
 }
 
 nlohmann::ordered_json checks_json(std::span<const Check> checks) {
