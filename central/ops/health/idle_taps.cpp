@@ -44,9 +44,8 @@ struct ActivityRow {
 };
 
 // Central knows that a tap didn't pour only up to its last hello, and only if no pours waited then.
-// A journal that its device no longer reports was replaced.
 constexpr std::string_view tap_journals_sql = R"sql(
-SELECT j.journal_id, c.name, c.bar, CASE WHEN j.reported_at > c.last_seen - interval '2 hours' AND (j.depth = 0
+SELECT j.journal_id, c.name, c.bar, CASE WHEN NOT @replaced(j) AND (j.depth = 0
     OR j.max_seq <= (SELECT k.cursor FROM tapline.cursor k WHERE k.journal_id = j.journal_id ORDER BY k.epoch DESC LIMIT 1))
     THEN j.reported_at END
 FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
@@ -118,7 +117,7 @@ void IdleTapFinder::read_activity(pg::Session& session, std::int64_t now_s) {
 
 std::map<std::string, When> IdleTapFinder::find(pg::Session& session, std::int64_t now_s) {
     // The reports come first, so that every pour that they count as arrived is read.
-    auto journals = pg::decode_all<TapJournal>(session.run(tap_journals_sql));
+    auto journals = pg::decode_all<TapJournal>(session.run(compat::fleet_sql(tap_journals_sql)));
     read_activity(session, now_s);
     std::map<std::string, PourHours> by_bar;
     for (const TapJournal& journal : journals) {

@@ -31,15 +31,15 @@ namespace {
 constexpr std::string_view devices_sql = R"sql(
 SELECT c.name, {1}, c.status, CASE WHEN j.reported_at IS NULL THEN c.status_at END,
     CASE WHEN j.reported_at IS NOT NULL THEN greatest(c.last_seen, k.updated_at) END,
-    CASE WHEN j.reported_at > c.last_seen - make_interval(secs => 600 + {0}) THEN j.free_bytes END,
-    CASE WHEN {0} > $3 AND j.reported_at > c.last_seen - interval '1 minute' THEN {0} END,
-    CASE WHEN j.reported_at > c.last_seen - make_interval(secs => 600 + {0}) THEN j.journal_id END,
+    CASE WHEN card.is_current THEN j.free_bytes END, CASE WHEN card.is_current AND {0} > $3 THEN {0} END,
+    CASE WHEN card.is_current THEN j.journal_id END,
     {2}, ({2} > due.at - make_interval(mins => 2 * $4) AND {5}) IS TRUE,
     ({2} < due.at - make_interval(mins => 4 * $4) AND {3} < due.at - make_interval(mins => 4 * $4)) IS TRUE
 FROM tapline.controller c
 LEFT JOIN tapline.journal j ON j.controller = c.name
 LEFT JOIN tapline.cursor k ON k.journal_id = j.journal_id,
-LATERAL (SELECT c.last_seen - make_interval(mins => CASE WHEN {4} THEN $5 ELSE 0 END) AS at) due
+LATERAL (SELECT c.last_seen - make_interval(mins => CASE WHEN {4} THEN $5 ELSE 0 END) AS at) due,
+LATERAL (SELECT j.reported_at IS NOT NULL AND NOT @replaced(j) AS is_current OFFSET 0) card
 WHERE $1::text IS NULL OR c.name = $1 LIMIT $2
 )sql";
 
@@ -79,14 +79,13 @@ SELECT c.name, c.clock_offset_ms / 1000, coalesce(c.findings @> '[{"check": "clo
 FROM tapline.controller c WHERE c.clock_offset_ms NOT BETWEEN -$2::bigint AND $2::bigint AND ($1::text IS NULL OR c.name = $1)
 )sql";
 
-// {} the heartbeat; $1 names. Unlike with a replaced device, each journal has reported since the
+// $1 names. Unlike with a replaced device, each journal has reported since the
 // other one appeared.
 constexpr std::string_view shared_identities_sql = R"sql(
 SELECT DISTINCT j.controller FROM tapline.journal j
 JOIN tapline.journal o ON o.controller = j.controller AND o.fingerprint <> j.fingerprint
 WHERE j.reported_at > o.created_at AND j.reported_at <= o.reported_at AND j.retired_at IS NULL AND o.retired_at IS NULL
-AND j.reported_at > (SELECT last_seen FROM tapline.controller WHERE name = j.controller) - make_interval(secs => 600 + {})
-AND j.controller = ANY ($1::text[])
+AND NOT @replaced(j) AND j.controller = ANY ($1::text[])
 )sql";
 
 // {} the opening periods -> each closed bar's last closing time, or 1970 if it never opens. Devices
@@ -203,7 +202,7 @@ pg::Result query_devices(
 ) {
     const bool has_returns = level::has(session, level::Feature::stored_checks);
     const std::string sql = fmt::format(
-        devices_sql,
+        fmt::runtime(compat::fleet_sql(devices_sql)),
         heartbeat,
         has_page ? "c.bar" : "''",
         has_page ? "c.examined_at" : "NULL::timestamptz",
@@ -271,8 +270,7 @@ std::vector<Device> read_devices(pg::Session& session, const std::optional<std::
         }
     }
     pg::ArrayBuilder suspects = repeated_names(sorted);
-    for (const pg::Row row :
-         session.query(fmt::format(shared_identities_sql, heartbeat), suspects)) {
+    for (const pg::Row row : session.query(compat::fleet_sql(shared_identities_sql), suspects)) {
         named(row.text(0)).shares_identity = true;
     }
     for (const fleet::TrustLag& lag : fleet::lagging_devices(session)) {

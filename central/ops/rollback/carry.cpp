@@ -45,8 +45,7 @@ constexpr std::string_view cursors_sql = R"sql(
 SELECT c.journal_id, c.epoch, c.cursor, greatest(c.prunable_through, (to_jsonb(c) ->> 'was_prunable_through')::bigint),
     @in_use(j) IS NOT TRUE OR NOT @in_service(k), j.controller,
     -- A card that died: its controller goes on with another one, or isn't heard any more.
-    @silent(j) OR coalesce(j.reported_at + make_interval(secs => coalesce((to_jsonb(j) ->> 'heartbeat_s')::integer, 0))
-        < (SELECT max(o.reported_at) FROM tapline.journal o WHERE o.controller = j.controller) - interval '3 minutes', true),
+    @silent(j) OR j.reported_at IS NULL OR @replaced(j),
     coalesce(to_char(j.reported_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), 'never')
 FROM tapline.cursor c JOIN tapline.journal j USING (journal_id)
 JOIN tapline.controller k ON k.name = j.controller

@@ -40,7 +40,7 @@ WHERE j.controller = $1 ORDER BY coalesce(r.corrected_at, r.settled_at) DESC NUL
 // The journal of a replaced SD card has stopped reporting, and is left out.
 constexpr std::string_view versions_sql = R"sql(
 SELECT c.name, left(c.agent_version, 100), string_agg(DISTINCT j.revision, ', ') FROM tapline.controller c
-LEFT JOIN tapline.journal j ON j.controller = c.name AND j.reported_at > c.last_seen - interval '2 hours'
+LEFT JOIN tapline.journal j ON j.controller = c.name AND NOT @replaced(j)
 WHERE c.name = ANY ($1::text[]) GROUP BY c.name
 )sql";
 
@@ -52,7 +52,7 @@ DeviceVersions read_versions(pg::Session& session, const std::vector<std::string
         wanted.text(name);
     }
     DeviceVersions versions;
-    for (const pg::Row row : session.query(versions_sql, wanted)) {
+    for (const pg::Row row : session.query(compat::fleet_sql(versions_sql), wanted)) {
         versions[std::string(row.text(0))] = {std::string(row.text(1)), std::string(row.text(2))};
     }
     return versions;
