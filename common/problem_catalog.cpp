@@ -53,6 +53,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      warning,
      "Replace the card now, and copy the journal with its -wal to the new one."},
     {"service_state", critical},
+    {"unit_disabled", warning, "Run on that machine:", "sudo systemctl enable {}"},
     {"service_restarts",
      warning,
      "The service keeps exiting. See why: journalctl -u tapline-agent -e."},
@@ -188,10 +189,10 @@ constexpr auto rows = std::to_array<ProblemType>({
      "tapline-central quarantine list"},
     {"tap_not_yours",
      critical,
-     "Central has other taps registered for this device. If these pours came with an SD image, see "
-     "docs/reference/forks.md. Otherwise its operator must run `tapline-central devices taps NAME "
-     "--tap "
-     "N`, then:",
+     "First check TAP_ID in the tap's settings; without a valid one, it pours as tap 1. If it is "
+     "wrong, correct it, and charge these pours with `tapline-central quarantine resolve --tap N`. "
+     "If they came with an SD image, see docs/reference/forks.md. Only if the number is right, "
+     "central's operator must run `tapline-central devices taps NAME --tap N`, then:",
      "tapline-central quarantine retry --all"},
     {"oversized_pours",
      critical,
@@ -203,6 +204,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      critical,
      "Check that the bar's backend runs and that the taps can reach it, and read its log. Then try "
      "a card."},
+    {"authorisation", critical},
     {"tap_can_pour", critical},
     {"journal_mode",
      critical,
@@ -309,6 +311,10 @@ constexpr auto rows = std::to_array<ProblemType>({
      critical,
      "Commit or close it in its program. To discard what it has written, run in psql:",
      "SELECT pg_terminate_backend({});"},
+    {"table_locked",
+     critical,
+     "Commit or close its transaction in its program. To discard what it has written, run in psql:",
+     "SELECT pg_terminate_backend({});"},
     {"start_failed",
      critical,
      "The service keeps trying, and returns once the cause is gone. To read its log:",
@@ -410,9 +416,21 @@ constexpr auto rows = std::to_array<ProblemType>({
     {"change_broken", warning, "To see where, run on the server:", "tapline-central audit verify"},
     {"unread",
      warning,
-     "This list may be incomplete. If it stays so, check the database, and repeat `tapline-central "
-     "grants` after an upgrade. Run on the server:",
+     "This list may be incomplete. If it stays so, read PostgreSQL's log, and run on the server:",
      "tapline-central serve --check"},
+    {"unread_denied",
+     warning,
+     "A role lacks a right, so this list may be incomplete. As the database's owner, repeat "
+     "`tapline-central grants` with --gateway-role and --page-role."},
+    {"unread_busy",
+     warning,
+     "A lock or an overloaded server kept it waiting, so this list may be incomplete. Look again "
+     "in "
+     "a minute; a lock that lasts is then named with its process."},
+    {"database_damaged",
+     critical,
+     "PostgreSQL's files are damaged. Check the disk (dmesg), and keep your backups. Then follow "
+     "docs/runbooks/restore.md, or docs/runbooks/dead-disk.md if the disk is failing."},
     {"shared_tap",
      warning,
      "One of them has the wrong TAP_ID, so its pours get another tap's keg and price. Correct it, "
@@ -431,8 +449,8 @@ constexpr auto rows = std::to_array<ProblemType>({
     // The servers and their replication.
     {"backup_copy",
      warning,
-     "Devices keep their pours until a backup is copied. Check copy_command and its destination, "
-     "and run on the server:",
+     "Devices keep their pours until a backup is copied. Check backup.copy_command and its "
+     "destination (a remote one has a colon), and run on the server:",
      "tapline-central backup copy"},
     {"database_read_only",
      critical,
@@ -449,6 +467,12 @@ constexpr auto rows = std::to_array<ProblemType>({
      warning,
      "Correct the receiver, or its URL in central.toml, and run `tapline-central alerts test`. "
      "Dropped alerts aren't sent again."},
+    {"ping",
+     warning,
+     "Nobody would notice if this machine died. Compare alerts.ping_url with the address that the "
+     "service shows, and restart tapline-central if you correct it. To try it, run:",
+     "tapline-central alerts test"},
+    {"no_curl", warning, "No alert or ping leaves this machine. Run:", "sudo apt install curl"},
     {"synchronous_standby",
      critical,
      "The taps keep their pours. Start the standby, or switch synchronous replication off. See "
@@ -485,6 +509,11 @@ constexpr auto rows = std::to_array<ProblemType>({
      warning,
      "It can fill the primary's disk. Start its standby. If that is gone for good, remove the slot "
      "with pg_drop_replication_slot()."},
+    {"lost_slot",
+     warning,
+     "Its standby can't catch up, so build that anew from the primary. Remove the slot in psql "
+     "with "
+     "pg_drop_replication_slot()."},
     {"central_silent",
      warning,
      "Check that machine and its service tapline-central. If it is gone for good, run:",
@@ -515,10 +544,22 @@ constexpr auto rows = std::to_array<ProblemType>({
     // What the checks of central's doctor find.
     {"no_central",
      critical,
-     "Run `systemctl start tapline-central`. If it does run, repeat `tapline-central grants "
-     "--gateway-role ROLE`, and "
-     "read its log:",
-     "journalctl -u tapline-central"},
+     "If it runs, `journalctl -u tapline-central` says what keeps it from the database. After a "
+     "change of the password, correct /etc/tapline/database_url, which it reads only when it "
+     "starts. "
+     "Then run:",
+     "sudo systemctl restart tapline-central"},
+    {"invalid_settings",
+     warning,
+     "Backups fail, and central won't start again. Correct the file, and check it with:",
+     "sudo tapline-central doctor"},
+    {"restart_needed", warning, "To apply that, run:", "sudo systemctl restart tapline-central"},
+    {"recovery_key_here",
+     notice,
+     "It would be lost with the server, and it opens every backup. Keep it in two other places, "
+     "and "
+     "then run:",
+     "sudo rm {}"},
     {"database_host",
      warning,
      "Central can't fail over to this host. Check that PostgreSQL runs there, and that its "

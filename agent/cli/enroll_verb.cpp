@@ -104,8 +104,16 @@ std::vector<std::int64_t> configured_taps() {
     if (!text) {
         return {};
     }
-    const int tap = parse_integer<int>(doctor::variables_of_file(*text)["TAP_ID"]).value_or(1);
-    return {std::max(tap, 1)};
+    const auto tap = parse_integer<int>(doctor::variables_of_file(*text)["TAP_ID"]);
+    if (!tap) {
+        fmt::print(
+            stderr,
+            "warning: the tap's program finds no TAP_ID in {}, so it pours as tap 1. For another "
+            "tap, write TAP_ID=N on a line of its own, without a comment or a byte order mark.\n",
+            doctor::usual_device_env
+        );
+    }
+    return {std::max(tap.value_or(1), 1)};
 }
 
 identity::EnrollOptions enroll_options(const std::string& url, const service::Settings& settings) {

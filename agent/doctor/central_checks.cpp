@@ -251,7 +251,12 @@ Check verdict_of(
             controller
         );
         check.what_to_do = fmt::format(
-            "Central's operator must register this machine's taps: tapline-central devices "
+            "First check TAP_ID in the tap's settings; without a valid one, it pours as tap 1. If "
+            "it "
+            "is wrong, correct it, and charge these pours with `quarantine resolve --tap N`. Only "
+            "if "
+            "it is right, central's operator must register this machine's taps: tapline-central "
+            "devices "
             "taps {} --tap {}, and then tapline-central quarantine retry --all",
             controller,
             joined(own, " --tap ")

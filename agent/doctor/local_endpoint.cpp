@@ -52,6 +52,10 @@ std::optional<EndpointState> parse_endpoint_state(const std::optional<http::Resp
         if (body.contains("backend_error")) {
             state.backend_error = body.at("backend_error").get<std::string>();
         }
+        if (body.contains("uid")) {
+            state.uid = body.at("uid").get<std::uint32_t>();
+            state.failure = endpoint::parse_failure(body.value("authorisation_failure", ""));
+        }
         return state;
     } catch (const nlohmann::json::exception&) {
         return std::nullopt;  // Some other server listens there.

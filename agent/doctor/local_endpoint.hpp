@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "agent/doctor/look.hpp"
+#include "agent/endpoint/authorisation.hpp"
 #include "agent/endpoint/settings.hpp"
 
 namespace tapline::doctor {
@@ -36,6 +37,9 @@ struct EndpointState {
     std::int64_t booked_by_backend = 0;        ///< since the endpoint started
     /// Empty if the backend works; nullopt from an older endpoint.
     std::optional<std::string> backend_error;
+    std::optional<std::uint32_t>
+        uid;  ///< nullopt from an endpoint that doesn't judge authorisations
+    std::optional<endpoint::AuthorisationFailure> failure;
 };
 
 /// Returns nullopt unless tapline's endpoint answers at `url`. Only loopback addresses are asked.
@@ -43,8 +47,8 @@ struct EndpointState {
     const std::string& url, std::chrono::milliseconds timeout
 );
 
-/// A little longer than the endpoint's probe of the backend.
-inline constexpr std::chrono::seconds query_backend_timeout{7};
+/// A little longer than the endpoint's probes of the journal and the backend.
+inline constexpr std::chrono::seconds query_backend_timeout{9};
 
 /// The same, but the endpoint first probes the backend, unless that answered well within `max_age`.
 [[nodiscard]] std::optional<EndpointState> query_backend(

@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "agent/doctor/local_endpoint.hpp"
 #include "agent/doctor/looks.hpp"
+#include "agent/doctor/tap_program.hpp"
 #include "agent/doctor/unit_state.hpp"
 #include "agent/service/systemd_unit.hpp"
 #include "common/counted.hpp"
@@ -46,6 +48,35 @@ Check state_of(const UnitState& unit_is, bool handed_over) {
     return check;
 }
 
+/// Asks only for the units that a handover has found or made.
+Check check_start_at_boot(const Look& look) {
+    std::vector<std::string> names;
+    for (const auto& directory : look.each(service::unit_directory, service::tap_drop_in_name)) {
+        names.push_back(directory.stem().string());
+    }
+    if (names.empty()) {
+        names.emplace_back(tap_unit);
+    }
+    if (look.exists(endpoint_config_file)) {
+        names.emplace_back("tapline-endpoint.socket");
+    }
+    for (const std::string& name : names) {
+        const UnitState state = read_unit(look, name);
+        if (!state.error.empty()) {
+            return {"unit_disabled", Verdict::unknown, state.error};
+        }
+        if (state["LoadState"] == "loaded" && state["UnitFileState"] == "disabled") {
+            return warn_if(
+                true,
+                "unit_disabled",
+                name + " won't start at the next boot",
+                problem_remedy("unit_disabled", name)
+            );
+        }
+    }
+    return {"unit_disabled", Verdict::ok, "the tap's units start at boot"};
+}
+
 void look_at_service(const Look& look, const Tell& tell) {
     if (!look.exists(systemd_runs)) {
         tell({"service_state", Verdict::skip, "this machine doesn't run systemd", "", ""});
@@ -67,14 +98,19 @@ void look_at_service(const Look& look, const Tell& tell) {
     tell(warn_if(
         many, "service_restarts", counted(restarts, "restart") + " since the service was started"
     ));
+    tell(
+        look.exists(service::drop_in_file)
+            ? check_start_at_boot(look)
+            : Check{"unit_disabled", Verdict::skip, "no journal is handed over"}
+    );
 }
 
 }  // namespace
 
 Group service_group(const Look& look) {
     Group group;
-    group.ids = {"service_state", "service_restarts"};
-    group.limit = systemd_answer_limit + 1s;
+    group.ids = {"service_state", "service_restarts", "unit_disabled"};
+    group.limit = 2 * systemd_answer_limit;
     group.look = [look](const Tell& tell) { look_at_service(look, tell); };
     return group;
 }

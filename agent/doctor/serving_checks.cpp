@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/doctor/authorisation_check.hpp"
 #include "agent/doctor/local_endpoint.hpp"
 #include "agent/doctor/looks.hpp"
 #include "agent/doctor/tap_health.hpp"
@@ -73,7 +74,9 @@ std::vector<std::string> endpoint_urls(const Look& look, const std::vector<std::
     return urls;
 }
 
-Check check_backend(const std::vector<std::string>& urls, std::chrono::seconds max_age) {
+void check_backend(
+    const std::vector<std::string>& urls, std::chrono::seconds max_age, const Tell& tell
+) {
     for (const auto& url : urls) {
         const auto state = query_backend(url, max_age);
         if (!state || !state->backend_error) {
@@ -89,12 +92,15 @@ Check check_backend(const std::vector<std::string>& urls, std::chrono::seconds m
                 : fmt::format("no guest can pour, because the backend {} fails: {}", backend, error)
         );
         check.subject = backend;
-        return check;
+        tell(check);
+        return tell(check_authorisations(*state));
     }
     if (urls.empty()) {
-        return {"backend", Verdict::skip, "no tap program with a SERVER_URL was found"};
+        tell({"backend", Verdict::skip, "no tap program with a SERVER_URL was found"});
+    } else {
+        tell({"backend", Verdict::unknown, "no local endpoint tells whether the backend works"});
     }
-    return {"backend", Verdict::unknown, "no local endpoint tells whether the backend works"};
+    tell({authorisation_id, Verdict::skip, "this needs the endpoint"});
 }
 
 }  // namespace
@@ -112,10 +118,10 @@ Group tap_group(const Look& look, const std::string& journal) {
 
 std::vector<Group> serving_groups(const Scope& scope, const std::vector<std::string>& journals) {
     Group backend;
-    backend.ids = {"backend"};
+    backend.ids = {"backend", authorisation_id};
     backend.limit += query_backend_timeout;
     backend.look = [look = scope.look, max_age = scope.backend_age, journals](const Tell& tell) {
-        tell(check_backend(endpoint_urls(look, journals), max_age));
+        check_backend(endpoint_urls(look, journals), max_age, tell);
     };
     std::vector<Group> groups{backend};
     for (const auto& journal : journals) {

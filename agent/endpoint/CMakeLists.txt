@@ -1,4 +1,4 @@
 tapline_library(tapline_endpoint
-    SOURCES backend_api.cpp backend_client.cpp backend_fallback.cpp backend_health.cpp credit.cpp disk_worker.cpp
-        pour_watch.cpp routes.cpp run.cpp server.cpp settings.cpp
+    SOURCES authorisation.cpp backend_api.cpp backend_client.cpp backend_fallback.cpp backend_health.cpp credit.cpp
+        disk_worker.cpp pour_watch.cpp routes.cpp run.cpp server.cpp settings.cpp
     LINK tapline_common tapline_journal tapline_sync)

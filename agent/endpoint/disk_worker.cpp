@@ -161,6 +161,23 @@ void DiskWorker::record_booking(const std::string& journal, const std::string& i
     });
 }
 
+void DiskWorker::store_failure(std::string text) {
+    enqueue([this, text = std::move(text)] {
+        if (!journal::write_failed_authorisations(journals_.front(), text)) {
+            spdlog::warn("the failed authorisations can't be stored, so a restart forgets them");
+        }
+    });
+}
+
+void DiskWorker::read_stored_failure(
+    asio::any_io_executor home, std::function<void(const std::string&)> take
+) {
+    enqueue([this, home = std::move(home), take = std::move(take)] {
+        const std::string text = journal::read_failed_authorisations(journals_.front());
+        asio::post(home, [take, text] { take(text); });
+    });
+}
+
 asio::awaitable<std::optional<JournalPours>> DiskWorker::read_pours() {
     auto pours = std::make_shared<JournalPours>();
     std::function<void()> job = [this, pours] {

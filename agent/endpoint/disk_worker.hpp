@@ -44,6 +44,13 @@ class DiskWorker {
     /// Waits briefly for the row. On a slow card the write goes on after this has returned.
     [[nodiscard]] boost::asio::awaitable<void> record_refusal(AuthorisationRequest request);
 
+    /// These keep a run of failed authorisations beside the first journal; "" means none. `take`
+    /// runs on `home`.
+    void store_failure(std::string text);
+    void read_stored_failure(
+        boost::asio::any_io_executor home, std::function<void(const std::string&)> take
+    );
+
     /// The line is dropped if the queue is full.
     void warn(std::string line);
 

@@ -39,7 +39,15 @@ Routes::Routes(
           if (!has_item(intercepted_ids_, id)) {
               start_refresh(request);
           }
-      }) {}
+      }) {
+    disk_.read_stored_failure(executor_, [this](const std::string& text) {
+        if (const auto stored = parse_failure(text)) {
+            stored_failure_ = stored;
+            authorisation_health_.resume(*stored);
+            store_failure();
+        }
+    });
+}
 
 asio::awaitable<Reply> Routes::handle(http::Request request) {
     switch (classify(request)) {
@@ -57,25 +65,43 @@ asio::awaitable<Reply> Routes::handle(http::Request request) {
 
 asio::awaitable<Reply> Routes::forward(http::Request request, std::chrono::seconds deadline) {
     const Call call = classify(request);
+    const MonoTime began = clock_.now_mono();
+    Reply reply;
     try {
-        http::Response response = co_await backend_.forward(std::move(request), deadline);
-        health_.record_answer(call, response.status, clock_.now_mono());
+        reply = co_await backend_.forward(std::move(request), deadline);
+        health_.record_answer(reply->status, clock_.now_mono());
         if (!std::exchange(backend_reachable_, true)) {
             disk_.warn("the backend answers again");
         }
-        co_return response;
     } catch (const Error& error) {
         health_.record_failure(error.what());
         if (std::exchange(backend_reachable_, false)) {
             disk_.warn(fmt::format("the backend at {}", error.what()));
         }
     }
-    co_return std::nullopt;
+    if (call == Call::authorise) {
+        record_outcome(classify_authorisation(reply, clock_.now_mono() - began));
+    }
+    co_return reply;
+}
+
+void Routes::record_outcome(const AuthorisationOutcome& outcome) {
+    authorisation_health_.record(outcome);
+    store_failure();
+}
+
+/// Otherwise switching the Pi off and on would end the problem, and leave the fault.
+void Routes::store_failure() {
+    const auto failure = authorisation_health_.failure();
+    if (std::exchange(stored_failure_, failure) != failure) {
+        disk_.store_failure(failure ? to_string(*failure) : "");
+    }
 }
 
 asio::awaitable<Reply> Routes::authorise(http::Request request) {
     const auto wanted = parse_authorisation(request.body);
     if (!wanted) {
+        record_outcome({false, AuthorisationFailure{FailureCause::other, 422}});
         co_return error_response(
             422, "invalid_request", "Send JSON with card_uid (text) and tap_id (a number from 1)."
         );
@@ -93,6 +119,7 @@ asio::awaitable<Reply> Routes::authorise(http::Request request) {
     // in the other order it would not count at all.
     const auto pours = co_await disk_.read_pours();
     if (!pours) {
+        record_outcome({false, AuthorisationFailure{FailureCause::journal, 503}});
         ++refusals_;
         co_return error_response(
             503, "journal_unavailable", "The journal can't be read. Run tapline-agent doctor."
@@ -192,11 +219,23 @@ asio::awaitable<void> Routes::refresh_screens(http::Request sync_request) {
 
 asio::awaitable<Reply> Routes::status(http::Request request) {
     const auto max_age = parse_backend_age(request.target);
-    if (max_age && health_.needs_probe(clock_.now_mono(), *max_age)) {
+    auto failure = authorisation_health_.failure();
+    if (max_age && failure && failure->cause == FailureCause::journal) {
+        const auto pours = co_await disk_.read_pours();
+        if (pours) {
+            authorisation_health_.record_readable_journal();
+        }
+    }
+    if (max_age && (failure || health_.needs_probe(clock_.now_mono(), *max_age))) {
         http::Request probe("GET", std::string(probe_path));
         co_await forward(std::move(probe), probe_deadline);
+        authorisation_health_.record_backend(health_.error().empty());
     }
+    store_failure();
+    failure = authorisation_health_.is_outage() ? std::nullopt : authorisation_health_.failure();
     nlohmann::json body;
+    body["authorisation_failure"] = failure ? to_string(*failure) : "";
+    body["uid"] = ::geteuid();
     body["backend"] = settings_.backend.text;
     body["backend_error"] = health_.error();
     for (const auto& path : settings_.journals) {

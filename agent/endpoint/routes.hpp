@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/endpoint/authorisation.hpp"
 #include "agent/endpoint/backend_client.hpp"
 #include "agent/endpoint/backend_fallback.hpp"
 #include "agent/endpoint/backend_health.hpp"
@@ -55,6 +56,8 @@ class Routes {
         http::Headers headers
     );
     void start_refresh(http::Request sync_request);
+    void record_outcome(const AuthorisationOutcome& outcome);
+    void store_failure();
 
     boost::asio::any_io_executor executor_;
     const Settings& settings_;
@@ -64,6 +67,8 @@ class Routes {
     BackendFallback fallback_;
     DebtTracker debts_;
     BackendHealth health_;
+    AuthorisationHealth authorisation_health_;
+    std::optional<AuthorisationFailure> stored_failure_;
     bool backend_reachable_ = true;
     bool refresh_pending_ = false;
     std::int64_t sync_calls_ = 0;

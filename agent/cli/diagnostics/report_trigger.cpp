@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/doctor/authorisation_check.hpp"
 #include "common/json_mapping.hpp"
 #include "common/json_text.hpp"
 
@@ -44,9 +45,13 @@ ReportTrigger::Decision ReportTrigger::decide(
     Faults faults;
     for (const auto& check : serving) {
         if (check.verdict >= doctor::Verdict::unknown) {
-            faults.insert(
-                fmt::format("{} {} {}", check.id, checks::name_of(check.verdict), check.subject)
-            );
+            const auto fault =
+                fmt::format("{} {} {}", check.id, checks::name_of(check.verdict), check.subject);
+            faults.insert(fault);
+            // A run of failures has confirmed itself.
+            if (check.id == doctor::authorisation_id && check.verdict == doctor::Verdict::fail) {
+                suspected_.insert(fault);
+            }
         }
     }
     if (!std::ranges::includes(suspected_, faults)) {

@@ -14,6 +14,7 @@ namespace tapline::journal {
 namespace {
 
 constexpr const char* booked_suffix = ".tapline.booked";
+constexpr const char* failing_suffix = ".tapline.failing";
 
 bool create_side_file(const std::string& path, std::string_view text) {
     const FileDescriptor file(
@@ -55,6 +56,15 @@ bool write_booked_ids(const std::filesystem::path& journal, const std::set<std::
     const std::string draft = path + ".new";
     return create_side_file(draft, joined(ids, "\n") + "\n") &&
            ::rename(draft.c_str(), path.c_str()) == 0;
+}
+
+std::string read_failed_authorisations(const std::filesystem::path& journal) {
+    return read_file_head(journal.string() + failing_suffix, 100).value_or("");
+}
+
+bool write_failed_authorisations(const std::filesystem::path& journal, const std::string& text) {
+    const std::string path = journal.string() + failing_suffix;
+    return text.empty() ? remove_side_file(path) : create_side_file(path, text);
 }
 
 }  // namespace tapline::journal

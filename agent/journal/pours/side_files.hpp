@@ -1,5 +1,5 @@
-// Two small files beside a journal, which the agent and the endpoint share. They are no tables,
-// because a write to the journal would compete with the tap for its lock. Losing either file loses
+// Small files beside a journal, which the agent and the endpoint share. They are no tables,
+// because a write to the journal would compete with the tap for its lock. Losing one of them loses
 // no pour. `journal` is the file's real path.
 #pragma once
 
@@ -20,6 +20,13 @@ namespace tapline::journal {
 /// An empty list removes the file. Returns false on a failure.
 [[nodiscard]] bool write_booked_ids(
     const std::filesystem::path& journal, const std::set<std::string>& ids
+);
+
+/// JOURNAL.tapline.failing has the cause of a run of failed authorisations, while that lasts.
+[[nodiscard]] std::string read_failed_authorisations(const std::filesystem::path& journal);
+/// An empty text removes the file. Returns false on a failure.
+[[nodiscard]] bool write_failed_authorisations(
+    const std::filesystem::path& journal, const std::string& text
 );
 
 }  // namespace tapline::journal

@@ -43,9 +43,10 @@ stop() {
 [[ $1 = is-* || $1 = show ]] || echo "$*" >>changes
 case "$1 $2" in
 daemon-reload*) rm -rf loaded && cp -r "$root/etc/systemd/system" loaded ;;
-"enable --now") start && touch "$unit.enabled" ;;
+"enable --now") start && touch "$unit.enabled" && rm -f "$unit.disabled" ;;
 "disable --now") stop && rm -f "$unit.enabled" ;;
-disable*) rm -f "$unit.enabled" ;;
+enable*) rm -f "$unit.disabled" ;;
+disable*) rm -f "$unit.enabled" && touch "$unit.disabled" ;;
 start*) start ;;
 stop*) stop ;;
 restart*) stop && start ;;
@@ -58,7 +59,8 @@ show*)
         alive || state=(ActiveState=inactive SubState=dead)
         state+=("WorkingDirectory=$(<"$unit.WorkingDirectory")")
     fi
-    printf '%s\n' LoadState=loaded UnitFileState=enabled "${state[@]}"
+    [ -e "$unit.disabled" ] && state+=(UnitFileState=disabled) || state+=(UnitFileState=enabled)
+    printf '%s\n' LoadState=loaded "${state[@]}"
     ;;
 *) exit 64 ;;
 esac

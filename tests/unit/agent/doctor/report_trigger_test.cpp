@@ -18,6 +18,7 @@ std::string timer_runs(const std::string& minutes, bool central_answers = true) 
     for (const char minute : minutes) {
         const doctor::Report serving{
             {"backend", verdict(minute == 'b' || minute == 'B'), ""},
+            {"authorisation", verdict(minute == 'a'), ""},
             {"tap_program", verdict(minute == 't' || minute == 'B'), ""}};
         cli::ReportTrigger trigger(saved);
         const auto decision = trigger.decide(serving, std::chrono::minutes(reports.size()));
@@ -40,6 +41,10 @@ TEST_CASE("A healthy tap reports after its boot and then every ten minutes", "[r
 TEST_CASE("A fault is reported at its second run, and its end at once", "[report]") {
     CHECK(timer_runs(".bbb..") == "N-N-N-");
     CHECK(timer_runs("tt") == "-N");
+}
+
+TEST_CASE("A run of failed authorisations is reported at once", "[report]") {
+    CHECK(timer_runs(".aa.") == "NN-N");
 }
 
 TEST_CASE("No report catches a restart of the tap's program", "[report]") {

@@ -2,44 +2,25 @@
 
 #include <catch2/catch.hpp>
 
+#include "agent/endpoint/backend_api.hpp"
+
 namespace tapline::test {
 
-using endpoint::Call;
 using namespace std::chrono_literals;
 
 TEST_CASE("Only a recent good answer of the backend saves a probe", "[endpoint]") {
     endpoint::BackendHealth health;
     const MonoTime now(1h);
     CHECK(health.needs_probe(now, 60s));
-    health.record_answer(Call::other, 401, now);
+    health.record_answer(401, now);
     CHECK(health.error().empty());
     CHECK_FALSE(health.needs_probe(now + 59s, 60s));
     CHECK(health.needs_probe(now + 60s, 60s));
     CHECK(health.needs_probe(now, 0s));
-    health.record_answer(Call::authorise, 502, now);
+    health.record_answer(502, now);
     CHECK_THAT(health.error(), Catch::Contains("502"));
     CHECK(health.needs_probe(now, 60s));
-    health.record_answer(Call::other, 200, now);
-    CHECK(health.error().empty());
-}
-
-TEST_CASE("A good probe doesn't hide a backend that fails every authorisation", "[endpoint]") {
-    endpoint::BackendHealth health;
-    const MonoTime now(1h);
-    for (int failures = 0; failures < 3; ++failures) {
-        CHECK(health.error().empty());
-        health.record_answer(Call::authorise, 500, now);
-        health.record_answer(Call::other, 200, now);
-    }
-    CHECK_THAT(health.error(), Catch::Contains("authorisations"));
-    SECTION("A card that gets an answer ends it") {
-        health.record_answer(Call::authorise, 403, now);
-    }
-    SECTION("A restart of the backend ends it") {
-        health.record_failure("connection refused");
-        CHECK(health.error() == "connection refused");
-        health.record_answer(Call::other, 200, now);
-    }
+    health.record_answer(200, now);
     CHECK(health.error().empty());
 }
 
