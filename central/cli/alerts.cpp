@@ -1,13 +1,16 @@
 #include "central/cli/alerts.hpp"
 
 #include <iostream>
+#include <thread>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/support/revision_options.hpp"
 #include "central/ops/alerts/messages.hpp"
+#include "central/ops/alerts/pinger.hpp"
 #include "central/ops/alerts/store.hpp"
+#include "central/ops/health/read.hpp"
 #include "common/counted.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
@@ -55,13 +58,41 @@ void clear_failure(const Context& context, const webhook::Receiver& receiver) {
     }
 }
 
+/// The test uses the file, but alerts use the settings with which central has started.
+std::string restart_note(const Context& context) {
+    // The service looks at the file once a second.
+    constexpr std::chrono::seconds time_to_notice{2};
+    std::error_code missing;
+    const auto edited = std::filesystem::last_write_time(context.config_file(), missing);
+    try {
+        pg::Session session(context.connect_options());
+        if (const auto now = std::chrono::file_clock::now(); !missing && edited <= now) {
+            std::this_thread::sleep_for(edited + time_to_notice - now);
+        }
+        for (const health::Problem& problem :
+             health::find_problems(health::read_server_state(session))) {
+            if (problem.code == "restart_needed") {
+                return fmt::format(
+                    "{} {}\n", health::summary_of(problem), health::remedy_of(problem)
+                );
+            }
+        }
+    } catch (const Error&) {
+        return {};  // The test itself needs no database.
+    }
+    return {};
+}
+
 void run_alerts_test(Context& context) {
     const auto now_s = system_clock().now_utc().time_since_epoch() / std::chrono::seconds(1);
     const webhook::Message message = alerts::test_message(now_s);
     auto webhooks = nlohmann::ordered_json::array();
     std::string text;
-    for (const webhook::Receiver& receiver : enabled_alerts(context).receivers) {
-        const std::string error = webhook::post(webhook::make_request(receiver, message)).error;
+    const std::string& ping_url = context.settings().alerts.ping_url;
+    const alerts::Settings& settings =
+        ping_url.empty() ? enabled_alerts(context) : context.settings().alerts;
+    for (const webhook::Receiver& receiver : settings.receivers) {
+        const std::string error = webhook::send(receiver, message).error;
         webhooks.push_back(webhook_json(receiver, error));
         text += webhook_line(receiver, error.empty() ? "delivered" : "FAILED, " + error);
         if (error.empty()) {
@@ -70,7 +101,21 @@ void run_alerts_test(Context& context) {
             context.exit_code = 1;
         }
     }
-    print(context, {{"webhooks", webhooks}}, text);
+    nlohmann::ordered_json ping;
+    if (!ping_url.empty()) {
+        const std::string host = webhook::Receiver{.url = ping_url}.host();
+        const std::string error = alerts::send_ping(ping_url);
+        ping = {{"host", host}, {"error", error}};
+        text +=
+            fmt::format("ping to {}: {}\n", host, error.empty() ? "counted" : "FAILED, " + error);
+        context.exit_code = error.empty() ? context.exit_code : 1;
+    }
+    const std::string restart = restart_note(context);
+    print(
+        context,
+        {{"webhooks", webhooks}, {"ping", ping}, {"needs_restart", !restart.empty()}},
+        text + restart
+    );
 }
 
 void run_alerts_status(Context& context) {
@@ -113,7 +158,12 @@ void add_alerts_commands(Command& app, Context& context) {
     Command* family = app.add_subcommand("alerts", "check the webhooks that are told of problems");
     family->require_subcommand();
     family->footer("Examples:\n  tapline-central alerts test\n  tapline-central alerts status");
-    add_verb(*family, context, "test", "send a test message to each webhook; exit 1 if one fails")
+    add_verb(
+        *family,
+        context,
+        "test",
+        "send a test message to each webhook, and a ping; exit 1 if one fails"
+    )
         ->callback([&context] { run_alerts_test(context); });
     add_verb(*family, context, "status", "list the open alerts; exit 1 if alerts don't go out")
         ->callback([&context] { run_alerts_status(context); });

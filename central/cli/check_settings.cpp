@@ -1,14 +1,18 @@
 #include "central/cli/check_settings.hpp"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "central/cli/serve.hpp"
+#include "central/cli/support/credentials.hpp"
 #include "central/cli/support/read_settings.hpp"
 #include "central/ops/deploy/stages.hpp"
+#include "common/config_layout.hpp"
 #include "common/log.hpp"
+#include "common/problem_catalog.hpp"
+#include "common/strings.hpp"
 #include "common/system/files.hpp"
 
 namespace tapline::cli {
@@ -61,9 +65,86 @@ void check_command_settings(const Settings& settings) {
     static_cast<void>(deploy::parse_stages(settings.deploy_stages));
 }
 
+using WrittenValues = std::map<std::string, std::optional<ConfigValue>>;
+
+WrittenValues values_read_by_serve(const std::string& text, const std::string& name) {
+    WrittenValues values;
+    for (const WrittenSetting& setting : written_settings(text, name)) {
+        if (is_read_by_serve(setting.key)) {
+            values[setting.key] = setting.value;
+        }
+    }
+    return values;
+}
+
+checks::Check settings_problem(const char* code, const std::string& text) {
+    return {"settings", checks::Verdict::warn, text, problem_remedy(code), "", code};
+}
+
+checks::Check compare_settings(
+    const Context& context,
+    const ServeFlags& flags,
+    const std::string& at_start,
+    const std::optional<std::string>& text
+) {
+    const std::string file = context.config_file();
+    if (!text) {
+        return settings_problem("invalid_settings", "The service can't read " + file + ".");
+    }
+    if (const auto mistake = find_settings_mistake(context, *text, flags)) {
+        return settings_problem(
+            "invalid_settings", std::string("The settings are invalid: ") + mistake->what()
+        );
+    }
+    WrittenValues before = values_read_by_serve(at_start, file);
+    std::vector<std::string> keys;
+    for (const auto& [key, value] : values_read_by_serve(*text, file)) {
+        if (const auto old = before.extract(key); old.empty() || old.mapped() != value) {
+            keys.push_back(key);
+        }
+    }
+    for (const auto& [key, value] : before) {
+        keys.push_back(key);
+    }
+    return keys.empty()
+               ? checks::Check{"settings", checks::Verdict::ok, "they are valid and in force"}
+               : settings_problem(
+                     "restart_needed",
+                     "These settings aren't in force yet: " + first_few(keys, 5) + "."
+                 );
+}
+
 }  // namespace
 
-std::optional<Error> find_settings_mistake(const Context& context, const std::string& text) {
+std::function<checks::Check()> watch_settings(const Context& context, const ServeFlags& flags) {
+    const auto read = [file = context.config_file()] {
+        std::error_code unreadable;
+        const bool is_absent = !std::filesystem::exists(file, unreadable) && !unreadable;
+        return is_absent ? std::optional<std::string>("") : try_read_file(file);
+    };
+    // Only root can read this file, but systemd copies it only at the start.
+    const auto url_time = [file = context.beside_config("database_url")] {
+        std::error_code missing;
+        return std::filesystem::last_write_time(file, missing);
+    };
+    const bool has_url_file = credential_database(context.environment).has_value();
+    const std::string at_start = read().value_or("");
+    std::optional<std::string> last = at_start;
+    checks::Check result{"settings", checks::Verdict::ok, "they are in force"};
+    return [=, &context, url_at_start = url_time()]() mutable {
+        if (auto text = read(); text != last) {
+            result = compare_settings(context, flags, at_start, text);
+            last = std::move(text);
+        }
+        return result.code.empty() && has_url_file && url_time() != url_at_start
+                   ? settings_problem("restart_needed", "The file database_url has changed.")
+                   : result;
+    };
+}
+
+std::optional<Error> find_settings_mistake(
+    const Context& context, const std::string& text, const ServeFlags& flags
+) {
     try {
         Context trial = context;
         ConfigFile file = ConfigFile::parse(text, context.config_file());
@@ -72,7 +153,7 @@ std::optional<Error> find_settings_mistake(const Context& context, const std::st
         check_command_settings(settings);
         // With any other zone, the check of `serve` would connect to the database.
         check_zone_name(std::exchange(settings.page.zone, "UTC"));
-        check_serve_settings(trial, {});
+        check_serve_settings(trial, flags);
         return std::nullopt;
     } catch (const Error& mistake) {
         return mistake;

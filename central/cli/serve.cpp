@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "central/cli/check_settings.hpp"
 #include "central/cli/support/credentials.hpp"
 #include "central/cli/support/doctor_scope.hpp"
 #include "central/cli/web/page_options.hpp"
@@ -138,6 +139,7 @@ void run_serve(const Context& context, const ServeFlags& flags) {
     try {
         set_log_level(context.settings().log_level);
         options = serve_options(context, flags);
+        options.checks.own_checks.push_back(watch_settings(context, flags));
         choose_database(context, flags, options);
         serve(options);
     } catch (const Error& error) {

@@ -14,6 +14,7 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
+#include "central/ops/backup/recovery_key.hpp"
 #include "central/ops/health/disk_loss.hpp"
 #include "central/ops/health/server_problems.hpp"
 #include "central/schema/revision/ledger.hpp"
@@ -56,7 +57,7 @@ struct StatusReport {
 /// The problems of the server and of the quarantine stay, because they concern every bar.
 void keep_only_bar(page::DashboardData& data, const std::string& name) {
     if (data.empty_kegs + data.low_kegs > page::max_kegs) {
-        data.unread["kegs"] = "too many are low to tell this bar's; leave --bar out";
+        data.unread["kegs"] = {"too many are low to tell this bar's; leave --bar out"};
     }
     data.empty_kegs = data.low_kegs = 0;
     std::erase_if(data.devices, [&](const auto& device) { return device.bar != name; });
@@ -138,6 +139,11 @@ StatusReport read_status(
     if (const auto problem = health::no_central_problem(data)) {
         findings.alerts.insert(findings.alerts.begin(), *problem);
         ++findings.severities[ProblemSeverity::critical];
+    }
+    const auto key = backup::find_key_on_server(context.beside_config(backup::public_key_name));
+    if (key && !has_item(data.policy.accepted, "recovery_key_here")) {
+        findings.alerts.push_back({"recovery_key_here", *key, {}, *key});
+        ++findings.severities[ProblemSeverity::notice];
     }
     report.totals = page::totals_of(data, findings);
     return report;

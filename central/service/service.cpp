@@ -130,9 +130,13 @@ settle::SettleOptions settle_options_for(const ServeOptions& options, const std:
 }
 
 central_doctor::BackgroundChecks background_checks(
-    const ServeOptions& options, const std::string& url, const std::string& name
+    const ServeOptions& options,
+    const std::string& url,
+    const std::string& name,
+    const alerts::Pinger& pinger
 ) {
     central_doctor::Scope scope = options.checks;
+    scope.own_checks.emplace_back([&pinger] { return pinger.result(); });
     scope.database = [url] { return pg::parse_database_url(url, "DATABASE_URL"); };
     return {scope, name, std::chrono::seconds(3 * options.alerts.check_s)};
 }
@@ -224,15 +228,12 @@ void serve(const ServeOptions& options) {
             GatewayRun gateway(options, material, GatewayParts{settler, backend, reporter, url});
             reporter.report_if_due();
             const PeriodicTask reports(health::Reporter::period, [&] { reporter.report_if_due(); });
-            auto checks = background_checks(options, url, name);
+            const alerts::Pinger pinger(options.alerts, [&backend] { return is_ready(backend); });
+            auto checks = background_checks(options, url, name, pinger);
             const PeriodicTask own_checks(checks.tick, [&checks] { checks.run_if_due(); });
             const PeriodicTask alert_checks(std::chrono::seconds(options.alerts.check_s), [&] {
                 monitor.check(gateway.certificate_end_s());
             });
-            std::optional<alerts::Pinger> pinger;
-            if (!options.alerts.ping_url.empty()) {
-                pinger.emplace(options.alerts, [&backend] { return is_ready(backend); });
-            }
             gateway.run();
         }
         settler.stop();

@@ -140,7 +140,7 @@ http::Response download_takings(const DashboardData& dashboard) {
         throw Error(
             ErrorKind::unreachable,
             "unread",
-            failed->second,
+            failed->second.error,
             "use `tapline-central reconcile --day`"
         );
     }

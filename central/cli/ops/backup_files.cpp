@@ -122,7 +122,8 @@ std::string manifest_line(const Manifest& one) {
     return text + restore_notes(one);
 }
 
-void take(Context& context, const BackupFileOptions& options) {
+/// Returns why the off-site copy has failed, if it has.
+std::optional<std::string> take(Context& context, const BackupFileOptions& options) {
     context.reuse_connections();
     const Store store = options.common.store(context);
     backup::Work work = backup_work(context);
@@ -164,12 +165,15 @@ void take(Context& context, const BackupFileOptions& options) {
     print(
         context, json, manifest_line(made) + (old.empty() ? "" : "removed " + joined(old) + "\n")
     );
+    const Json& error = copies.at("copy_error");
+    return error.is_null() ? std::nullopt : std::optional(error.at("message").get<std::string>());
 }
 
 /// This is the nightly job.
 void take_and_check(Context& context, const BackupFileOptions& options) {
+    std::optional<std::string> copy_failure;
     try {
-        take(context, options);
+        copy_failure = take(context, options);
     } catch (const std::exception& error) {
         if (!stop_requested()) {
             record_backup_failure(context, error.what());
@@ -177,7 +181,7 @@ void take_and_check(Context& context, const BackupFileOptions& options) {
         throw;
     }
     if (!options.no_verify) {
-        check_after_backup(context, options.common.store(context).directory());
+        check_after_backup(context, options.common.store(context).directory(), copy_failure);
     }
 }
 

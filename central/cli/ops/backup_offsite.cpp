@@ -8,6 +8,7 @@
 
 #include "central/cli/ops/backup_sources.hpp"
 #include "central/cli/ops/backup_work.hpp"
+#include "central/cli/support/doctor_scope.hpp"
 #include "central/cli/support/interrupt.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/fleet/backups.hpp"
@@ -35,6 +36,7 @@ void make_recovery_key(const Context& context, const OffsiteArguments& arguments
     const auto installed = public_key_file(context);
     const std::string fingerprint =
         backup::install_recovery_key(arguments.key, installed, arguments.replace).fingerprint();
+    refresh_backup_checks(context);
     print(
         context,
         {{"fingerprint", fingerprint}, {"key", arguments.key}, {"public_key", installed.string()}},

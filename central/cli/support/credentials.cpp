@@ -52,4 +52,8 @@ std::filesystem::path page_file(const Context& context, const std::string& name)
     return is_credential ? original : std::filesystem::path(name);
 }
 
+bool runs_as_unit(const Environment& environment, const std::string& unit) {
+    return environment("CREDENTIALS_DIRECTORY").value_or("").ends_with("/" + unit);
+}
+
 }  // namespace tapline::cli

@@ -20,6 +20,9 @@ namespace tapline::cli {
 /// server.pem, ca.pem and ca.key as `tls init` makes them; the last may be missing.
 [[nodiscard]] std::optional<trust::Paths> credential_tls(const Environment& environment);
 
+/// Whether systemd has started this process as that unit, such as "tapline-backup.service".
+[[nodiscard]] bool runs_as_unit(const Environment& environment, const std::string& unit);
+
 /// Where a file of [page] is. A relative name is one of systemd's credentials, if there are any.
 [[nodiscard]] std::filesystem::path page_file(const Context& context, const std::string& name);
 

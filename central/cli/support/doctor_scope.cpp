@@ -2,11 +2,40 @@
 
 #include <iostream>
 
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include "central/cli/support/credentials.hpp"
 #include "central/ops/backup/recovery_key.hpp"
 #include "central/ops/doctor/nightly.hpp"
 #include "common/one_line.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::cli {
+
+namespace {
+
+bool is_backup_unit(const Context& context) {
+    return runs_as_unit(context.environment, "tapline-backup.service");
+}
+
+/// The unit's user and sandbox are the usual reasons why only the unit fails.
+std::string remedy_for_unit(const std::string& directory) {
+    if (::access(directory.c_str(), W_OK) == 0) {
+        return "Remove the cause, which `journalctl -u tapline-backup` shows.";
+    }
+    return fmt::format(
+        "The unit can't write to backup.dir. Run `sudo mkdir -p {0} && sudo chown -R "
+        "tapline-central: {0}`. "
+        "Outside /var/lib/tapline-central, also run `sudo systemctl edit tapline-backup`, "
+        "and add the lines [Service] and ReadWritePaths={1}.",
+        in_shell_quotes(directory),
+        directory
+    );
+}
+
+}  // namespace
 
 central_doctor::Scope doctor_scope(const Context& context) {
     const Settings& settings = context.settings();
@@ -17,15 +46,32 @@ central_doctor::Scope doctor_scope(const Context& context) {
     scope.public_key_file = context.beside_config(backup::public_key_name);
     scope.revision_directories = settings.backup.revisions;
     scope.policy = settings.alerts.policy;
+    scope.needs_curl = !settings.alerts.receivers.empty() || !settings.alerts.ping_url.empty() ||
+                       !settings.change.receivers.empty();
+    scope.runs_as_unit = runs_as_unit(context.environment, "tapline-central.service");
     return scope;
 }
 
-void check_after_backup(const Context& context, const std::string& directory) {
+void refresh_backup_checks(const Context& context) {
+    try {
+        central_doctor::refresh_backup_checks(doctor_scope(context), context.connect_options());
+    } catch (const Error&) {
+        return;  // The service measures this again within its period.
+    }
+}
+
+void check_after_backup(
+    const Context& context,
+    const std::string& directory,
+    const std::optional<std::string>& copy_failure
+) {
     central_doctor::Scope scope = doctor_scope(context);
     scope.backup_directory = directory;
     central_doctor::Report report(scope.policy.accepted);
     try {
-        if (central_doctor::store_backup_outcome(context.connect_options(), std::nullopt)) {
+        const central_doctor::BackupOutcome outcome{{}, copy_failure, {}, is_backup_unit(context)};
+        if (central_doctor::store_backup_outcome(context.connect_options(), outcome)) {
+            refresh_backup_checks(context);
             central_doctor::run_nightly_checks(scope, context.connect_options(), report);
         }
     } catch (const std::exception& error) {
@@ -41,7 +87,10 @@ void check_after_backup(const Context& context, const std::string& directory) {
 
 void record_backup_failure(const Context& context, const std::string& reason) {
     try {
-        static_cast<void>(central_doctor::store_backup_outcome(context.connect_options(), reason));
+        const std::string remedy = remedy_for_unit(context.settings().backup.directory);
+        static_cast<void>(central_doctor::store_backup_outcome(
+            context.connect_options(), {reason, {}, remedy, is_backup_unit(context)}
+        ));
     } catch (const Error&) {
         // The caller reports the backup's own error, and the last backup's age becomes a problem.
         return;

@@ -11,7 +11,15 @@ namespace tapline::cli {
 
 /// Stores that a backup has been verified, and runs the nightly checks. Their problems and errors
 /// go to stderr, since the backup itself is sound. directory: where that backup is.
-void check_after_backup(const Context& context, const std::string& directory);
+void check_after_backup(
+    const Context& context,
+    const std::string& directory,
+    const std::optional<std::string>& copy_failure = {}
+);
+
+/// Ends the stored problems that a new recovery key or backup has solved, if the database can be
+/// reached.
+void refresh_backup_checks(const Context& context);
 
 /// Stores why a backup has failed, if the database can be reached.
 void record_backup_failure(const Context& context, const std::string& reason);

@@ -100,7 +100,7 @@ Error connect_error(std::string_view message) {
             "can't connect to PostgreSQL: {}", message.substr(0, message.find_last_not_of('\n') + 1)
         ),
         "check that the server is running, and check the address, role and password in "
-        "DATABASE_URL or the file database_url"};
+        "DATABASE_URL or the file database_url. The service reads that file only when it starts"};
 }
 
 Error statement_error(const Diagnostics& diagnostics, bool connected) {

@@ -198,7 +198,8 @@ class Round {
         const bool outranks_silence = alert.code == "pending" || alert.code == "fork";
         return !health::was_checked(situation_.state, alert.code) ||
                (cut_off_.contains(alert.device) && !outranks_silence) ||
-               (alert.code == "stuck" && is_blocked_);
+               (alert.code == "stuck" && is_blocked_) ||
+               (alert.code == "unused_slot" && present_.contains({"lost_slot", alert.subject}));
     }
 
     [[nodiscard]] bool is_closed(const Alert& alert) const {

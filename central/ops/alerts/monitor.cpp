@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "central/db/pg/connect_options.hpp"
 #include "central/ops/health/read.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -16,6 +17,17 @@ namespace {
 constexpr std::chrono::seconds longest_request{12};
 /// The timer's unit has a time limit, so a longer delay_s doesn't apply to it.
 constexpr std::int64_t longest_restart_s = 60;
+
+Outage database_outage(const Error& error, const std::string& database_url) {
+    if (error.code() != "connect_failed" || !pg::accepts_connections({.url = database_url})) {
+        return {cause_database_lost};
+    }
+    return {
+        cause_database_lost,
+        printable_message(error.what(), 300),
+        "PostgreSQL runs, but refuses central. If the password has changed, correct "
+        "/etc/tapline/database_url, and run `sudo systemctl restart tapline-central`"};
+}
 
 }  // namespace
 
@@ -50,12 +62,13 @@ void Monitor::check(std::optional<std::int64_t> server_certificate_end_s) {
     }
     try {
         look(server_certificate_end_s);
-        note_database(false);
+        note_database(std::nullopt);
     } catch (const Error& error) {
         log_failure(error.what() + (error.hint().empty() ? "" : "; " + error.hint()));
+        const bool is_lost = error.kind() == ErrorKind::unreachable ||
+                             error.code() == "disk_full" || error.code() == "read_only";
         note_database(
-            error.kind() == ErrorKind::unreachable || error.code() == "disk_full" ||
-            error.code() == "read_only"
+            is_lost ? std::optional(database_outage(error, database_url_)) : std::nullopt
         );
     } catch (const std::exception& error) {
         // No failure of alerts may end the process that settles.
@@ -79,7 +92,8 @@ void Monitor::look(std::optional<std::int64_t> server_certificate_end_s) {
     }
 }
 
-void Monitor::note_database(bool lost) {
+void Monitor::note_database(const std::optional<Outage>& outage) {
+    const bool lost = outage.has_value();
     const auto now = std::chrono::steady_clock::now();
     if (lost != database_lost_) {
         database_lost_ = lost;
@@ -88,7 +102,7 @@ void Monitor::note_database(bool lost) {
     if (now - database_changed_at_ >= std::chrono::seconds(settings_.delay_s) &&
         !(lost && has_item(settings_.ignore, "database"))) {
         for (Sender& sender : senders_) {
-            sender.report(lost ? std::optional(Outage{cause_database_lost}) : std::nullopt);
+            sender.report(outage);
         }
     }
 }

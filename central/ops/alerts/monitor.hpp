@@ -36,7 +36,7 @@ class Monitor {
 
   private:
     void look(std::optional<std::int64_t> server_certificate_end_s);
-    void note_database(bool lost);
+    void note_database(const std::optional<Outage>& outage);
     void log_failure(const std::string& text);
     void wait_for_senders(std::chrono::seconds limit);
 

@@ -111,7 +111,7 @@ void Sender::report(const std::optional<Outage>& outage) {
 }
 
 webhook::Outcome Sender::post(const webhook::Message& message) {
-    webhook::Outcome outcome = webhook::post(webhook::make_request(receiver_, message), &stop_);
+    webhook::Outcome outcome = webhook::send(receiver_, message, &stop_);
     quiet_until_ = std::chrono::steady_clock::now() + std::chrono::seconds(outcome.retry_after_s);
     return outcome;
 }

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -10,6 +11,7 @@
 #include "central/ops/backup/archive.hpp"
 #include "central/ops/backup/collect.hpp"
 #include "central/ops/backup/part_file.hpp"
+#include "common/log.hpp"
 #include "common/one_line.hpp"
 #include "common/row_hash.hpp"
 #include "common/strings.hpp"
@@ -114,6 +116,33 @@ void run_copy_command(const Work& work, const CopyOptions& options, const fs::pa
     }
 }
 
+/// rclone, rsync and scp take a destination without its colon for a local directory, and succeed.
+void refuse_local_copy(const std::string& command, const fs::path& archive) {
+    const auto device_of = [](const fs::path& path) -> std::optional<dev_t> {
+        struct stat status {};
+
+        return ::stat(path.c_str(), &status) == 0 ? std::optional(status.st_dev) : std::nullopt;
+    };
+    for (std::string word : split_at(command, ' ')) {
+        std::erase_if(word, [](char c) { return c == '"' || c == '\''; });
+        // The command runs in /. An absolute path is the owner's choice, such as a mount.
+        const fs::path copy = fs::path("/") / word / archive.filename();
+        if (!word.starts_with('/') && device_of(copy) && device_of(copy) == device_of("/")) {
+            throw Error(
+                ErrorKind::unreachable,
+                "copy_failed",
+                "the copy command wrote to this machine's own disk; a remote destination needs a "
+                "colon",
+                fmt::format(
+                    "correct backup.copy_command, and delete {}; {}",
+                    printable(copy.string(), 300),
+                    copy_retry_hint
+                )
+            );
+        }
+    }
+}
+
 /// Also removes the archive that a killed run has left.
 FileDescriptor lock_copies(const Store& store) {
     FileDescriptor lock(::open(store.directory().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
@@ -149,6 +178,7 @@ void copy_backup(
     const Manifest archived = write_archive(store, id, key, archive.path());
     test_stop_at("backup.sealed");
     run_copy_command(work, options, archive.path());
+    refuse_local_copy(options.command, archive.path());
     test_stop_at("backup.copied");
     store.mark_copied(archived);
     test_stop_at("backup.copy_marked");

@@ -23,6 +23,7 @@ static_assert(sizeof(KeyBytes) == crypto_box_SECRETKEYBYTES);
 
 constexpr std::string_view secret_label = "tapline-secret-1";
 constexpr std::string_view public_label = "tapline-public-1";
+constexpr std::string_view key_place_label = "# The secret half was written to ";
 constexpr std::size_t group_digits = 8;
 
 /// The last group is a checksum. Without it, a mistyped public key would seal backups for nobody.
@@ -175,9 +176,23 @@ PublicKey install_recovery_key(
     const PublicKey half = (created ? key : read_recovery_key(secret_file)).public_key();
     test_stop_at("backup.key");
     if (!installed) {
-        replace_file(public_file, half.file_text());
+        const std::string place = printable(fs::absolute(secret_file).string(), 1'000);
+        replace_file(
+            public_file, fmt::format("{}{}{}\n", half.file_text(), key_place_label, place)
+        );
     }
     return half;
+}
+
+std::optional<fs::path> find_key_on_server(const fs::path& public_file) {
+    for (const std::string& line : split_at(try_read_file(public_file).value_or(""), '\n')) {
+        std::error_code unreadable;
+        if (std::string_view place = line;
+            take_prefix(place, key_place_label) && fs::exists(place, unreadable)) {
+            return place;
+        }
+    }
+    return std::nullopt;
 }
 
 void require_key(

@@ -45,6 +45,11 @@ PublicKey install_recovery_key(
     const std::filesystem::path& secret_file, const std::filesystem::path& public_file, bool replace
 );
 
+/// The file that install_recovery_key() wrote the key to, if this user still sees it there.
+[[nodiscard]] std::optional<std::filesystem::path> find_key_on_server(
+    const std::filesystem::path& public_file
+);
+
 /// Throws Error{usage, "wrong_recovery_key"} unless `key` has that fingerprint.
 void require_key(const RecoveryKey& key, const std::string& fingerprint, const std::string& source);
 

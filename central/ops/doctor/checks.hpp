@@ -22,6 +22,7 @@ void check_locale(pg::Session& session, Report& report);
 void check_indexes(pg::Session& session, Report& report);
 void check_hosts(const pg::DatabaseUrl& url, Report& report);
 void check_backup_setup(const Scope& scope, Report& report);
+void check_equipment(const Scope& scope, const std::optional<DatabaseFacts>& facts, Report& report);
 
 void check_records(const Scope& scope, const std::optional<DatabaseFacts>& facts, Report& report);
 void check_machine(const Scope& scope, const std::optional<DatabaseFacts>& facts, Report& report);

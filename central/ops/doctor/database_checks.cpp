@@ -105,7 +105,7 @@ class StateChecks {
 
     void check_alerts() {
         if (state_.unread.contains("alerts") || (state_.alerts && state_.alerts->is_on)) {
-            check_part("alerts", "no webhook keeps failing");
+            check_part("alerts", "no webhook has refused a message; `alerts test` sends one");
         } else if (state_.alerts) {
             report_.add({"alerts", Verdict::skip, "no central sends alerts"});
         } else {
@@ -115,7 +115,9 @@ class StateChecks {
 
     void check_backups() {
         auto problems = take_part("safety", "backup");
-        std::ranges::copy(take_stored(health::backup_job_check), std::back_inserter(problems));
+        for (const char* id : {health::backup_job_check, health::backup_unit_check}) {
+            std::ranges::copy(take_stored(id), std::back_inserter(problems));
+        }
         report_.add_problems(
             "backup", problems, "the newest verified one is from " + state_.backup.iso_utc()
         );
@@ -123,7 +125,9 @@ class StateChecks {
         const health::OffsiteCopy& copy = state_.offsite;
         if (!problems.empty() || copy.newest.known()) {
             report_.add_problems(
-                "backup_copy", problems, "the newest copied backup is from " + copy.newest.iso_utc()
+                "backup_copy",
+                problems,
+                "the copy command last succeeded with the backup from " + copy.newest.iso_utc()
             );
         } else {
             const char* why = copy.is_recorded ? "the first copy isn't due yet"
@@ -204,7 +208,9 @@ class StateChecks {
                              result.check.id,
                              result.check.measured
                          ),
-                         "Let the service's user and role read that."}
+                         result.check.what_to_do.empty()
+                             ? ""
+                             : "Let the service's user and role read that."}
                     );
                 }
             }
@@ -236,7 +242,9 @@ class StateChecks {
 
     /// Whether only a central on this machine has stored it, whose checks the doctor repeats.
     [[nodiscard]] bool is_measured_here(const health::Problem& problem) const {
-        return problem.kind == "server_check" &&
+        constexpr std::array<std::string_view, 4> only_by_serve{
+            "settings", "units", "ping", "wal_archive"};
+        return problem.kind == "server_check" && !has_item(only_by_serve, problem.subject) &&
                std::ranges::none_of(*state_.checks, [&problem](const health::CheckResult& result) {
                    return result.check.code == problem.code &&
                           !health::is_on_this_host(result.source);

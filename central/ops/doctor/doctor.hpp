@@ -25,6 +25,10 @@ struct Scope {
     std::filesystem::path public_key_file;
     std::vector<std::string> revision_directories;
     health::Policy policy;
+    bool needs_curl = false;
+    bool runs_as_unit = false;  ///< this process is tapline-central.service
+    /// The checks that only `serve` can make of itself. Each must be quick.
+    std::vector<std::function<Check()>> own_checks;
     bool has_run_nightly = false;  ///< the report already has those results
 };
 

@@ -10,6 +10,7 @@
 #include "central/ops/doctor/checks.hpp"
 #include "central/ops/health/machine.hpp"
 #include "central/ops/health/server_problems.hpp"
+#include "central/ops/webhook/curl.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
 
@@ -111,19 +112,47 @@ class MachineChecks {
     }
 
     void check_disks() {
-        std::vector<std::string> directories{scope_.backup_directory, scope_.changes_directory};
-        if (facts_ && !facts_->data_directory.empty()) {
-            directories.push_back(facts_->data_directory);
-        }
         std::vector<health::Problem> problems;
         std::vector<std::string> measured;
-        for (const health::Disk& disk : health::measure_disks(directories)) {
+        for (const health::Disk& disk : measure_disks()) {
             health::add_disk_problem(health::host_name(), disk, problems);
             measured.push_back(
                 fmt::format("{} GiB are free for {}", disk.free_bytes >> 30, disk.path)
             );
         }
         report_.add_problems(id_, problems, joined(measured, "; "));
+    }
+
+    void check_inodes() {
+        constexpr std::int64_t few_inodes = 100;
+        bool has_enough = true;
+        for (const health::Disk& disk : measure_disks()) {
+            if (disk.free_inodes.value_or(few_inodes) < few_inodes) {
+                has_enough = false;
+                const auto text = fmt::format(
+                    "A disk of {} ({}) has room for only {} more files.",
+                    health::host_name(),
+                    disk.path,
+                    *disk.free_inodes
+                );
+                report_.add_finding(id_, "disk_inodes", text, disk.path);
+            }
+        }
+        if (has_enough) {
+            report_.add({id_, Verdict::ok, "the disks have room for more files"});
+        }
+    }
+
+    void check_curl() {
+        if (!scope_.needs_curl) {
+            report_.add({id_, Verdict::skip, "no webhook or ping is set"});
+        } else if (::access(webhook::curl_program, X_OK) == 0) {
+            report_.add({id_, Verdict::ok, "it is installed"});
+        } else {
+            report_.add_finding(
+                id_, "no_curl", "curl isn't installed on " + health::host_name() + "."
+            );
+        }
     }
 
     void check_clock_offset() {
@@ -154,6 +183,14 @@ class MachineChecks {
                 "can't read", path, std::make_error_code(std::errc::permission_denied)
             );
         }
+    }
+
+    [[nodiscard]] std::vector<health::Disk> measure_disks() const {
+        std::vector<std::string> directories{scope_.backup_directory, scope_.changes_directory};
+        if (facts_ && !facts_->data_directory.empty()) {
+            directories.push_back(facts_->data_directory);
+        }
+        return health::measure_disks(directories);
     }
 
     [[nodiscard]] std::vector<backup::Manifest> verified_manifests() const {
@@ -270,12 +307,21 @@ void check_backup_setup(const Scope& scope, Report& report) {
     checks.run("backup_files", &MachineChecks::check_newest_bundle);
 }
 
+void check_equipment(
+    const Scope& scope, const std::optional<DatabaseFacts>& facts, Report& report
+) {
+    MachineChecks checks(scope, facts, report);
+    checks.run("disk_inodes", &MachineChecks::check_inodes);
+    checks.run("curl", &MachineChecks::check_curl);
+}
+
 void check_machine(const Scope& scope, const std::optional<DatabaseFacts>& facts, Report& report) {
     MachineChecks checks(scope, facts, report);
     checks.run("certificates", &MachineChecks::check_certificates);
     checks.run("recovery_key", &MachineChecks::check_recovery_key);
     checks.run("backup_files", &MachineChecks::check_backup_files);
     checks.run("disk_space", &MachineChecks::check_disks);
+    check_equipment(scope, facts, report);
     checks.run("clock_offset", &MachineChecks::check_clock_offset);
     checks.run("clock_synchronized", &MachineChecks::check_time_server);
 }

@@ -3,10 +3,13 @@
 #include <algorithm>
 
 #include "central/db/level/schema_level.hpp"
+#include "central/db/pg/texts.hpp"
 #include "central/ingest/fleet/backups.hpp"
 #include "central/ingest/reconcile/report.hpp"
 #include "central/ops/doctor/backup_audit.hpp"
+#include "central/ops/doctor/checks.hpp"
 #include "central/ops/health/check_results.hpp"
+#include "central/ops/health/machine.hpp"
 #include "central/ops/plan/record.hpp"
 #include "central/ops/plan/revision_copy.hpp"
 #include "central/schema/migration/drift.hpp"
@@ -25,6 +28,9 @@ constexpr std::string_view unrepaired_failure_sql = R"sql(
 SELECT 1 FROM tapline.check_result WHERE source = '' AND check_id = $1 AND verdict <> 'ok'
 AND NOT EXISTS (SELECT FROM tapline.backup WHERE verified_at IS NOT NULL AND begun_at > measured_at)
 )sql";
+
+constexpr std::string_view backup_check_sources_sql =
+    "SELECT DISTINCT source FROM tapline.check_result WHERE check_id = 'recovery_key'";
 
 bool can_store(pg::Session& session) {
     return fleet::records_backups(session) && level::has(session, level::Feature::stored_checks);
@@ -126,25 +132,48 @@ void run_nightly_checks(const Scope& scope, const pg::ConnectOptions& connect, R
     }
 }
 
-bool store_backup_outcome(
-    const pg::ConnectOptions& connect, const std::optional<std::string>& failure
-) {
+bool store_backup_outcome(const pg::ConnectOptions& connect, const BackupOutcome& outcome) {
+    const auto& [failure, copy_failure, remedy, is_by_unit] = outcome;
+    const std::string id = is_by_unit ? health::backup_unit_check : health::backup_job_check;
     Report report;
     if (failure) {
-        report.add_finding(
-            health::backup_job_check, "backup_failed", "The last backup failed: " + *failure
+        const std::string advice = is_by_unit ? remedy + " Then run: " + health::start_backup_unit
+                                              : problem_remedy("backup_failed");
+        report.add(
+            {id, Verdict::warn, "The last backup failed: " + *failure, advice, "", "backup_failed"}
         );
-    } else {
-        report.add({health::backup_job_check, Verdict::ok, "the last backup succeeded"});
+    } else if (is_by_unit && copy_failure) {
+        report.add_finding(id, "backup_copy", *copy_failure);
+    } else if (is_by_unit) {
+        report.add({id, Verdict::ok, "the unit's last run succeeded"});
     }
     pg::Session session(connect);
     if (!can_store(session)) {
         return false;
     }
-    if (failure || session.query(unrepaired_failure_sql, health::backup_job_check).empty()) {
-        health::store_checks(session, "", report.checks(), std::nullopt);
+    if (!failure && session.query(unrepaired_failure_sql, health::backup_job_check).empty()) {
+        report.add({health::backup_job_check, Verdict::ok, "the last backup succeeded"});
     }
+    health::store_checks(session, "", report.checks(), std::nullopt);
     return true;
+}
+
+void refresh_backup_checks(const Scope& scope, const pg::ConnectOptions& connect) {
+    constexpr std::int64_t lifetime_s = 600;
+    Report report;
+    check_backup_setup(scope, report);
+    pg::Session session(connect);
+    if (!can_store(session)) {
+        return;
+    }
+    // What this user can't see stays as the service has found it.
+    std::vector<Check> checks = report.checks();
+    std::erase_if(checks, [](const Check& check) { return check.verdict == Verdict::unknown; });
+    for (const std::string& source : pg::first_column(session.run(backup_check_sources_sql))) {
+        if (health::is_on_this_host(source)) {
+            health::store_checks(session, source, checks, lifetime_s);
+        }
+    }
 }
 
 }  // namespace tapline::central_doctor

@@ -71,10 +71,20 @@ void Report::add_problems(
 }
 
 void Report::add_finding(
-    const std::string& id, const std::string& code, const std::string& measured
+    const std::string& id,
+    const std::string& code,
+    const std::string& measured,
+    const std::string& subject
 ) {
     TAPLINE_CHECK(find_problem_type(code) != nullptr);
-    add({id, verdict_of(problem_severity(code)), measured, problem_remedy(code), "", code});
+    add(
+        {id,
+         verdict_of(problem_severity(code)),
+         measured,
+         problem_remedy(code, subject),
+         subject,
+         code}
+    );
 }
 
 void Report::add_error(const std::string& id, const Error& error) {

@@ -31,7 +31,12 @@ class Report {
         const std::string& if_none
     );
     /// For a problem of the catalogue that only the doctor can find.
-    void add_finding(const std::string& id, const std::string& code, const std::string& measured);
+    void add_finding(
+        const std::string& id,
+        const std::string& code,
+        const std::string& measured,
+        const std::string& subject = {}
+    );
     /// The error's hint is the remedy.
     void add_error(const std::string& id, const Error& error);
 

@@ -63,6 +63,24 @@ std::vector<Problem> DeviceRules::open_problems_of(const Device& device) const {
     return problems;
 }
 
+const checks::Check* last_run_of_backup_unit(const State& state) {
+    if (state.checks) {
+        for (const CheckResult& result : *state.checks) {
+            if (result.check.id == backup_unit_check) {
+                return &result.check;
+            }
+        }
+    }
+    return nullptr;
+}
+
+bool has_backup_unit(const State& state) {
+    return last_run_of_backup_unit(state) != nullptr ||
+           std::ranges::any_of(current_results(state), [](const CheckResult& result) {
+               return result.check.id == "units" && result.check.verdict != checks::Verdict::skip;
+           });
+}
+
 void add_stored_problems(const State& state, std::vector<Problem>& problems) {
     std::set<std::string> keys;
     const auto add_once = [&](const Problem& problem) {
@@ -73,6 +91,10 @@ void add_stored_problems(const State& state, std::vector<Problem>& problems) {
     for (const CheckResult& result : current_results(state)) {
         const checks::Check& check = result.check;
         const bool is_nightly = result.source.empty();
+        // The problem of that kind includes this result.
+        if (check.code == "backup_copy") {
+            continue;
+        }
         if (check.verdict >= checks::Verdict::warn) {
             Problem problem{"server_check", "", result.first_seen, check.id, check.measured};
             problem.key = fmt::format("{} {} {}", check.id, check.code, check.subject);

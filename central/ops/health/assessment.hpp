@@ -36,6 +36,12 @@ class DeviceRules {
 /// The checks that apply but have no fresh result, by their ids. They raise no alarm.
 [[nodiscard]] std::vector<std::string> find_unchecked(const State& state);
 
+/// nullptr if tapline-backup.service has never stored an outcome.
+[[nodiscard]] const checks::Check* last_run_of_backup_unit(const State& state);
+
+/// Whether that unit has run, or a central runs as the packages' unit.
+[[nodiscard]] bool has_backup_unit(const State& state);
+
 /// Adds the bad and the overdue ones among State::checks.
 void add_stored_problems(const State& state, std::vector<Problem>& problems);
 

@@ -11,6 +11,9 @@ namespace tapline::health {
 
 /// The outcome of the last `backup take`.
 inline constexpr const char* backup_job_check = "backup_job";
+/// The outcome of the last run of tapline-backup.service, which no other command replaces.
+inline constexpr const char* backup_unit_check = "backup_unit";
+inline constexpr const char* start_backup_unit = "sudo systemctl start tapline-backup";
 /// What IdleTapFinder has found in a large fleet.
 inline constexpr const char* activity_check = "activity";
 /// These run after each backup.

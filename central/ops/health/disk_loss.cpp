@@ -14,8 +14,7 @@ constexpr std::int64_t moment_bytes = 1 << 20;
 }  // namespace
 
 DiskLoss disk_loss_of(const State& state) {
-    if (state.unread.contains("replication") || state.unread.contains("database") ||
-        state.unread.contains("safety")) {
+    if (state.unread.contains("replication") || state.unread.contains("safety")) {
         return {"unknown"};
     }
     if (const auto& nearest = state.replication.nearest) {
@@ -25,10 +24,9 @@ DiskLoss disk_loss_of(const State& state) {
     if (state.policy.host_protects_data) {
         return {"host"};
     }
-    const When archived = state.database.last_archived;
-    const When copied = state.offsite.newest;
-    if (archived.known() || copied.known()) {
-        return {"since", archived.utc_s > copied.utc_s ? archived : copied};
+    // A WAL archive doesn't count, because nothing here shows that it restores.
+    if (state.offsite.newest.known()) {
+        return {"since", state.offsite.newest};
     }
     return {state.backup.known() ? "since_if_kept" : "everything", state.backup};
 }

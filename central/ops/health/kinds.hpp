@@ -41,7 +41,7 @@ inline constexpr std::array<std::string_view, 17> device_kinds{
     "old_address"};
 
 /// At their worst, these keep guests from pouring or pours from being charged.
-inline constexpr std::array<std::string_view, 10> opening_kinds{
+inline constexpr std::array<std::string_view, 12> opening_kinds{
     "no_rules",
     "database_read_only",
     "synchronous_standby",
@@ -49,7 +49,9 @@ inline constexpr std::array<std::string_view, 10> opening_kinds{
     "server_disk",
     "server_certificate",
     "ca_certificate",
+    "table_locked",
     "backend",
+    "authorisation",
     "finding",
     "room"};
 

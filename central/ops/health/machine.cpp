@@ -5,6 +5,7 @@
 #include <set>
 
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -53,10 +54,17 @@ std::vector<Disk> measure_disks(std::vector<std::string> directories) {
         while (::stat(path.c_str(), &status) != 0 && path.has_relative_path()) {
             path = path.parent_path();
         }
-        const auto space = std::filesystem::space(path, failure);
-        // Some network file systems report no size.
-        if (!failure && space.capacity > 0 && measured.insert(status.st_dev).second) {
-            disks.push_back({directory, static_cast<std::int64_t>(space.available)});
+
+        struct statvfs space {};
+
+        // Some network file systems report no size, and some have no fixed number of inodes.
+        if (::statvfs(path.c_str(), &space) == 0 && space.f_blocks > 0 &&
+            measured.insert(status.st_dev).second) {
+            disks.push_back({directory, static_cast<std::int64_t>(space.f_bavail * space.f_frsize)}
+            );
+            if (space.f_files > 0) {
+                disks.back().free_inodes = static_cast<std::int64_t>(space.f_favail);
+            }
         }
     }
     return disks;

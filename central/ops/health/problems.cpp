@@ -9,6 +9,7 @@
 
 #include "central/ingest/hold/owner.hpp"
 #include "central/ops/health/assessment.hpp"
+#include "central/ops/health/check_results.hpp"
 #include "central/ops/health/kinds.hpp"
 #include "central/ops/health/server_problems.hpp"
 #include "common/counted.hpp"
@@ -33,9 +34,19 @@ const Kind& kind_of(const Problem& problem) {
     return *kind;
 }
 
+std::string catalogue_remedy(const Problem& problem) {
+    const ProblemType* type = find_problem_type(code_of(problem));
+    const std::string advice(type == nullptr ? "" : type->advice);
+    const std::string command = command_of(problem);
+    return advice + (advice.empty() || command.empty() ? "" : " ") + command;
+}
+
 void add_central_problems(const State& state, std::vector<Problem>& problems) {
-    for (const auto& [part, error] : state.unread) {
-        problems.push_back({"unread", part, {}, part, error});
+    for (const auto& [part, unread] : state.unread) {
+        if (unread.code != "unread_busy" || state.table_locks.empty()) {
+            problems.push_back({"unread", part, {}, part, unread.error});
+            problems.back().code = unread.code;
+        }
     }
     if (!state.no_rules.empty()) {
         problems.push_back({"no_rules", "", {}, state.no_rules});
@@ -69,10 +80,26 @@ void add_backup_problems(const State& state, std::vector<Problem>& problems) {
         if (overdue || !copy.newest.known()) {
             problems.push_back({"no_copy_command"});
         }
-    } else if (overdue || !copy.error.empty()) {
-        problems.push_back(
-            {"backup_copy", "", copy.newest, copy.error.empty() ? "" : " " + copy.error}
-        );
+        return;
+    }
+    // A copy by hand may succeed where the unit's fails.
+    const checks::Check* unit = last_run_of_backup_unit(state);
+    const bool unit_has_failed = unit != nullptr && unit->code == "backup_copy";
+    const std::string error = copy.error.empty() && unit_has_failed ? unit->measured : copy.error;
+    if (overdue || !error.empty()) {
+        problems.push_back({"backup_copy", "", copy.newest, error.empty() ? "" : " " + error});
+    }
+}
+
+/// Root may succeed where the unit fails, so only the unit's run proves a remedy.
+void advise_backup_unit(std::vector<Problem>& problems) {
+    constexpr std::array<std::string_view, 4> codes{
+        "backup", "backup_copy", "backup_missing", "backup_incomplete"};
+    for (Problem& problem : problems) {
+        if (has_item(codes, code_of(problem))) {
+            problem.command = start_backup_unit;
+            problem.advice = problem.advice.empty() ? "" : catalogue_remedy(problem);
+        }
     }
 }
 
@@ -86,8 +113,13 @@ bool blocks_pours(const OpenTransaction& transaction, const State& state) {
 }
 
 void add_transaction_problems(const State& state, std::vector<Problem>& problems) {
+    for (const auto& [pid, tables, owner] : state.table_locks) {
+        const std::string key = std::to_string(pid);
+        problems.push_back({"table_locked", key, {}, fmt::format("{} ({})", pid, owner), tables});
+    }
     for (const OpenTransaction& transaction : state.open_transactions) {
-        if (!state.hold_since.known() && blocks_pours(transaction, state)) {
+        if (!state.hold_since.known() && blocks_pours(transaction, state) &&
+            std::ranges::count(state.table_locks, transaction.pid, &TableLock::pid) == 0) {
             const std::string pid = std::to_string(transaction.pid);
             problems.push_back({"open_transaction", pid, transaction.began, pid, transaction.owner}
             );
@@ -95,32 +127,35 @@ void add_transaction_problems(const State& state, std::vector<Problem>& problems
     }
 }
 
-/// All taps that use one backend make one problem. A device that has gone silent can't take its
-/// finding back, so a later report from its bar does that.
-void add_backend_problems(const State& state, std::vector<Problem>& problems) {
+/// All taps with one backend, or one cause of failing authorisations, make one problem. A device
+/// that has gone silent can't take its finding back, so a later report from its bar does that.
+void add_shared_problems(
+    const State& state, const std::string& kind, std::vector<Problem>& problems
+) {
     std::map<std::string, std::int64_t> last_report_s;
     for (const Device& device : state.devices) {
         if (device.is_in_service()) {
             last_report_s[device.bar] = std::max(last_report_s[device.bar], device.examined.utc_s);
         }
     }
-    std::map<std::string, std::pair<Problem, std::vector<std::string>>> by_address;
+    std::map<std::string, std::pair<Problem, std::vector<std::string>>> by_cause;
     for (const Device& device : state.devices) {
-        const auto finding = std::ranges::find(device.findings, "backend", &DeviceFinding::check);
+        const auto finding = std::ranges::find(device.findings, kind, &DeviceFinding::check);
         if (!device.is_in_service() || finding == device.findings.end() ||
             (!device.is_online(state.now) && device.examined.utc_s < last_report_s[device.bar])) {
             continue;
         }
-        auto& [problem, names] = by_address[finding->subject];
+        const std::string& cause = kind == "backend" ? finding->subject : finding->text;
+        auto& [problem, names] = by_cause[cause];
         if (names.empty()) {
-            problem = {
-                "backend", finding->subject, finding->since, finding->subject, "", device.bar};
+            problem = {kind, cause, finding->since, cause, "", device.bar};
+            problem.advice = finding->advice;
         }
         problem.bar = problem.bar == device.bar ? device.bar : "";
         problem.since = finding->since.utc_s < problem.since.utc_s ? finding->since : problem.since;
         names.push_back(device.name);
     }
-    for (auto& [address, found] : by_address) {
+    for (auto& [cause, found] : by_cause) {
         found.first.detail = first_few(found.second, 5);
         problems.push_back(found.first);
     }
@@ -369,7 +404,7 @@ void add_backup_faults(const std::vector<VerifiedBackup>& backups, std::vector<P
 }
 
 bool is_settling_blocked(const State& state) {
-    return state.hold_since.known() ||
+    return state.hold_since.known() || !state.table_locks.empty() ||
            std::ranges::any_of(state.open_transactions, [&state](const OpenTransaction& one) {
                return blocks_pours(one, state);
            });
@@ -386,12 +421,16 @@ std::vector<Problem> find_problems(const State& state) {
     add_backup_problems(state, problems);
     add_server_problems(state, problems);
     add_stored_problems(state, problems);
+    if (has_backup_unit(state)) {
+        advise_backup_unit(problems);
+    }
     add_transaction_problems(state, problems);
-    add_backend_problems(state, problems);
+    add_shared_problems(state, "backend", problems);
+    add_shared_problems(state, "authorisation", problems);
     const bool is_blocked = is_settling_blocked(state);
     for (const Device& device : state.devices) {
         for (Problem& problem : problems_of(device, state.now, is_blocked)) {
-            if (problem.code != "backend") {
+            if (problem.code != "backend" && problem.code != "authorisation") {
                 problems.push_back(std::move(problem));
             }
         }
@@ -441,13 +480,17 @@ std::string command_of(const Problem& problem) {
                                    : problem.command;
 }
 
+bool has_own_remedy(const Problem& problem) {
+    return problem.kind == "finding" || problem.kind == "server_check" ||
+           problem.kind == "authorisation";
+}
+
 std::string remedy_of(const Problem& problem) {
     std::string text = problem.advice;
     if (problem.kind == "gap" && !text.empty()) {
         text += " Then run on the server: " + command_of(problem);
-    } else if (problem.kind != "finding" && problem.kind != "server_check") {
-        text = problem_remedy(code_of(problem), problem.key);
-        text += problem.command.empty() ? "" : " " + problem.command;
+    } else if (!has_own_remedy(problem)) {
+        text = catalogue_remedy(problem);
     }
     return printable_message(text, max_problem_text_bytes);
 }

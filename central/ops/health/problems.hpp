@@ -64,6 +64,9 @@ void add_stuck_devices(const rollout::Overview& overview, std::vector<Problem>& 
 /// The command that ends the remedy, or "".
 [[nodiscard]] std::string command_of(const Problem& problem);
 
+/// Whether a device or a stored check has supplied the whole remedy, as Problem::advice.
+[[nodiscard]] bool has_own_remedy(const Problem& problem);
+
 // Both are one line of English, with control characters escaped.
 [[nodiscard]] std::string summary_of(const Problem& problem);
 [[nodiscard]] std::string remedy_of(const Problem& problem);

@@ -1,5 +1,7 @@
 #include "central/ops/health/read.hpp"
 
+#include <array>
+
 #include "central/db/compat/blockers.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
@@ -15,6 +17,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::health {
 
@@ -133,12 +136,29 @@ void read_rules_fit(pg::Session& session, State& state) {
     if (const auto* obstacle = std::get_if<std::string>(&fit)) {
         state.no_rules = *obstacle;
     } else {
+        for (const bar::Right& right : std::get<const bar::Rules*>(fit)->rights) {
+            state.rule_tables.insert(right.table);
+        }
         state.only_records = !std::get<const bar::Rules*>(fit)->charges();
         state.stopped_histories =
             read_stopped_histories(session, *std::get<const bar::Rules*>(fit));
         state.value_problems =
             pours::read_value_problems(session, *std::get<const bar::Rules*>(fit));
     }
+}
+
+const char* unread_code(const Error& error) {
+    // PostgreSQL's data_corrupted, index_corrupted and io_error.
+    constexpr std::array<std::string_view, 3> damage{"XX001", "XX002", "58030"};
+    const std::string& code = error.code();
+    if (has_item(damage, error.sqlstate())) {
+        return "database_damaged";
+    }
+    if (code == "lock_timeout" || code == "canceled") {
+        return "unread_busy";
+    }
+    const bool is_denied = code == "insufficient_privilege" || code == "missing_grants";
+    return is_denied ? "unread_denied" : "unread";
 }
 
 }  // namespace
@@ -179,7 +199,7 @@ void read_part(
         if (!session.is_open()) {
             throw;
         }
-        state.unread[name] = printable_message(error.what());
+        state.unread[name] = {printable_message(error.what()), unread_code(error)};
     }
 }
 
@@ -208,7 +228,10 @@ State read_state(pg::Session& session, IdleTapFinder& idle_taps) {
         read_part(session, state, name, read);
     };
     part("devices", [&] { state.devices = read_devices(session, std::nullopt); });
-    part("transactions", [&] { state.open_transactions = read_open_transactions(session); });
+    part("transactions", [&] {
+        state.open_transactions = read_open_transactions(session);
+        state.table_locks = read_table_locks(session, state.rule_tables);
+    });
     part("activity", [&] {
         if (!state.devices.empty() && level::has(session, level::Feature::page)) {
             if (!mark_stored_activity(state)) {

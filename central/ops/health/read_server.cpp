@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/db/level/schema_level.hpp"
+#include "central/db/pg/array.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/ops/health/columns.hpp"
 
@@ -10,15 +11,21 @@ namespace tapline::health {
 
 namespace {
 
-// The page reads in read-only sessions, so the session's own setting says nothing.
+// The page reads in read-only sessions, so the session's own setting says nothing. PostgreSQL
+// counts no failure if the archive's program is missing or killed, so the backlog is measured too.
 constexpr std::string_view database_server_sql = R"sql(
 SELECT pg_is_in_recovery() OR (SELECT reset_val = 'on' FROM pg_settings WHERE name = 'default_transaction_read_only'),
     (SELECT count(*) FROM pg_stat_activity WHERE datid IS NOT NULL AND usesysid IS NOT NULL),
     current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int,
     archives,
-    CASE WHEN archives AND last_failed_time > coalesce(last_archived_time, '-infinity') THEN last_failed_wal END,
-    CASE WHEN archives THEN last_archived_time END
-FROM pg_stat_archiver, (SELECT current_setting('archive_mode') <> 'off' AS archives) mode
+    CASE WHEN NOT archives THEN NULL
+        WHEN last_failed_time > coalesce(last_archived_time, '-infinity') THEN last_failed_wal
+        WHEN pg_is_in_recovery() OR last_archived_time > now() - interval '30 seconds' THEN NULL
+        WHEN pg_current_wal_lsn() - archived_to > 2 * segment_bytes THEN pg_walfile_name(archived_to + 1) END
+FROM pg_stat_archiver, (SELECT current_setting('archive_mode') <> 'off' AS archives) mode,
+    (SELECT setting::bigint AS segment_bytes FROM pg_settings WHERE name = 'wal_segment_size') size,
+    LATERAL (SELECT CASE WHEN last_archived_wal ~ '^[0-9A-F]{24}$' THEN (substr(last_archived_wal, 9, 8) || '/0')::pg_lsn
+        + (('x' || right(last_archived_wal, 8))::bit(32)::bigint + 1) * segment_bytes END AS archived_to) archive
 )sql";
 
 // A role without pg_read_all_stats sees no positions here, but it does see those of the slots.
@@ -41,7 +48,7 @@ LEFT JOIN pg_stat_replication c ON c.pid = s.active_pid WHERE r.rolname = 'tapli
 )sql";
 
 constexpr std::string_view unused_slots_sql = R"sql(
-SELECT slot_name, coalesce(pg_current_wal_lsn() - restart_lsn, 0)::bigint FROM pg_replication_slots
+SELECT slot_name, coalesce(pg_current_wal_lsn() - restart_lsn, 0)::bigint, wal_status = 'lost' FROM pg_replication_slots
 WHERE NOT active AND wal_status IS NOT NULL AND slot_name <> 'tapline_copy' ORDER BY 1
 )sql";
 
@@ -58,9 +65,25 @@ AND coalesce(state LIKE 'idle in transaction%' AND state_change < now() - interv
 ORDER BY age(backend_xid) DESC LIMIT 3
 )sql";
 
+// $1 the tables that matter; empty: all. A request that waits blocks everybody behind it, so
+// whoever keeps it waiting is named. The age of a transaction is found as above.
+constexpr std::string_view table_locks_sql = R"sql(
+SELECT a.pid, left(string_agg(DISTINCT c.oid::regclass::text, ', '), 300),
+    concat_ws(', ', 'user ' || a.usename, nullif(a.application_name, ''))
+FROM pg_locks l JOIN pg_class c ON c.oid = l.relation AND c.relkind IN ('r', 'p') AND c.relpersistence <> 't'
+JOIN pg_stat_activity a ON a.pid = CASE WHEN l.granted THEN l.pid ELSE (pg_blocking_pids(l.pid))[1] END
+WHERE l.locktype = 'relation' AND l.mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
+AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())
+AND (cardinality($1::text[]) = 0 OR c.relnamespace::regnamespace::text = 'tapline'
+    OR c.relname = ANY ($1) OR c.relnamespace::regnamespace::text || '.' || c.relname = ANY ($1))
+AND a.usename IS NOT NULL AND a.application_name NOT LIKE 'tapline%'
+AND coalesce(coalesce(l.waitstart, a.xact_start) < now() - interval '30 seconds', age(a.backend_xid) > 10, true)
+GROUP BY a.pid, a.usename, a.application_name ORDER BY 1 LIMIT 3
+)sql";
+
 // The columns of t0023_checks are read through JSON.
 constexpr std::string_view centrals_sql = R"sql(
-SELECT name, first_seen_at, seen_at, version, clock_offset_ms, database_hosts, disk_path, disk_free_bytes,
+SELECT name, first_seen_at, seen_at, version, clock_offset_ms, database_hosts, disk_path, disk_free_bytes, NULL::bigint,
     root_ids, issuer_id, coalesce(extract(epoch FROM certificate_ends_at), 0)::bigint,
     coalesce(extract(epoch FROM ca_ends_at), 0)::bigint, coalesce(later.report_s, $1), array_to_string(later.accepted_problems, ','),
     coalesce(extract(epoch FROM later.page_certificate_ends_at), 0)::bigint, later.page_error, later.ungranted_role
@@ -108,6 +131,14 @@ std::vector<std::string> read_disabled_settings(pg::Session& session) {
 
 std::vector<OpenTransaction> read_open_transactions(pg::Session& session) {
     return pg::decode_all<OpenTransaction>(session.run(open_transactions_sql));
+}
+
+std::vector<TableLock> read_table_locks(pg::Session& session, const std::set<std::string>& tables) {
+    pg::ArrayBuilder names;
+    for (const std::string& table : tables) {
+        names.text(table);
+    }
+    return pg::decode_all<TableLock>(session.query(table_locks_sql, names));
 }
 
 std::optional<std::vector<Central>> read_centrals(pg::Session& session) {

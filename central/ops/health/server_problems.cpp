@@ -106,8 +106,10 @@ void add_replication_problems(
     if (replication.copy && replication.copy->keeps_older) {
         problems.push_back({"continuous_copy_kept"});
     }
-    for (const auto& [name, kept_bytes] : replication.unused_slots) {
-        if (kept_bytes > max_lag_bytes) {
+    for (const auto& [name, kept_bytes, is_lost] : replication.unused_slots) {
+        if (is_lost) {
+            problems.push_back({"lost_slot", name, {}, name});
+        } else if (kept_bytes > max_lag_bytes) {
             problems.push_back({"unused_slot", name, {}, name, std::to_string(kept_bytes >> 20)});
         }
     }

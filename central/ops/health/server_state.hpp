@@ -16,6 +16,7 @@ namespace tapline::health {
 struct Disk {
     std::string path;  ///< empty: not measured
     std::int64_t free_bytes = 0;
+    std::optional<std::int64_t> free_inodes{};  ///< only on the machine that has measured it
 };
 
 /// All members are empty without TLS.
@@ -77,6 +78,13 @@ struct OpenTransaction {
     When began;  ///< unknown if this role may not see it
 };
 
+/// Another program has long kept everybody from writing to a table, or also from reading it.
+struct TableLock {
+    std::int64_t pid = 0;
+    std::string tables;
+    std::string owner;
+};
+
 struct Standby {
     std::string name;
     /// Unknown if it has no slot and this role lacks pg_read_all_stats.
@@ -86,6 +94,7 @@ struct Standby {
 struct UnusedSlot {
     std::string name;
     std::int64_t kept_bytes = 0;
+    bool is_lost = false;  ///< PostgreSQL has removed WAL that its standby needs
 };
 
 struct DatabaseServer {
@@ -93,8 +102,7 @@ struct DatabaseServer {
     std::int64_t connections = 0;
     std::int64_t max_connections = 0;  ///< without those reserved for superusers
     bool archives_wal = false;
-    std::string unarchived_wal;  ///< the file that archive_command fails on
-    When last_archived{};
+    std::string unarchived_wal;  ///< the first file that waits in vain for archive_command
 };
 
 /// Its role and its slot are both named tapline_copy (docs/reference/continuous-copy.md).

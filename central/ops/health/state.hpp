@@ -129,11 +129,16 @@ struct OffsiteCopy {
     When newest;               ///< when the newest copied backup was begun
 };
 
+struct Unread {
+    std::string error;
+    std::string code = "unread";  ///< in the catalogue, by the error's cause
+};
+
 struct State {
     When now;
     Policy policy;  ///< of the caller
     /// The error of each part that couldn't be read. Such a part must not look healthy.
-    std::map<std::string, std::string> unread;
+    std::map<std::string, Unread> unread;
     std::string no_rules;         ///< why no settling rules fit
     std::vector<Device> devices;  ///< sorted by name
     bool only_records = false;    ///< the bar charges nobody
@@ -158,6 +163,8 @@ struct State {
     std::optional<std::vector<CheckResult>> checks;  ///< absent before t0023_checks
     std::vector<std::string> disabled_settings;      ///< of PostgreSQL, that should be on
     std::vector<OpenTransaction> open_transactions;
+    std::set<std::string> rule_tables;  ///< that settling uses; empty if that isn't known
+    std::vector<TableLock> table_locks;
 };
 
 }  // namespace tapline::health

@@ -61,7 +61,7 @@ std::string quoted(const std::string& text) {
 ChildEnd curl(const Desk& desk, const std::string& config, const std::atomic<bool>* stop) {
     const auto environment = process_environment();
     Child child{
-        {"/usr/bin/curl", "--disable", "--config", desk.put("config", config)},
+        {curl_program, "--disable", "--config", desk.put("config", config)},
         {{"PATH", "/usr/bin:/bin"}},
         "/"};
     for (const char* name :
@@ -106,6 +106,8 @@ Outcome outcome_of(const ChildEnd& end, const std::string& url) {
                 without_url_secrets(end.err.substr(0, end.err.find('\n')), url), max_reason_bytes
             )
         );
+    } else {
+        outcome.body = end.out.substr(0, std::min(last_line, max_reason_bytes));
     }
     return outcome;
 }

@@ -10,6 +10,8 @@
 
 namespace tapline::webhook {
 
+inline constexpr const char* curl_program = "/usr/bin/curl";
+
 struct Request {
     std::string url;
     std::vector<std::string> headers{};
@@ -21,6 +23,7 @@ struct Outcome {
     std::string error;               ///< empty if the receiver answered 2xx
     int status = 0;                  ///< 0 if there was no HTTP answer
     std::int64_t retry_after_s = 0;  ///< the receiver wants no request for so long
+    std::string body{};              ///< the beginning of an answer with 2xx
 };
 
 /// GET within 5 s, at most 8 MiB. Returns nullopt on any failure.

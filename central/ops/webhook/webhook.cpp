@@ -12,11 +12,11 @@ namespace {
 
 constexpr std::string_view zero_width_space = "\u200B";
 
-std::string shortened(const std::string& text) {
-    if (text.size() <= max_text_bytes) {
+std::string shortened(const std::string& text, std::size_t max_bytes = max_text_bytes) {
+    if (text.size() <= max_bytes) {
         return text;
     }
-    std::size_t end = max_text_bytes;
+    std::size_t end = max_bytes;
     while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U) {
         --end;
     }
@@ -93,6 +93,38 @@ Request make_request(const Receiver& receiver, const Message& message) {
             break;
     }
     return request;
+}
+
+std::optional<Message> shorter(const Receiver& receiver, const Message& message) {
+    if (make_request(receiver, message).body.size() <= short_text_bytes) {
+        return std::nullopt;
+    }
+    // Escapes make a text up to six times as long.
+    for (std::size_t bytes = short_text_bytes;; bytes -= short_text_bytes / 10) {
+        Message cut{shortened(message.text, bytes), "", message.urgent};
+        auto json = try_parse_json<nlohmann::ordered_json>(message.json);
+        if (json.is_object()) {
+            json["text"] = cut.text;
+            if (json.contains("problems")) {
+                json["problems"].clear();
+            }
+        }
+        cut.json = json.is_object() ? json_text(json) : message.json;
+        if (bytes == 0 || make_request(receiver, cut).body.size() <= short_text_bytes) {
+            return cut;
+        }
+    }
+}
+
+Outcome send(const Receiver& receiver, const Message& message, const std::atomic<bool>* stop) {
+    Outcome outcome = post(make_request(receiver, message), stop);
+    // Chats refuse a long text with 400. A receiver of JSON would lose its list by such a guess.
+    const bool may_be_too_long =
+        outcome.status == 413 || (outcome.status == 400 && receiver.format != Format::json);
+    if (const auto cut = may_be_too_long ? shorter(receiver, message) : std::nullopt) {
+        outcome = post(make_request(receiver, *cut), stop);
+    }
+    return outcome;
 }
 
 }  // namespace tapline::webhook

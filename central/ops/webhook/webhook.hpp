@@ -1,4 +1,4 @@
-// Puts a message into the format of a receiver. Pure; curl.hpp sends the result.
+// Puts a message into the format of a receiver, and sends it. Pure, except for send().
 #pragma once
 
 #include <cstddef>
@@ -13,6 +13,8 @@ namespace tapline::webhook {
 
 /// A longer text is cut. Above 4,096, Telegram refuses it and ntfy turns it into an attachment.
 inline constexpr std::size_t max_text_bytes = 4'000;
+/// For a receiver that has refused a longer one. Discord takes 2,000 characters, escapes included.
+inline constexpr std::size_t short_text_bytes = 1'900;
 
 struct Message {
     std::string text;  ///< plain text, which may contain names that anybody chose
@@ -26,5 +28,14 @@ struct Message {
 [[nodiscard]] std::string escape_for_slack(std::string_view text);
 
 [[nodiscard]] Request make_request(const Receiver& receiver, const Message& message);
+
+/// Returns the message with less text, and in JSON without its list of problems; nullopt if it is
+/// short already.
+[[nodiscard]] std::optional<Message> shorter(const Receiver& receiver, const Message& message);
+
+/// Posts it, and a shorter one if the receiver may have refused its length. Blocking.
+[[nodiscard]] Outcome send(
+    const Receiver& receiver, const Message& message, const std::atomic<bool>* stop = nullptr
+);
 
 }  // namespace tapline::webhook

@@ -11,13 +11,15 @@ namespace tapline::page {
 namespace {
 
 /// These stop all pours of the chain or of a device.
-constexpr std::array<std::string_view, 8> outage_kinds{
+constexpr std::array<std::string_view, 10> outage_kinds{
     "central_silent",
     "no_rules",
     "database_read_only",
     "synchronous_standby",
+    "table_locked",
     "open_transaction",
     "backend",
+    "authorisation",
     "silent",
     "stuck"};
 

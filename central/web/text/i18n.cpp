@@ -37,6 +37,9 @@ void Translations::add_problem_texts() {
             texts_.emplace("help." + name, type->advice);
         }
     }
+    for (const std::string code : {"unread_busy", "unread_denied", "database_damaged"}) {
+        texts_.emplace("help." + code, find_problem_type(code)->advice);
+    }
 }
 
 Html Translations::operator()(std::string_view key, std::initializer_list<Html> parts) const {

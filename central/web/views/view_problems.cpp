@@ -47,7 +47,10 @@ std::pair<Html, Html> detail_and_help(const View& view, const Problem& alert) {
     if (alert.kind == "gap" && !view.charges) {
         return {Html(alert.detail), translate("help.gap_recording")};
     }
-    Html help = translate("help." + alert.kind, {alert.advice});
+    Html help = translate(
+        "help." + (alert.kind == "unread" ? std::string(health::code_of(alert)) : alert.kind),
+        {alert.advice}
+    );
     if (alert.kind == "flagged") {
         return {
             translate.term("flag.", alert.detail),
@@ -55,8 +58,7 @@ std::pair<Html, Html> detail_and_help(const View& view, const Problem& alert) {
     }
     // A gap has a button instead, and a device's advice includes its command.
     const std::string command = health::command_of(alert);
-    if (!command.empty() && alert.kind != "gap" && alert.kind != "finding" &&
-        alert.kind != "server_check") {
+    if (!command.empty() && alert.kind != "gap" && !health::has_own_remedy(alert)) {
         help += html(" <code>{}</code>", {command});
     }
     return {alert.kind == "clock" ? translate.duration(-alert.margin) : Html(alert.detail), help};

@@ -89,7 +89,7 @@ void notify(
     Json told = Json::array();
     const webhook::Message message{text, json_text(details), false, slack_notice(pattern, words)};
     for (const webhook::Receiver& receiver : settings.receivers) {
-        const std::string why = webhook::post(webhook::make_request(receiver, message)).error;
+        const std::string why = webhook::send(receiver, message).error;
         told.push_back({{"host", receiver.host()}, {"failed", why}});
         if (!why.empty()) {
             report_lines(fmt::format("notice to {} failed: {}\n", receiver.host(), why));

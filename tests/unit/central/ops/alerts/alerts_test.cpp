@@ -227,7 +227,7 @@ TEST_CASE("Alerts: a problem that can't be seen isn't resolved") {
     }
     SECTION("while the devices can't be read") {
         chain.state.devices.clear();
-        chain.state.unread["devices"] = "locked";
+        chain.state.unread["devices"] = {"locked"};
     }
     chain.run(900);
     CHECK(chain.alerts.at({"stuck", "tap0"}).phase == Phase::firing);
@@ -258,6 +258,19 @@ TEST_CASE("Alerts: settings fall back to the webhooks of changes, and refuse wha
     CHECK_NOTHROW(webhook::check_receivers(many, "alerts"));
     many.push_back(own[0]);
     CHECK_THROWS_AS(webhook::check_receivers(many, "alerts"), Error);
+}
+
+TEST_CASE("Alerts: a shorter message fits whatever its escapes, and JSON keeps its event") {
+    const std::string text(3'000, GENERATE('a', '&', '\x01'));
+    const webhook::Receiver receiver{GENERATE(webhook::Format::slack, webhook::Format::json), ""};
+    const std::string json =
+        R"({"event":"problem","text":"","problems":[")" + std::string(3'000, 'b') + "\"]}";
+    const auto cut = webhook::shorter(receiver, {text, json});
+    REQUIRE(cut.has_value());
+    CHECK(webhook::make_request(receiver, *cut).body.size() <= webhook::short_text_bytes);
+    CHECK(cut->text.starts_with(text.substr(0, 100)));
+    CHECK(cut->json.starts_with(R"({"event":"problem")"));
+    CHECK_FALSE(webhook::shorter(receiver, *cut).has_value());
 }
 
 TEST_CASE("Alerts: a long text is cut between characters") {

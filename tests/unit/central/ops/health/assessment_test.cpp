@@ -150,6 +150,25 @@ TEST_CASE_METHOD(ProvenBar, "A dead backend is one problem, which a dead device 
     CHECK(verdict() == "silent|");
 }
 
+TEST_CASE_METHOD(ProvenBar, "Each cause of failing authorisations is one problem") {
+    for (Device& device : state.devices) {
+        device.findings = {{"authorisation", "", "401", "Mend the token.", "critical", state.now}};
+    }
+    CHECK(verdict() == "authorisation|");
+    CHECK(summary_of(find_problems(state).at(0)) == "At tap-1, tap-2, 401.");
+    CHECK(remedy_of(find_problems(state).at(0)) == "Mend the token.");
+    state.devices[1].findings[0].text = "500";
+    CHECK(find_problems(state).size() == 2);
+}
+
+TEST_CASE_METHOD(ProvenBar, "A named lock explains the parts that couldn't be read for it") {
+    state.unread["kegs"] = {"lock timeout", "unread_busy"};
+    CHECK(code_of(find_problems(state).at(0)) == "unread_busy");
+    state.table_locks = {{4711, "kegs", "user bar"}};
+    CHECK(verdict() == "table_locked|");
+    CHECK(stops_opening(find_problems(state).at(0)));
+}
+
 TEST_CASE_METHOD(ProvenBar, "An open transaction is blamed only while pours wait") {
     state.open_transactions = {{4711, "user bar", {}}};
     Device& device = state.devices[0];

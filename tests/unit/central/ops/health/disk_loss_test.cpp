@@ -16,8 +16,6 @@ TEST_CASE("A lost disk costs what the best protection lacks", "[disk_loss]") {
     state.offsite.newest = when_of("2026-11-19 03:00:00+01");
     state.replication.copy.emplace();
     CHECK(cost() == "everything since 2026-11-19 03:00");
-    state.database.last_archived = when_of("2026-11-20 21:55:00+01");
-    CHECK(cost() == "everything since 21:55");
     state.policy.host_protects_data = true;
     CHECK(disk_loss_of(state).extent == "host");
     state.replication.nearest =
@@ -25,7 +23,7 @@ TEST_CASE("A lost disk costs what the best protection lacks", "[disk_loss]") {
     CHECK(cost() == "what db2 hasn't received yet");
     state.replication.nearest->lag_bytes = 1 << 20;
     CHECK(cost() == "about a second");
-    state.unread["replication"] = "timeout";
+    state.unread["replication"] = {"timeout"};
     CHECK(disk_loss_of(state).extent == "unknown");
 }
 

@@ -66,7 +66,7 @@ TEST_CASE("Problems.KeepTheKeyOfAFindingWhileItsFiguresChange") {
 TEST_CASE("Problems.ClaimNothingAboutAPartThatWasNotRead") {
     State state;
     state.now = noon;
-    state.unread = {{"safety", "locked"}, {"devices", "locked"}};
+    state.unread = {{"safety", {"locked"}}, {"devices", {"locked"}}};
     CHECK(find_problems(state).back().kind == "unread");
     for (const char* kind : {"backup", "silent", "idle"}) {
         CHECK_FALSE(was_checked(state, kind));
