@@ -2,7 +2,7 @@
 if(TAPLINE_LONG)
     set(environment "PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/support;PYTHONUNBUFFERED=1")
     foreach(release IN ITEMS bookworm trixie)
-        set(scripts container tutorial new_bar recovery compose)
+        set(scripts container tutorial new_bar recovery breakages compose)
         if(release STREQUAL bookworm)
             # The old programs need this release's libraries.
             list(APPEND scripts old_upgrade.067108c3 old_upgrade.fd73ca45 old_upgrade.ec4d1831 old_upgrade.2e3f6555)

@@ -10,12 +10,14 @@ import glob
 import os
 import shlex
 import shutil
+import signal
 import subprocess
+import threading
 import time
 import unittest
 from pathlib import Path
 
-from lab.backend import STATUS, write_pour
+from lab.backend import AUTHORISE, STATUS, call, write_pour
 from lab.chain import Sender
 from lab.journals import sql as in_journal
 from lab.long_run import only_long
@@ -24,7 +26,7 @@ from lab.programs import Central, must
 from lab.shifted_clock import shifted_clock
 from lab.small_disk import SmallDisk
 from lab.stage import Stage
-from lab.waiting import wait_until
+from lab.waiting import freeze, wait_until
 from lab.watched_bar import WatchedBar
 from lab.wire_calls import hello
 
@@ -112,6 +114,9 @@ class Breakages(WatchedBar):
         write_pour(self.journal, self.card(), 100, price_cents=4500)
         wait_until(lambda: self.stage.settled() > before, WAIT_S, "the pour arrives")
 
+    def present_card(self):
+        return call(int(self.listen.rpartition(":")[2]), "POST", AUTHORISE, {"card_uid": self.card(), "tap_id": 1}).status
+
     def prunable(self):
         return self.stage.cluster.one("SELECT max(prunable_through) FROM tapline.cursor")
 
@@ -184,6 +189,48 @@ def the_backend_is_down(bar):
     answer, bar.backend.routes[STATUS] = bar.backend.routes[STATUS], lambda _: b""
     yield
     bar.backend.routes[STATUS] = answer
+
+
+@breakage("authorisation", "critical", is_short=True, on_pi="authorisation")
+def the_backends_token_has_changed(bar):
+    answer, bar.backend.routes[AUTHORISE] = bar.backend.routes[AUTHORISE], lambda _: (401, {"detail": "Unknown"})
+    bar.assertEqual([bar.present_card() for _ in range(3)], [401] * 3)
+    wait_until(lambda: glob.glob(f"{bar.journal}.tapline.failing"), WAIT_S, "the run is stored")
+    bar.pi.systemctl("restart", ENDPOINT_UNIT)
+    problem = yield
+    bar.assertRegex(problem["summary"] + problem["remedy"], "401.*INTERNAL_TOKEN.*try a card")
+    bar.assertEqual(len(bar.backend.received(AUTHORISE)), 3, "no probe sends an authorisation")
+    bar.backend.routes[AUTHORISE] = answer
+    bar.assertEqual(bar.present_card(), 200)
+
+
+@breakage("authorisation", "critical", on_pi="authorisation")
+def the_journal_is_given_to_another_user(bar):
+    """The endpoint runs as root here, and has become the journal's first owner for good."""
+    def give_to(user):
+        subprocess.run(["chown", "-R", f"{user}:", bar.home], check=True)
+
+    if os.geteuid() != 0:
+        bar.skipTest("needs root")
+    give_to("nobody")
+    bar.pi.systemctl("restart", ENDPOINT_UNIT)
+    wait_until(lambda: bar.ask_pi("status") and bar.present_card() == 200, WAIT_S, "the endpoint runs as nobody")
+    give_to("root")
+    bar.assertEqual([bar.present_card() for _ in range(3)], [503] * 3)
+    problem = yield
+    bar.assertIn("runs as nobody", problem["summary"])
+    subprocess.run(problem["remedy"].rpartition("sudo ")[2], shell=True, check=True)
+    bar.assertNotIn("authorisation", bar.on_the_pi()[0], "a probe ends it")
+    bar.assertEqual(bar.present_card(), 200)
+    give_to("root")
+    bar.pi.systemctl("restart", ENDPOINT_UNIT)
+
+
+@breakage("unit_disabled", "warning")
+def the_taps_program_is_disabled_at_boot(bar):
+    bar.pi.systemctl("disable", TAP_UNIT)
+    problem = yield
+    bar.pi.systemctl(*shlex.split(problem["remedy"].rpartition("systemctl ")[2]))
 
 
 @breakage("tap_program", "critical", on_pi="tap_program")
@@ -484,8 +531,15 @@ def the_offsite_copy_fails(bar):
 def the_recovery_key_is_removed(bar):
     os.remove(bar.stage.path("recovery.pub"))
     yield
-    bar.run_central("backup", "key", bar.stage.path("second.key"))
-    bar.follow(bar.wait_for_agreement({("backup_incomplete", "warning")})[0])
+    freeze(bar.central.pid)  # so that only the commands can have changed what `status` says
+    try:
+        bar.run_central("backup", "key", bar.stage.path("second.key"))
+        [problem] = [one for one in bar.ask_central("status")["problems"] if one["severity"] == "warning"]
+        bar.assertEqual(problem["code"], "backup_incomplete")
+        bar.follow(problem)
+        bar.assertEqual(bar.ask_central("status")["warnings"], 0)
+    finally:
+        os.kill(bar.central.pid, signal.SIGCONT)
 
 
 # PostgreSQL.
@@ -510,6 +564,90 @@ def a_replication_slot_is_stale(bar):
     bar.sql("SELECT pg_logical_emit_message(false, '', repeat('x', 70 << 20)), pg_switch_wal()")
     yield
     bar.sql("SELECT pg_drop_replication_slot('gone')")
+
+
+@breakage("lost_slot", "warning")
+def a_replication_slot_is_lost(bar):
+    bar.sql("SELECT pg_create_physical_replication_slot('gone', true)")
+    bar.sql("SELECT pg_logical_emit_message(false, '', repeat('x', 70 << 20)), pg_switch_wal()")
+    bar.wait_for_message("problem", "unused_slot")
+    bar.set_postgres("max_slot_wal_keep_size", "1MB")
+    wait_until(lambda: bar.sql("CHECKPOINT") or bar.sql("SELECT 1 FROM pg_replication_slots WHERE wal_status = 'lost'"),
+               WAIT_S, "the slot is lost")
+    yield
+    bar.assertNotIn("unused_slot", bar.announced("resolved"))
+    bar.sql("SELECT pg_drop_replication_slot('gone')")
+
+
+def archive_with(bar, command):
+    bar.set_postgres("archive_mode", "on")
+    bar.set_postgres("archive_command", command)
+    bar.stage.cluster.halt()
+    bar.stage.cluster.start()
+
+
+def fill_wal_files(bar):
+    for _ in range(4):
+        bar.sql("SELECT pg_logical_emit_message(false, '', ''), pg_switch_wal()")
+
+
+def end_with_working_archive(bar):
+    yield
+    bar.set_postgres("archive_command", "true")
+    wait_until(lambda: not bar.sql("SELECT 1 FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'"), 90, "archiving")
+    bar.assertEqual(bar.ask_central("status")["disk_loss"]["extent"], "since_if_kept", "no archive is known to restore")
+
+
+@breakage("wal_archive", "warning")
+def the_archives_program_is_removed(bar):
+    archive_with(bar, "true")
+    fill_wal_files(bar)
+    wait_until(lambda: bar.sql("SELECT 1 FROM pg_stat_archiver WHERE archived_count > 0"), WAIT_S, "archiving")
+    bar.set_postgres("archive_command", "uninstalled-archiver %p")
+    fill_wal_files(bar)
+    yield from end_with_working_archive(bar)
+
+
+@breakage("wal_archive", "warning")
+def the_archives_program_was_never_there(bar):
+    archive_with(bar, "uninstalled-archiver %p")
+    wait_until(lambda: "wal_archive" in bar.ask_central("status")["not_checked"], WAIT_S, "nothing is proven yet")
+    fill_wal_files(bar)
+    yield from end_with_working_archive(bar)
+
+
+# As with kegs, only `status`, the page and the metrics read the bar's own tables.
+@breakage("database_damaged", "critical", unseen_by=("alerts", "devices", "doctor"))
+def a_block_is_damaged(bar):
+    def replace_file(content):
+        bar.stage.cluster.halt()
+        file.write_bytes(content)
+        bar.stage.cluster.start()
+
+    bar.sql("CHECKPOINT")
+    file = Path(bar.stage.cluster.one("SELECT current_setting('data_directory') || '/' || pg_relation_filepath('beverages')"))
+    intact = file.read_bytes()
+    replace_file(b"\xff" * len(intact))
+    problem = yield
+    bar.assertIn("docs/runbooks/restore.md", problem["remedy"])
+    replace_file(intact)
+
+
+@breakage("table_locked", "critical")
+def a_forgotten_reader_keeps_an_alter_waiting(bar):
+    with (contextlib.closing(bar.stage.cluster.connect()) as reader,
+          contextlib.closing(bar.stage.cluster.connect()) as alter):
+        reader.autocommit = False
+        reader.cursor().execute("TABLE kegs")
+        waiting = threading.Thread(target=alter.cursor().execute, args=("ALTER TABLE kegs ALTER status SET NOT NULL",))
+        waiting.start()
+        try:
+            problem = yield
+            bar.assertIn(f"({reader.get_backend_pid()})", problem["remedy"])
+            bar.sql(problem["remedy"].rpartition("psql: ")[2])
+        finally:
+            reader.close()
+            waiting.join()
 
 
 @breakage("synchronous_standby", "critical")
@@ -615,6 +753,14 @@ def the_servers_disk_is_nearly_full(bar):
     disk = bar.small_disk(bar.backups, 500 << 20)
     yield
     disk.mount("-o", "remount,size=2g")
+
+
+@breakage("disk_inodes", "critical")
+def the_servers_disk_has_no_inodes_left(bar):
+    disk = bar.small_disk(bar.backups, 2 << 30)
+    disk.mount("-o", "remount,nr_inodes=50")
+    yield
+    disk.mount("-o", "remount,nr_inodes=10000")
 
 
 @breakage("webhook", "warning")

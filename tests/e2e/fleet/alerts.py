@@ -39,6 +39,8 @@ class Alerts(unittest.TestCase):
                     case.released.wait(60)
                     return
                 status = case.statuses.get(name, 200)
+                if name == "discord" and len(json.loads(body)["text"]) > 2_000:
+                    status = 400
                 if status == 200:
                     case.heard.append((name, body))
                 self.send_response(status)
@@ -158,6 +160,16 @@ class Alerts(unittest.TestCase):
         self.statuses.clear()
         self.command("test", 0)
         self.assertEqual(self.failures_in_doctor(), ["429"])
+
+    def test_an_alert_that_is_too_long_for_discord_is_shortened(self) -> None:
+        self.statuses.update(discord=503)
+        self.start(QUICK, slack_webhooks=["discord"])
+        self.silence()
+        self.wait_for("SELECT count(*) FROM tapline.alert_outbox WHERE last_error <> ''")
+        self.stage.cluster.rows("UPDATE tapline.alert_outbox SET message = %s", (json.dumps({"text": "x" * 2_003}),))
+        self.statuses.clear()
+        wait_until(lambda: self.bodies("discord"), 30, self.stage.central.log_tail)
+        self.assertRegex(json.loads(self.bodies("discord")[0])["text"], "^x{1500,1999}…$")
 
     def failures_in_doctor(self) -> list[str]:
         done = run_command("tapline-central", ["doctor"], env={"DATABASE_URL": self.stage.database_url})

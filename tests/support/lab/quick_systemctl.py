@@ -88,8 +88,23 @@ def stop(unit: str) -> int:
     return 0
 
 
+def link(unit: str) -> str:
+    target = read_unit(unit).get("WantedBy", ["multi-user.target"])[-1]
+    return f"/etc/systemd/system/{target}.wants/{unit}"
+
+
+def enable(unit: str, starts: bool) -> int:
+    os.makedirs(os.path.dirname(link(unit)), exist_ok=True)
+    if not os.path.islink(link(unit)):
+        os.symlink(f"/lib/systemd/system/{unit}", link(unit))
+    if starts and unit.endswith(".timer"):
+        os.makedirs("/var/lib/systemd/timers", exist_ok=True)
+        os.close(os.open(f"/var/lib/systemd/timers/stamp-{unit}", os.O_CREAT))
+    return start(unit) if starts else 0
+
+
 def properties(unit: str) -> dict[str, str]:
-    is_enabled = os.path.exists(f"{STATE}/{unit}.enabled")
+    is_enabled = os.path.islink(link(unit))
     is_active = main_pid(unit) or (is_enabled and not unit.endswith(".service"))
     return {"LoadState": "loaded" if read_unit(unit) else "not-found", "MainPID": str(main_pid(unit)),
             "UnitFileState": "enabled" if is_enabled else "disabled", "NRestarts": "0",
@@ -99,14 +114,14 @@ def properties(unit: str) -> dict[str, str]:
 def main(verb: str, words: list[str]) -> int:
     unit = words[-1] + ("" if "." in words[-1] else ".service") if words else ""
     if verb == "enable":
-        os.close(os.open(f"{STATE}/{unit}.enabled", os.O_CREAT))
-        return start(unit) if "--now" in words else 0
+        return enable(unit, "--now" in words)
     if verb == "show":
         found = properties(unit)
         print(found.get(words[-2], "") if "--value" in words else "\n".join(map("=".join, found.items())))
         return 0
     return int({
         "daemon-reload": lambda: 0,
+        "disable": lambda: os.remove(link(unit)) or 0,
         "cat": lambda: not read_unit(unit),
         "start": lambda: start(unit),
         "stop": lambda: stop(unit),

@@ -221,8 +221,8 @@ class ReferenceBar(unittest.TestCase):
     def stored(self, column: str) -> dict[str, Any]:
         return dict(self.rows(f"SELECT client_tx_id, {column} FROM {self.pours_table()}"))
 
-    def status(self) -> Any:
-        return json.loads(self.server.run("sh", "-c", "tapline-central status --json || true"))
+    def status(self, options: str = "") -> Any:
+        return json.loads(self.server.run("sh", "-c", f"tapline-central status --json {options} || true"))
 
     def look_and_enter_again(self, step: Step) -> None:
         self.wait_for_trade()
@@ -244,10 +244,12 @@ class ReferenceBar(unittest.TestCase):
         self.take_step(Step(step.title, [status], step.shown))
 
     def wait_until_all_is_well(self) -> None:
-        for pi, _ in self.pis:
-            pi.report()
-        wait_until(lambda: "All is well" in self.server.run("sh", "-c", "tapline-central status || true"), 45,
-                   lambda: self.type("sudo tapline-central status"), 1)
+        def is_well() -> bool:
+            for pi, _ in self.pis:
+                pi.report()
+            return "All is well" in self.server.run("sh", "-c", "tapline-central status || true")
+
+        wait_until(is_well, 45, lambda: self.type("sudo tapline-central status"), 1)
 
     def recovery_steps(self) -> dict[str, Callable[[Step], object]]:
         """For follow(), in each runbook that fills a gap."""

@@ -103,16 +103,24 @@ class Till:
 
 
 class Phone:
-    """It receives the alerts, as an ntfy server does."""
+    """It receives the alerts, as an ntfy server does, and pings, as healthchecks.io does."""
 
     def __init__(self, machine: Machine, port: int) -> None:
         messages = self.messages = []
+        paths = self.paths = []
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_POST(self) -> None:
                 messages.append(self.rfile.read(int(self.headers["Content-Length"])).decode())
+                paths.append(self.path)
                 self.send_response(200)
                 self.end_headers()
+
+            def do_GET(self) -> None:
+                paths.append(self.path)
+                self.send_response(200)
+                self.end_headers()
+                self.wfile.write(b"OK" if self.path == "/ping" else b"OK (not found)")
 
             def log_message(self, *_: object) -> None:
                 pass
