@@ -35,6 +35,7 @@ class CentralDoctor(unittest.TestCase):
         self.config = self.stage.path("central.toml")
         self.url = self.stage.central.env["DATABASE_URL"]
         self.configure()
+        self.restart_central()
 
     def configure(self, more: str = "", ignore: list[str] = NEW_SERVER) -> None:
         Path(self.config).write_text(
@@ -76,6 +77,7 @@ class CentralDoctor(unittest.TestCase):
     def test_the_remedies_make_a_new_server_healthy(self) -> None:
         stage = self.stage
         self.configure(ignore=[])
+        self.restart_central()
         self.expect(1, *NEW_SERVER)
         self.assertFalse(os.path.exists(stage.path("backups")))
         self.assertEqual([one["kind"] for one in stage.verb("fleet")["problems"]][:2], ["backup", "no_copy_command"])
@@ -84,6 +86,8 @@ class CentralDoctor(unittest.TestCase):
         self.configure(f'backup.copy_command = "cp {{file}} {stage.path("offsite")}/"', ignore=[])
         self.backup("take")
         self.set_postgres("fsync", "off")
+        self.expect(1, "backup_copy", "fsync_off", "restart_needed")
+        self.restart_central()
         self.expect(1, "backup_copy", "fsync_off")
         self.expect_in_fleet("backup_copy", "fsync_off")
         os.mkdir(stage.path("offsite"))
@@ -200,7 +204,7 @@ class CentralDoctor(unittest.TestCase):
         # Only the service gets these certificates, and the package's upgrade must not be refused for that.
         self.configure(f'listen = "0.0.0.0:8443"\n{page}page.cert = "server.pem"\npage.key = "server.pem"')
         must("tapline-central", ["serve", "--check", "--config", self.config], env=env)
-        self.expect(0)
+        self.expect(1, "restart_needed")
         # Nor must it be refused if a drop-in names them by flags.
         os.rename(self.stage.tls, self.stage.path("elsewhere"))
         self.configure('listen = "0.0.0.0:8443"')

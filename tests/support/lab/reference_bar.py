@@ -144,6 +144,7 @@ class ReferenceBar(unittest.TestCase):
         self.open_page_and_alerts()
         self.follow("guides/backups.md")
         self.recovery_key = self.server.read(f"{HOME}/recovery.key")
+        self.type("rm -f recovery.key")
         self.before_column()
         self.take_step(add_column)
         self.type("exit")

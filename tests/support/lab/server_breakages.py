@@ -87,6 +87,7 @@ class ServerBreakages(ReferenceBar):
 
 @breakage("recovery_key_here", "notice", "")
 def the_recovery_key_is_where_setup_put_it(bar: ServerBreakages) -> Steps:
+    bar.put_in_home("recovery.key", bar.recovery_key)
     bar.type_last_command((yield))
     bar.server.run("test", "!", "-e", f"{HOME}/recovery.key")
 
