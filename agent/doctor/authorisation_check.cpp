@@ -54,7 +54,9 @@ Explanation explain_unreadable_journal(const EndpointState& endpoint) {
 
 Explanation explain(const endpoint::AuthorisationFailure& failure, const EndpointState& endpoint) {
     const std::string backend = "the backend " + shown_url(endpoint.backend);
-    const std::string answer = fmt::format("{} answers cards with {}", backend, failure.status);
+    const std::string answer =
+        failure.status == 0 ? backend + " gives cards no answer"
+                            : fmt::format("{} answers cards with {}", backend, failure.status);
     switch (failure.cause) {
         case endpoint::FailureCause::token:
             return {

@@ -91,7 +91,12 @@ AuthorisationOutcome classify_authorisation(
 void AuthorisationHealth::record(const AuthorisationOutcome& outcome) {
     has_outcome_ = true;
     if (outcome.failure) {
-        last_ = *outcome.failure;
+        // Otherwise the end of a later outage would end this run too.
+        const bool is_lasting = failure() && (is_confirmed_ || !may_be_outage(last_.cause));
+        if (!is_lasting || outcome.failure->cause != FailureCause::unreachable) {
+            last_ = *outcome.failure;
+        }
+        is_confirmed_ = is_lasting;
         failures_ = std::min(failures_ + 1, failures_in_a_run);
         is_outage_ = is_outage_ && may_be_outage(last_.cause);
         return;
@@ -105,7 +110,7 @@ void AuthorisationHealth::record(const AuthorisationOutcome& outcome) {
 }
 
 void AuthorisationHealth::record_backend(bool works) {
-    if (failures_ == 0 || !may_be_outage(last_.cause)) {
+    if (failures_ == 0 || is_confirmed_ || !may_be_outage(last_.cause)) {
         return;
     }
     // A good probe proves something only if the same probe has failed, or no connection was made.
@@ -113,6 +118,7 @@ void AuthorisationHealth::record_backend(bool works) {
         end_run();
     }
     is_outage_ = !works;
+    is_confirmed_ = works && failure().has_value();
 }
 
 void AuthorisationHealth::record_readable_journal() {
@@ -125,6 +131,7 @@ void AuthorisationHealth::resume(const AuthorisationFailure& stored) {
     if (!has_outcome_) {
         last_ = stored;
         failures_ = failures_in_a_run;
+        is_confirmed_ = stored.cause != FailureCause::unreachable;
     }
 }
 
@@ -135,6 +142,7 @@ std::optional<AuthorisationFailure> AuthorisationHealth::failure() const {
 void AuthorisationHealth::end_run() {
     failures_ = 0;
     is_outage_ = false;
+    is_confirmed_ = false;
 }
 
 }  // namespace tapline::endpoint

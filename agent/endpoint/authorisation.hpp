@@ -15,7 +15,7 @@ enum class FailureCause {
     journal,       ///< the endpoint can't read a journal
     unreachable,   ///< the connection failed
     slow,          ///< no answer came while the tap waited
-    server_error,  ///< a status from 500
+    server_error,  ///< a status from 500, or a connection that it closes without an answer
     other,
 };
 
@@ -60,8 +60,10 @@ class AuthorisationHealth {
     /// The last failure of a run; nullopt if the tap serves guests, as far as is known.
     [[nodiscard]] std::optional<AuthorisationFailure> failure() const;
 
-    /// Whether the whole backend is down, which explains the run and is a problem of its own.
-    [[nodiscard]] bool is_outage() const { return is_outage_; }
+    /// The same, unless the whole backend is down, which is a problem of its own.
+    [[nodiscard]] std::optional<AuthorisationFailure> own_failure() const {
+        return is_outage_ ? std::nullopt : failure();
+    }
 
   private:
     void end_run();
@@ -69,6 +71,8 @@ class AuthorisationHealth {
     AuthorisationFailure last_;
     int failures_ = 0;
     bool is_outage_ = false;
+    bool is_confirmed_ =
+        false;  ///< cards failed while the backend was up, so no probe ends the run
     bool has_outcome_ = false;
 };
 

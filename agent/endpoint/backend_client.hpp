@@ -17,6 +17,8 @@ namespace tapline::endpoint {
 inline constexpr std::chrono::seconds backend_deadline{12};
 /// The tap waits no longer than this for an authorisation.
 inline constexpr std::chrono::seconds probe_deadline{5};
+/// After a later failure of an authorisation, the tap has no time to wait for a probe.
+inline constexpr std::chrono::seconds quick_failure{1};
 
 void remove_header(http::Headers& headers, std::string_view name);
 

@@ -80,9 +80,22 @@ asio::awaitable<Reply> Routes::forward(http::Request request, std::chrono::secon
         }
     }
     if (call == Call::authorise) {
-        record_outcome(classify_authorisation(reply, clock_.now_mono() - began));
+        const auto took = clock_.now_mono() - began;
+        AuthorisationOutcome outcome = classify_authorisation(reply, took);
+        if (!reply && took < quick_failure) {
+            // A backend that is up has closed the connection for this card.
+            const bool is_up = co_await probe();
+            outcome.failure->cause = is_up ? FailureCause::server_error : FailureCause::unreachable;
+        }
+        record_outcome(outcome);
     }
     co_return reply;
+}
+
+asio::awaitable<bool> Routes::probe() {
+    http::Request request("GET", std::string(probe_path));
+    co_await forward(std::move(request), probe_deadline);
+    co_return health_.error().empty();
 }
 
 void Routes::record_outcome(const AuthorisationOutcome& outcome) {
@@ -92,7 +105,7 @@ void Routes::record_outcome(const AuthorisationOutcome& outcome) {
 
 /// Otherwise switching the Pi off and on would end the problem, and leave the fault.
 void Routes::store_failure() {
-    const auto failure = authorisation_health_.failure();
+    const auto failure = authorisation_health_.own_failure();
     if (std::exchange(stored_failure_, failure) != failure) {
         disk_.store_failure(failure ? to_string(*failure) : "");
     }
@@ -227,12 +240,11 @@ asio::awaitable<Reply> Routes::status(http::Request request) {
         }
     }
     if (max_age && (failure || health_.needs_probe(clock_.now_mono(), *max_age))) {
-        http::Request probe("GET", std::string(probe_path));
-        co_await forward(std::move(probe), probe_deadline);
-        authorisation_health_.record_backend(health_.error().empty());
+        const bool is_up = co_await probe();
+        authorisation_health_.record_backend(is_up);
     }
     store_failure();
-    failure = authorisation_health_.is_outage() ? std::nullopt : authorisation_health_.failure();
+    failure = authorisation_health_.own_failure();
     nlohmann::json body;
     body["authorisation_failure"] = failure ? to_string(*failure) : "";
     body["uid"] = ::geteuid();

@@ -44,6 +44,8 @@ class Routes {
     [[nodiscard]] boost::asio::awaitable<Reply> forward(
         http::Request request, std::chrono::seconds deadline = backend_deadline
     );
+    /// Whether the backend is up.
+    [[nodiscard]] boost::asio::awaitable<bool> probe();
     [[nodiscard]] boost::asio::awaitable<Reply> authorise(http::Request request);
     [[nodiscard]] boost::asio::awaitable<Reply> intercept_sync(http::Request request);
     [[nodiscard]] boost::asio::awaitable<void> refresh_screens(http::Request sync_request);

@@ -205,6 +205,17 @@ def the_backends_token_has_changed(bar):
 
 
 @breakage("authorisation", "critical", on_pi="authorisation")
+def the_backend_drops_the_connection_for_cards(bar):
+    answer, bar.backend.routes[AUTHORISE] = bar.backend.routes[AUTHORISE], lambda _: b""
+    for _ in range(3):
+        bar.assertRaises(OSError, bar.present_card)
+    problem = yield
+    bar.assertIn("gives cards no answer", problem["summary"])
+    bar.backend.routes[AUTHORISE] = answer
+    bar.assertEqual(bar.present_card(), 200)
+
+
+@breakage("authorisation", "critical", on_pi="authorisation")
 def the_journal_is_given_to_another_user(bar):
     """The endpoint runs as root here, and has become the journal's first owner for good."""
     def give_to(user):

@@ -80,19 +80,25 @@ TEST_CASE("No probe of the backend ends a run of refused tokens", "[endpoint]") 
     CHECK(failure_text(health.failure()) == "none");
 }
 
-TEST_CASE("Server errors end by a grant, or with an outage that a probe has seen", "[endpoint]") {
-    AuthorisationHealth health = after_a_run_of(answered(500));
+TEST_CASE("A restart of the backend ends no run that began while it was up", "[endpoint]") {
+    const int status = GENERATE(401, 500);
+    AuthorisationHealth health = after_a_run_of(answered(status));
     health.record_backend(true);
+    health.record(endpoint::classify_authorisation(std::nullopt, 1ms));
+    health.record_backend(false);
+    health.record_backend(true);
+    CHECK(health.own_failure() == answered(status).failure);
     health.record(out_of_money());
-    CHECK(failure_text(health.failure()) == "server_error 500");
-    SECTION("a grant") {
-        health.record(granted());
-    }
-    SECTION("an outage") {
-        health.record_backend(false);
-        CHECK(health.is_outage());
-        health.record_backend(true);
-    }
+    CHECK(health.failure().has_value() == (status == 500));
+    health.record(granted());
+    CHECK(failure_text(health.failure()) == "none");
+}
+
+TEST_CASE("Server errors during an outage end with it", "[endpoint]") {
+    AuthorisationHealth health = after_a_run_of(answered(500));
+    health.record_backend(false);
+    CHECK(failure_text(health.own_failure()) == "none");
+    health.record_backend(true);
     CHECK(failure_text(health.failure()) == "none");
 }
 
