@@ -128,7 +128,8 @@ void add_transaction_problems(const State& state, std::vector<Problem>& problems
 }
 
 /// All taps with one backend, or one cause of failing authorisations, make one problem. A device
-/// that has gone silent can't take its finding back, so a later report from its bar does that.
+/// that has gone silent can't take its finding back, so a later report from its bar does that for
+/// the backend, which they share.
 void add_shared_problems(
     const State& state, const std::string& kind, std::vector<Problem>& problems
 ) {
@@ -142,7 +143,8 @@ void add_shared_problems(
     for (const Device& device : state.devices) {
         const auto finding = std::ranges::find(device.findings, kind, &DeviceFinding::check);
         if (!device.is_in_service() || finding == device.findings.end() ||
-            (!device.is_online(state.now) && device.examined.utc_s < last_report_s[device.bar])) {
+            (kind == "backend" && !device.is_online(state.now) &&
+             device.examined.utc_s < last_report_s[device.bar])) {
             continue;
         }
         const std::string& cause = kind == "backend" ? finding->subject : finding->text;

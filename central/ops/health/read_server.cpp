@@ -66,7 +66,8 @@ ORDER BY age(backend_xid) DESC LIMIT 3
 )sql";
 
 // $1 the tables that matter; empty: all. A request that waits blocks everybody behind it, so
-// whoever keeps it waiting is named. The age of a transaction is found as above.
+// whoever keeps it waiting is named. PostgreSQL doesn't keep a lock's age, so the holder's last
+// statement or somebody's wait must be old.
 constexpr std::string_view table_locks_sql = R"sql(
 SELECT a.pid, left(string_agg(DISTINCT c.oid::regclass::text, ', '), 300),
     concat_ws(', ', 'user ' || a.usename, nullif(a.application_name, ''))
@@ -77,7 +78,8 @@ AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database()
 AND (cardinality($1::text[]) = 0 OR c.relnamespace::regnamespace::text = 'tapline'
     OR c.relname = ANY ($1) OR c.relnamespace::regnamespace::text || '.' || c.relname = ANY ($1))
 AND a.usename IS NOT NULL AND a.application_name NOT LIKE 'tapline%'
-AND coalesce(coalesce(l.waitstart, a.xact_start) < now() - interval '30 seconds', age(a.backend_xid) > 10, true)
+AND (coalesce(coalesce(l.waitstart, a.state_change) < now() - interval '30 seconds', age(a.backend_xid) > 10)
+    OR l.relation IN (SELECT w.relation FROM pg_locks w WHERE w.waitstart < now() - interval '30 seconds' AND w.mode <> 'ShareUpdateExclusiveLock'))
 GROUP BY a.pid, a.usename, a.application_name ORDER BY 1 LIMIT 3
 )sql";
 

@@ -159,6 +159,12 @@ TEST_CASE_METHOD(ProvenBar, "Each cause of failing authorisations is one problem
     CHECK(remedy_of(find_problems(state).at(0)) == "Mend the token.");
     state.devices[1].findings[0].text = "500";
     CHECK(find_problems(state).size() == 2);
+    // A neighbour's report says nothing about the token of a device that is off.
+    state.devices[1].findings.clear();
+    state.devices[0].heard.utc_s -= 3'600;
+    state.devices[0].examined.utc_s = state.devices[1].examined.utc_s - 3'600;
+    REQUIRE_FALSE(state.devices[0].is_online(state.now));
+    CHECK_THAT(verdict(), Catch::Contains("authorisation"));
 }
 
 TEST_CASE_METHOD(ProvenBar, "A named lock explains the parts that couldn't be read for it") {
