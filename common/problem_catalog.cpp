@@ -449,7 +449,7 @@ constexpr auto rows = std::to_array<ProblemType>({
     // The servers and their replication.
     {"backup_copy",
      warning,
-     "Devices keep their pours until a backup is copied, unless `backup copy --off` ends that "
+     "Devices keep their pours until a backup is copied, unless `tapline-central backup copy --off` ends that "
      "rule. Check backup.copy_command and its destination (a remote one has a colon), and run on "
      "the server:",
      "tapline-central backup copy"},

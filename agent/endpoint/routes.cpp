@@ -82,12 +82,16 @@ asio::awaitable<Reply> Routes::forward(http::Request request, std::chrono::secon
     if (call == Call::authorise) {
         const auto took = clock_.now_mono() - began;
         AuthorisationOutcome outcome = classify_authorisation(reply, took);
-        if (!reply && took < quick_failure) {
-            // A backend that is up has closed the connection for this card.
+        // Only a probe at this moment tells a fault of cards from an outage.
+        if (took < quick_failure && (!reply || reply->status >= 500)) {
             const bool is_up = co_await probe();
-            outcome.failure->cause = is_up ? FailureCause::server_error : FailureCause::unreachable;
+            outcome.failure->cause = is_up ? FailureCause::server_error : outcome.failure->cause;
+            authorisation_health_.record(outcome);
+            authorisation_health_.record_backend(is_up);
+            store_failure();
+        } else {
+            record_outcome(outcome);
         }
-        record_outcome(outcome);
     }
     co_return reply;
 }

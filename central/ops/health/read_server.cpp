@@ -78,7 +78,7 @@ AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database()
 AND (cardinality($1::text[]) = 0 OR c.relnamespace::regnamespace::text = 'tapline'
     OR c.relname = ANY ($1) OR c.relnamespace::regnamespace::text || '.' || c.relname = ANY ($1))
 AND a.usename IS NOT NULL AND a.application_name NOT LIKE 'tapline%'
-AND (coalesce(coalesce(l.waitstart, a.state_change) < now() - interval '30 seconds', age(a.backend_xid) > 10)
+AND (coalesce(l.waitstart, a.state_change) < now() - interval '30 seconds'
     OR l.relation IN (SELECT w.relation FROM pg_locks w WHERE w.waitstart < now() - interval '30 seconds' AND w.mode <> 'ShareUpdateExclusiveLock'))
 GROUP BY a.pid, a.usename, a.application_name ORDER BY 1 LIMIT 3
 )sql";
