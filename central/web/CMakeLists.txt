@@ -10,6 +10,7 @@ tapline_library(tapline_page SMALL
         views/view_quarantine.cpp views/view_rollout.cpp views/view_search.cpp views/view_takings.cpp
         forms/fleet_actions.cpp views/device_forms.cpp
         views/view_audit.cpp views/view_lost.cpp data/read_tap_volumes.cpp views/view_taps.cpp
+        views/decision_remarks.cpp
     LINK tapline_actions tapline_gateway tapline_change tapline_pours tapline_settle tapline_fleet tapline_hold tapline_access
         tapline_health tapline_rollout PkgConfig::SODIUM PkgConfig::QRENCODE)
 tapline_embed_sql(tapline_page tapline::page::embedded_words ${CMAKE_CURRENT_SOURCE_DIR}/i18n txt)

@@ -297,15 +297,20 @@ void decide(Context& context, const QuarantineOptions& options, actions::Verdict
     }
     const QuarantinePrinter printer(session, word);
     std::optional<std::string> shown;
-    options.require(context, [&] {
+    if (options.asks(context)) {
         const settle::Preview effect = preview();
         shown = actions::mark_of(effect);
         const std::string text = printer.result_text(effect.result, true);
-        return verdict == actions::Verdict::resolve
-                   ? text
-                   : printer.list_text({settle::find_quarantined(session, options.id)}) + text +
-                         "This is final.\n";
-    });
+        // A pour that goes on waiting leaves nothing to confirm.
+        if (effect.result.outcome != "waiting") {
+            options.require(context, [&] {
+                return verdict == actions::Verdict::resolve
+                           ? text
+                           : printer.list_text({settle::find_quarantined(session, options.id)}) +
+                                 text + "This is final.\n";
+            });
+        }
+    }
     const auto result =
         options.dry_run ? preview().result : actions::decide(session, options.id, decision, shown);
     print_results(context, session, {result}, options.dry_run);
@@ -423,7 +428,7 @@ void add_resolve_command(Command& family, Context& context) {
     verb->add_flag(
         "--separate",
         options->instead.separate,
-        "charge in full: what staff booked by hand was other beer"
+        "charge in full: what was booked earlier was other beer"
     );
     Option* all = verb->add_flag(
         "--all", options->all, "with --guest or --keg: all pours of this pour's lost guest or keg"

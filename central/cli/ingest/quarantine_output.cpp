@@ -11,6 +11,7 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/names.hpp"
 #include "central/web/data/read.hpp"
+#include "central/web/views/decision_remarks.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/json_mapping.hpp"
@@ -48,11 +49,13 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
      "or use `resolve --separate` if the booking was for other beer. If the device is gone, "
      "`resolve --volume ML` with the booked volume confirms the booking"},
     {"interrupted_volume_differs",
-     "correct that pour with `pours amend POUR --volume ML` and `retry`, or `write-off` this "
-     "row to leave it as it is"},
+     "charge the rest with `resolve`, or `write-off` the rest. If the tap measured less than was "
+     "charged, correct that pour with `pours amend POUR --volume ML` and `retry`. If the earlier "
+     "decision was for other beer, or has counted for another row already, use `resolve "
+     "--separate`"},
     {"interrupted",
      "the tap probably lost power. Charge the beer with `resolve`, or `write-off` the pour; both "
-     "free the guest. If staff have booked it, `retry`"},
+     "free the guest"},
     {"tap_not_yours",
      "first check TAP_ID on the device. If it is wrong, correct it and use `resolve --tap N`. If "
      "it is right, assign the tap with `devices taps` and `retry`"},
@@ -109,6 +112,14 @@ std::string advised_commands(std::int64_t id, const std::string& advice) {
     return text;
 }
 
+std::string remarks_text(const settle::MoveResult& result, bool is_preview) {
+    std::string text;
+    for (const page::Html& remark : page::decision_remarks(english_view(), result, is_preview)) {
+        text += wrapped(remark.plain_text(), "  ");
+    }
+    return text;
+}
+
 std::string candidate_time_text(std::int64_t time_us) {
     return format_utc(UtcTime(std::chrono::milliseconds(time_us / 1'000)));
 }
@@ -155,6 +166,17 @@ Json QuarantinePrinter::result_json(const settle::MoveResult& result) {
     if (result.outcome == "settled") {
         json["guest_id"] = result.guest_id;
         json["amount"] = settle::money_text(result.amount_cents);
+        json["balance_change_cents"] = result.balance_change_cents();
+        json["balance_cents"] = result.balance_cents;
+    }
+    if (const auto& booking = result.booking) {
+        json["booking"] = {
+            {"volume_ml", booking->volume_ml},
+            {"amount_cents", booking->amount_cents},
+            {"is_replaced", booking->is_replaced}};
+    }
+    if (result.is_interrupted) {
+        json["device_may_hold_it"] = result.device_may_hold_it;
     }
     if (result.outcome == "settled" || result.outcome == "written_off") {
         json["keg_id"] = result.keg_id.empty() ? Json() : Json(result.keg_id);
@@ -164,6 +186,11 @@ Json QuarantinePrinter::result_json(const settle::MoveResult& result) {
 }
 
 std::string QuarantinePrinter::result_text(const settle::MoveResult& result, bool is_preview)
+    const {
+    return outcome_text(result, is_preview) + remarks_text(result, is_preview);
+}
+
+std::string QuarantinePrinter::outcome_text(const settle::MoveResult& result, bool is_preview)
     const {
     if (result.outcome == "waiting") {
         const std::string advice = quarantine_advice(result.code);
@@ -177,9 +204,11 @@ std::string QuarantinePrinter::result_text(const settle::MoveResult& result, boo
     }
     if (result.outcome == "duplicate") {
         return fmt::format(
-            "{}: the table pours already has this pour ({}), so nobody was charged\n",
+            "{}: {}, so nobody was charged\n",
             result.id,
-            result.pour_id
+            result.pour_id.empty()
+                ? "this pour is accounted for already"
+                : fmt::format("the table pours already has this pour ({})", result.pour_id)
         );
     }
     if (result.outcome == "settled") {
@@ -279,6 +308,10 @@ Json QuarantinePrinter::details_json(const settle::QuarantineItem& item) const {
     }
     json["candidates"] = std::move(candidates);
     const std::string advice = item.state == "waiting" ? quarantine_advice(item.code) : "";
+    if (const auto effect = settle::try_preview(session_, item, word_)) {
+        json["if_resolved"] = result_json(*effect);
+        json["if_resolved"].erase("pour_id");
+    }
     json["next"] = advice.empty() ? Json() : Json(advice);
     return json;
 }
@@ -315,6 +348,9 @@ std::string QuarantinePrinter::details_text(const settle::QuarantineItem& item) 
             fmt::format("{} by {}, {}: {}", action, past.who, local(past.decided_at), past.reason));
     }
     text += charge.candidates.empty() ? "" : "Candidates:\n" + candidates_text(charge.candidates);
+    if (const auto effect = settle::try_preview(session_, item, word_)) {
+        text += "If you resolve it:\n" + result_text(*effect, true);
+    }
     if (waits) {
         std::string advice = quarantine_advice(item.code);
         advice = advice.empty()

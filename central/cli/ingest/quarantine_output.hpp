@@ -38,6 +38,7 @@ class QuarantinePrinter {
     [[nodiscard]] std::optional<std::vector<settle::LostEntry>> lost_entries() const;
 
   private:
+    [[nodiscard]] std::string outcome_text(const settle::MoveResult& result, bool is_preview) const;
     [[nodiscard]] std::string guest_name(const std::string& guest_id) const;
     [[nodiscard]] std::string beer_name(const std::string& keg_id) const;
 

@@ -16,6 +16,11 @@ struct FleetTerm {
 
 // Columns that older revisions lack are read through JSON.
 constexpr FleetTerm fleet_terms[] = {
+    // It comes first, because it is made of later terms.
+    {"@gone(", R"sql(
+(NOT @in_use({0}) OR @replaced({0})
+    OR EXISTS (SELECT FROM tapline.controller device WHERE device.name = {0}.controller AND NOT @in_service(device)))
+)sql"},
     {"@in_service(", "({0}.status NOT IN ('revoked', 'retired'))"},
     {"@in_use(", R"sql(
 (to_jsonb({0}) ->> 'retired_at' IS NULL OR {0}.reported_at > (to_jsonb({0}) ->> 'retired_at')::timestamptz)

@@ -31,6 +31,7 @@ inline constexpr std::int64_t long_grace_s = 600;
 ///   @silent(j)      It has sent no hello for long_grace_s, plus missed_hellos on a metered link.
 ///   @replaced(j)    Its device has gone on with another journal: on another Pi, after a new
 ///                   enrolment, or for as long as it takes to be silent. A report ends this.
+///   @gone(j)        It is retired or replaced, or its device is out of service.
 ///   @waiting(j)     The backlog of its last hello, less the pours that have arrived since.
 [[nodiscard]] std::string fleet_sql(std::string_view sql);
 

@@ -35,7 +35,7 @@ struct Section {
     bool for_operators = false;
 };
 
-constexpr std::array<Section, 46> sections{{
+constexpr std::array<Section, 47> sections{{
     {"fits", &Rules::fits},
     {"facts", &Rules::facts, 4},
     {"spellings", &Rules::spellings, 1},
@@ -74,6 +74,7 @@ constexpr std::array<Section, 46> sections{{
     {"payer", &Rules::payer, 3, 3, true},
     {"visit times", &Rules::visit_times, 2, 2, true},
     {"search", &Rules::search, 0, 0, true, true},
+    {"booked by hand", &Rules::booked_by_hand, 0, 0, true, true},
     {"guests", &Rules::guests, 0, 0, true, true},
     {"kegs", &Rules::kegs, 0, 0, true, true},
     {"amend", &Rules::amend, 5, 8, true, true},
@@ -218,6 +219,7 @@ void drop_outdated_sections(Rules& rules, const std::vector<const SqlStatement*>
          {std::pair{&rules.open_pours, &rules.bookings},
           {&rules.release, &rules.authorisations},
           {&rules.pours, &rules.booked_pours},
+          {&rules.pours, &rules.booked_by_hand},
           {&rules.pours, &rules.search},
           {&rules.pours, &rules.amend}}) {
         if (has_item(own, replaced) && !has_item(own, dependent)) {

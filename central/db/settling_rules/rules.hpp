@@ -104,6 +104,7 @@ struct Rules {
 
     // Optional sections that only people's commands use. The role of `serve` doesn't get them.
     SqlStatement search;          ///< the ids, card, tap and payer of each row of pours
+    SqlStatement booked_by_hand;  ///< the keys of those that staff have booked
     SqlStatement guests;          ///< their names, which `grants` gives to no role
     SqlStatement kegs;            ///< the names of their beers
     SqlStatement amend;           ///< rewrites the row of a corrected pour

@@ -154,7 +154,7 @@ std::string mark_of(const settle::Preview& effect) {
         "{} {} {} {} {}",
         effect.result.outcome,
         effect.volume_ml,
-        effect.amount_cents,
+        effect.result.balance_change_cents(),
         effect.guest_id,
         effect.result.keg_id
     );

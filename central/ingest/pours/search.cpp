@@ -38,6 +38,7 @@ constexpr std::int64_t max_clock_lead_us = 86'400'000'000;
 
 /// It is longer than a tap's short id, so that neither is taken for the other.
 constexpr std::size_t short_key_chars = 10;
+constexpr std::size_t short_id_chars = 8;
 constexpr const char* keys_by_end_sql =
     "SELECT r.pour_id::text FROM tapline.receipt r WHERE right(r.pour_id::text, length($1::text)) "
     "= $1::text AND length(r.pour_id::text) = 36";
@@ -268,6 +269,13 @@ class Search {
         Texts keys = read_keys(sql, id);
         if (keys.empty() && id.size() == short_key_chars) {
             keys = read_keys(keys_by_end_sql, lower_case(id));
+        }
+        // A booking by hand keeps the short id that staff have typed.
+        if (keys.empty() && id.size() == short_id_chars) {
+            keys = read_keys(
+                fmt::format("SELECT b.key FROM {} WHERE starts_with(b.id::text, $1::text)", bar_),
+                lower_case(id)
+            );
         }
         if (key_type_ != "uuid" || is_uuid(lower_case(id))) {
             keys.push_back(id);

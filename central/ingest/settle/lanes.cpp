@@ -27,8 +27,9 @@ constexpr std::chrono::seconds sample_interval{1};
 constexpr std::string_view sample_limits_sql =
     "SET LOCAL synchronous_commit = off; SET LOCAL lock_timeout = '1s'; SET LOCAL "
     "statement_timeout = '5s'";
-/// How often the slow lane looks for authorisations that no pour comes for.
-constexpr std::chrono::minutes idle_interval{1};
+/// How often the slow lane looks for authorisations that no pour comes for. They must be shown
+/// within a minute.
+constexpr std::chrono::seconds idle_interval{55};
 /// After a group has failed beside another, groups run one at a time for this long.
 constexpr std::chrono::seconds overlap_pause{10};
 constexpr std::size_t sample_slots = 200;

@@ -64,22 +64,6 @@ bool is_conflict(const SettleRow& row) {
     return rejection != nullptr && rejection->code == "conflict";
 }
 
-/// The tap's row has come after all. As a conflict, it could be charged again under a new id.
-Decision decide_after_interruption(const SettleRow& row, const ExistingPour& charged) {
-    const auto* pour = std::get_if<CleanPour>(row.pour);
-    if (pour == nullptr || pour->volume_ml == charged.volume_ml) {
-        return Duplicate{charged.pour_id};
-    }
-    return Rejection{
-        std::string(interrupted_volume_differs_code),
-        fmt::format(
-            "the tap measured {} ml; {} ml were charged when it seemed interrupted (pour {})",
-            pour->volume_ml,
-            charged.volume_ml,
-            charged.pour_id
-        )};
-}
-
 /// Such a row moved neither money nor beer, so it needn't wait for its lost guest or keg.
 bool is_empty_resend(const SettleRow& row, const Facts& facts) {
     const auto* pour = std::get_if<CleanPour>(row.pour);
@@ -123,7 +107,7 @@ void recognise_own_pours(
             origin->second.row_hash == hash_bytes(*rows[i].hash)) {
             rows[i].decision = Duplicate{facts[i].existing->pour_id};
         } else if (origin != origins.end() && origin->second.was_interrupted) {
-            rows[i].decision = decide_after_interruption(rows[i], *facts[i].existing);
+            decide_after_charge(rows[i], *facts[i].existing);
         }
     }
 }
@@ -207,6 +191,12 @@ class RowDecider {
         if (row.is_interrupted() && facts.existing) {
             return Duplicate{facts.existing->pour_id};
         }
+        if (row.is_interrupted() && has_arrived_in_quarantine(session_, pour)) {
+            return Duplicate{};
+        }
+        if (row.is_unreported() && has_ended(review)) {
+            return NoSale{};
+        }
         if (review.match.booking && !options_.separate_from_booking) {
             return decide_booked(row, facts, review);
         }
@@ -239,13 +229,32 @@ class RowDecider {
     }
 
   private:
+    /// Whether the pending row is gone by itself, which leaves a person nothing to decide.
+    bool has_ended(const RowReview& review) {
+        return !options_.operator_decided && !options_.ends_interruption && review.session &&
+               open_.waiting(
+                   review.session->visit_id,
+                   review.session->tap_id,
+                   review.session->ended_us.value_or(INT64_MIN)
+               ) == nullptr;
+    }
+
+    std::optional<PriorBooking> read_booking(SettleRow row, const Booking& booking) {
+        row.pour_id = booking.pour_id;
+        auto stored = read_prior_bookings(session_, rules_, {&row});
+        return stored.empty() ? std::nullopt : std::optional(std::move(stored.begin()->second));
+    }
+
     Decision decide_booked(SettleRow& row, Facts& facts, const RowReview& review) {
         const auto& pour = std::get<CleanPour>(*row.pour);
         const Booking& booking = *review.match.booking;
         const bool ambiguous = review.match.kind == MatchKind::ambiguous;
         const bool is_confirmed = options_.has_given_volume && booking.volume_ml == pour.volume_ml;
+        if (options_.is_from_quarantine) {
+            row.matched_booking = read_booking(row, booking);
+        }
         if (row.is_interrupted() && !is_confirmed &&
-            may_be_booked_for_other(session_, row, booking.booked_us)) {
+            may_be_booked_for_other(session_, row, booking.booked_us, options_.operator_decided)) {
             return booking_rejection(pour, booking, true);
         }
         // A flow report is only a lower bound, so the volume that staff have seen counts.
@@ -255,11 +264,9 @@ class RowDecider {
         }
         Decision decision = Duplicate{booking.pour_id};
         if (any_volume || booking.volume_ml.value_or(pour.volume_ml) == pour.volume_ml) {
-            row.pour_id = booking.pour_id;
-            auto stored = read_prior_bookings(session_, rules_, {&row});
-            if (!stored.empty() &&
-                (any_volume || stored.begin()->second.volume_ml == pour.volume_ml)) {
-                row.prior_booking = std::move(stored.begin()->second);
+            auto stored = read_booking(row, booking);
+            if (stored && (any_volume || stored->volume_ml == pour.volume_ml)) {
+                row.prior_booking = std::move(stored);
                 decision = accept_booking(row, facts, review);
             }
         } else {
@@ -267,6 +274,10 @@ class RowDecider {
                 facts = facts_at(row, booking.authorised_us);
             }
             set_price(row, facts, review, nullptr);
+            if (const auto& refund = row.matched_booking;
+                refund && facts.holder && facts.holder->guest_id == refund->guest_id) {
+                facts.holder->balance_cents += refund->amount_cents;
+            }
             decision = decide(pour, row.best_time(), facts, running_, options_);
         }
         if (!std::holds_alternative<Rejection>(decision)) {
@@ -386,7 +397,8 @@ void queue_rows(
     }
     const ForeignTaps foreign_taps(session, rows);
     const bool has_flows = chosen == nullptr || !chosen->rules->reported_flow.empty();
-    const pg::Pending waived_ids = has_flows ? queue_waived_ids(session, rows) : pg::Pending();
+    const pg::Pending earlier_decisions =
+        has_flows && !options.is_remainder ? queue_earlier_decisions(session, rows) : pg::Pending();
     FoundFacts found = find_facts(session, rows, chosen);
     auto& [rules, facts] = found;
     foreign_taps.mark(facts);
@@ -402,9 +414,11 @@ void queue_rows(
         rows[i].latest_pending_us = INT64_MAX;
         rows[i].authorised_us.reset();
         rows[i].narrowed.reset();
+        rows[i].earlier_decision.reset();
+        rows[i].matched_booking.reset();
     }
     decide_quarantined_twins(session, rows, facts);
-    decide_waived_rows(waived_ids, rows);
+    apply_earlier_decisions(session, earlier_decisions, rows, facts, options);
     const auto reclaimed = decide_copied_rows(session, rows, facts);
     find_prior_bookings(session, *rules, rows, facts, options);
     const RetentionLimits limits = assign_rows(session, rows, found, options);

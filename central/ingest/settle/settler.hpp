@@ -39,7 +39,7 @@ struct SettleOptions {
     std::atomic<std::int64_t>* taken = nullptr;
     /// The most sessions of the fast lane. 0 chooses by the number of cores, and 1 behind a pooler.
     std::size_t sessions = 1;
-    /// The slow lane runs it once a minute while it has no batch, outside a transaction.
+    /// The slow lane runs it every 55 s while it has no batch, outside a transaction.
     std::function<void(pg::Session&)> idle_work;
 };
 

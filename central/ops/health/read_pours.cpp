@@ -11,11 +11,12 @@ namespace {
 
 // $1 the flags of a difference. An outage lasts from a pour until its receipt, and those that are
 // less than five minutes apart count as one. The conditions on flags are those of
-// receipt_outage_idx.
+// receipt_outage_idx. An interrupted pour (epoch 0) never was on its way.
 constexpr std::string_view outages_sql = R"sql(
 WITH booked AS (
     SELECT least(corrected_at, settled_at) AS poured_at, settled_at, flags FROM tapline.receipt
-    WHERE flags & 49152 <> 0 AND flags & 512 = 0 AND volume_ml > 0 AND settled_at > now() - interval '24 hours'),
+    WHERE flags & 49152 <> 0 AND flags & 512 = 0 AND volume_ml > 0 AND settled_at > now() - interval '24 hours'
+        AND epoch > 0),
 marked AS (
     SELECT *, (poured_at > max(settled_at) OVER earlier + interval '5 minutes') IS TRUE AS begins FROM booked
     WINDOW earlier AS (ORDER BY poured_at ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING))

@@ -2,6 +2,7 @@
 
 #include "central/ingest/actions/quarantine_actions.hpp"
 #include "central/ingest/settle/core/decide.hpp"
+#include "central/web/views/decision_remarks.hpp"
 #include "central/web/views/view_lost.hpp"
 #include "central/web/views/views.hpp"
 #include "common/one_line.hpp"
@@ -16,6 +17,14 @@ Html pour_link(std::int64_t id) {
 
 Html why_it_waits(const View& view, const std::string& code) {
     return html("{} <code>{}</code>", {code_text(view, "why", code), code});
+}
+
+Html remarks_on(const View& view, const settle::MoveResult& result, bool is_preview) {
+    Html text;
+    for (const Html& remark : decision_remarks(view, result, is_preview)) {
+        text += paragraph(warning(remark));
+    }
+    return text;
 }
 
 /// The pours that a form decides on.
@@ -38,7 +47,8 @@ Html decision_fields(
     Html fields = input(translate("decide.card"), "card", "autocomplete='off'") +
                   guest_input(view, labels) + beer +
                   input(translate("decide.price"), "price", "inputmode='decimal'");
-    if (code == settle::booking_ambiguous_code || code == settle::booking_volume_differs_code) {
+    if (code == settle::booking_ambiguous_code || code == settle::booking_volume_differs_code ||
+        code == settle::interrupted_volume_differs_code) {
         fields += input(translate("decide.separate"), "separate", "type='checkbox'");
     }
     return fields;
@@ -367,7 +377,8 @@ Page preview_page(
                  name_and_id(labels, one.guest_id),
                  translate.number(one.volume_ml),
                  amount,
-                 keg_label(result.keg_id, name_of(labels.beers, result.keg_id))}
+                 keg_label(result.keg_id, name_of(labels.beers, result.keg_id)) +
+                     remarks_on(view, result, true)}
             );
         } else {
             // The detail names the card or tap that was typed.
@@ -377,7 +388,13 @@ Page preview_page(
                     ? Html()
                     : why_it_waits(view, result.code) + verbatim(without_row_values(result.detail));
             table.add(
-                {link, "", "", "", "", warning(translate("preview." + result.outcome)) + " " + why}
+                {link,
+                 "",
+                 "",
+                 "",
+                 "",
+                 warning(translate("preview." + result.outcome)) + " " + why +
+                     remarks_on(view, result, true)}
             );
         }
     }
@@ -422,6 +439,7 @@ Page decided_page(
         if (result.outcome == "written_off") {
             remark = write_off_effect(view, result, {});
         }
+        remark += remarks_on(view, result, false);
         table.add({pour_link(result.id), translate.term("outcome.", result.outcome), remark});
     }
     Html sums;

@@ -170,6 +170,11 @@ SELECT p.pour_id, p.guest_id, p.keg_id, p.volume_ml, (p.amount_charged * 100)::b
     (extract(epoch FROM least(greatest(p.created_at, p.poured_at), now())::timestamptz) * 1000000)::bigint
 FROM pours p WHERE p.pour_id = ANY($1)
 
+-- tapline: booked by hand
+-- for `takings` -> the key of each row of pours that staff have booked
+-- Uses: pours SELECT (pour_id, is_manual_reconcile)
+SELECT p.pour_id FROM pours p WHERE p.is_manual_reconcile
+
 -- tapline: shifts
 -- for `reconcile` -> each closed shift: key, when it was opened and closed, when its Z report was made or NULL
 -- Uses: shifts SELECT (id, opened_at, closed_at)

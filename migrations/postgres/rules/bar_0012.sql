@@ -55,20 +55,22 @@ WHERE p.pour_id = ANY($1) AND p.sync_status = 'rejected'
 -- tapline: reported flow
 -- $1 tap_id, $2 since when (an array of one) -> each session whose flow a tap has reported to the backend, and whose journal
 -- row is neither in pours nor in quarantine: tap_id, card, client_tx_id, short_id, ml, its first report (microseconds),
--- whether its end was reported. The bar's revisions have no index for this, so ordinary pours never run it.
+-- whether its end was reported and, optionally, its last report.
+-- The bar's revisions have no index for this, so ordinary pours never run it.
 -- An interrupted pour that waits (epoch 0) has no journal row, so its flow is still returned.
--- A later force-unlock waives the flow, also if the guest is then authorised again with the same pending row.
+-- A flow from before tapline never gets into quarantine, so a force-unlock waives it.
 -- details is free text, and one row that isn't JSON would make a cast fail for every pour.
 -- Uses: audit_logs SELECT (action, target_id, details, timestamp)
 -- Uses: pours SELECT (client_tx_id)
 -- Index: audit_logs (action, "timestamp")
-SELECT f.tap_id, f.card_uid, f.event_id, f.short_id, f.volume_ml, (extract(epoch FROM f.at::timestamptz) * 1000000)::bigint, f.stopped
+SELECT f.tap_id, f.card_uid, f.event_id, f.short_id, f.volume_ml, (extract(epoch FROM f.at::timestamptz) * 1000000)::bigint, f.stopped,
+    (extract(epoch FROM f.last_at::timestamptz) * 1000000)::bigint
 FROM (
     SELECT a.target_id AS tap_id, substring(a.details::text FROM '"card_uid" *: *"([^"]*)"') AS card_uid,
         coalesce(substring(a.details::text FROM '"event_id" *: *"([^"]*)"'), '') AS event_id,
         max(substring(a.details::text FROM '"short_id" *: *"([^"]*)"')) AS short_id,
         max(substring(a.details::text FROM '"volume_ml" *: *([0-9]{1,9})')::int) AS volume_ml,
-        min(a."timestamp") AS at, bool_or(a.details::text ~ '"event_status" *: *"stopped"') AS stopped
+        min(a."timestamp") AS at, max(a."timestamp") AS last_at, bool_or(a.details::text ~ '"event_status" *: *"stopped"') AS stopped
     FROM audit_logs a
     WHERE a.action = 'controller_flow_event' AND a."timestamp" >= ($2::timestamptz[])[1] AND a.target_id = ANY($1::text[])
     GROUP BY 1, 2, 3 OFFSET 0) f
@@ -76,22 +78,24 @@ WHERE f.card_uid IS NOT NULL AND f.volume_ml > 0 AND NOT EXISTS (SELECT FROM pou
     AND NOT EXISTS (SELECT FROM tapline.quarantine q WHERE q.client_tx_id = f.event_id AND (q.epoch > 0 OR q.state <> 'waiting'))
     AND NOT EXISTS (
         SELECT FROM audit_logs u
-        WHERE u.action = 'visit_force_unlock' AND u."timestamp" > f.at
+        WHERE f.at < (SELECT min(j.created_at) - interval '1 hour' FROM tapline.journal j)
+            AND u.action = 'visit_force_unlock' AND u."timestamp" > f.at
             AND substring(u.details::text FROM '"previous_tap_id" *: *([0-9]+)') = f.tap_id
             AND lower(substring(u.details::text FROM '"card_uid" *: *"([^"]*)"')) = lower(f.card_uid))
 
 -- tapline: unfinished taps
--- -> each old pending row, and each booking by hand of the last 30 days that no pour has claimed, on a tap whose journal has
--- nothing to send: tap_id, journal_id, card, when it was authorised, when the journal was empty, and when it was booked or
--- NULL (microseconds). A tap's journals are found as in `idle taps`.
+-- -> each pending row that is half a minute old, and each booking by hand of the last 30 days that no pour has claimed, once
+-- for each journal of its tap: tap_id, journal_id, card, when it was authorised, when the journal was last empty or 0, and
+-- when it was booked or NULL (microseconds). A tap's journals are found as in `idle taps`.
 -- Uses: pours SELECT (pour_id, client_tx_id, card_uid, tap_id, sync_status, created_at, reconciled_at)
 WITH unfinished AS MATERIALIZED (
     SELECT p.pour_id, p.tap_id, p.card_uid, p.created_at::timestamptz AS since, p.reconciled_at::timestamptz AS booked_at
     FROM pours p
-    WHERE p.sync_status = 'pending_sync' AND p.created_at < now() - interval '1 minute'
+    WHERE p.sync_status = 'pending_sync' AND p.created_at < now() - interval '30 seconds'
         OR p.sync_status = 'reconciled' AND p.reconciled_at > now() - interval '30 days' AND p.client_tx_id LIKE 'pending-sync:%')
-SELECT DISTINCT ON (u.pour_id) u.tap_id, j.journal_id, u.card_uid, (extract(epoch FROM u.since) * 1000000)::bigint,
-    (extract(epoch FROM j.reported_at) * 1000000)::bigint, (extract(epoch FROM u.booked_at) * 1000000)::bigint
+SELECT DISTINCT u.tap_id, j.journal_id, u.card_uid, (extract(epoch FROM u.since) * 1000000)::bigint,
+    CASE WHEN j.depth = 0 AND j.contested_at IS NULL THEN (extract(epoch FROM j.reported_at) * 1000000)::bigint ELSE 0 END,
+    (extract(epoch FROM u.booked_at) * 1000000)::bigint
 FROM tapline.journal j
 CROSS JOIN LATERAL (
     SELECT p.tap_id FROM (
@@ -100,8 +104,7 @@ CROSS JOIN LATERAL (
     UNION ALL
     SELECT c.tap_id FROM tapline.controller_tap c WHERE c.controller = j.controller) t
 JOIN unfinished u ON u.tap_id = t.tap_id
-WHERE EXISTS (TABLE unfinished) AND j.depth = 0 AND j.reported_at > now() - interval '3 minutes' AND j.contested_at IS NULL
-ORDER BY u.pour_id, j.reported_at DESC
+WHERE EXISTS (TABLE unfinished) AND j.reported_at IS NOT NULL
 
 -- tapline: tell amendment
 -- $1 pour_id; $2 is -1 before `amend` and 1 after it. The till gets a negative sale and then the corrected one, each with an

@@ -68,7 +68,7 @@ TEST_CASE_METHOD(
     CHECK(estimate.amounts_cents == std::vector<std::int64_t>{317});
     CHECK(settle::retry_quarantined(session, waiting_id(), operator_word).outcome == "waiting");
     pi_returns();
-    CHECK(locks() == 1);
+    CHECK(locks() == (pours_again ? 0 : 1));
 
     const bool is_charged = GENERATE(true, false);
     if (is_charged) {
@@ -92,9 +92,22 @@ TEST_CASE_METHOD(
 TEST_CASE_METHOD(
     InterruptedFixture, "A pour isn't interrupted while its row may still come", "[interrupted]"
 ) {
-    SECTION("the Pi is away") {
-        session.run(
-            "UPDATE tapline.journal SET reported_at = now() - interval '4 minutes', depth = 0"
+    SECTION("the Pi isn't silent yet") {
+        session.run("UPDATE tapline.journal SET reported_at = now() - interval '170 s', depth = 0");
+        backend.report_flow(1, "now", "cut-60", 900, "updated");
+        session.run("UPDATE audit_logs SET timestamp = least(timestamp, now() - interval '160 s')");
+    }
+    SECTION("central was away, and the tap has reported the pour's end") {
+        backend.report_flow(1, evening(64), "cut-60", 330, "stopped");
+        session.run("UPDATE tapline.journal SET reported_at = now() - interval '1 h', depth = 0");
+    }
+    SECTION("it was poured before tapline") {
+        session.run("UPDATE tapline.journal SET created_at = now(), reported_at = now(), depth = 0"
+        );
+    }
+    SECTION("the device was retired before, so the tap has no tapline") {
+        session.query(
+            "UPDATE tapline.controller SET status = 'retired', status_at = $1", evening(30)
         );
     }
     SECTION("the Pi has pours to send") {
@@ -132,6 +145,42 @@ TEST_CASE_METHOD(
 }
 
 TEST_CASE_METHOD(
+    InterruptedFixture, "A decision leaves a later pour of a dead Pi to be found", "[interrupted]"
+) {
+    pi_returns();
+    backend.authorise(1, 1, evening(200), price_per_ml);
+    backend.report_flow(1, evening(204), "second", 150, "stopped");
+    CHECK(charge() == "settled");
+    pi_returns();
+    CHECK(charge() == "settled");
+    check_books(100 + 317 + 150);
+}
+
+TEST_CASE_METHOD(
+    InterruptedFixture,
+    "One booking for two cuts is paid once, also with a late row",
+    "[interrupted]"
+) {
+    power_cut_at(90, 100);
+    pi_returns();
+    book_at(120, 417);
+    pi_returns();
+    settle::Override booked;
+    booked.volume_ml = 417;
+    CHECK_THROWS_WITH(
+        settle::resolve_quarantined(session, waiting_id(), booked, operator_word),
+        Catch::Contains("may include other pours")
+    );
+    const std::int64_t first =
+        bar.number("SELECT quarantine_id FROM tapline.quarantine WHERE client_tx_id = 'cut-60'");
+    settle::write_off_quarantined(session, first, operator_word, {.volume_ml = 0});
+    pi_returns();
+    row_arrives(330);
+    CHECK(charge() == "settled");
+    CHECK(paid_cents() == 100 + 417 + 13);
+}
+
+TEST_CASE_METHOD(
     InterruptedFixture, "Nobody pays twice if the tap's row arrives after all", "[interrupted]"
 ) {
     pi_returns();
@@ -152,22 +201,148 @@ TEST_CASE_METHOD(
         CHECK(charge() == "settled");
         row_arrives(330);
         CHECK(bar.quarantined_code() == "interrupted_volume_differs");
-        CHECK(charge() == "waiting");
+        if (GENERATE(true, false)) {
+            CHECK(charge() == "settled");
+            row_arrives(330);  // as from a copy of the card
+            CHECK(charge() == "duplicate");
+        } else {
+            settle::write_off_quarantined(session, waiting_id(), operator_word);
+            paid = 317;
+        }
+    }
+    SECTION("after the charge, with less") {
+        CHECK(charge() == "settled");
+        row_arrives(300);
         CHECK(charge() == "waiting");
         settle::write_off_quarantined(session, waiting_id(), operator_word);
         paid = drawn_ml = 317;
     }
-    SECTION("after a write-off") {
+    SECTION("after a write-off, with the same volume") {
         settle::write_off_quarantined(session, waiting_id(), operator_word);
-        row_arrives(330);
+        row_arrives(317);
         paid = 0;
         drawn_ml = 317;
+    }
+    SECTION("after a write-off, with more") {
+        settle::write_off_quarantined(session, waiting_id(), operator_word);
+        row_arrives(330);
+        CHECK(charge() == "settled");
+        paid = 13;
     }
     pi_returns();
     CHECK(waiting_id() == 0);
     CHECK(bar.balance_cents(1) == 9'900 - paid);
     CHECK(bar.keg_volume_ml(1) == 49'900 - drawn_ml);
     CHECK(backend.left_open() == 0);
+}
+
+TEST_CASE_METHOD(
+    InterruptedFixture, "A later pour reveals a cut whatever the tap's clock says", "[interrupted]"
+) {
+    if (GENERATE(true, false)) {
+        backend.force_unlock(1, evening(100));
+    }
+    clock_is_set = false;
+    pour_at(200, "after", 50);
+    if (GENERATE(true, false)) {
+        backend.force_unlock(1, evening(300));
+    }
+    deliver();
+    CHECK(quarantined() == "cut-60 interrupted");
+    CHECK(backend.left_open() == 0);
+}
+
+TEST_CASE_METHOD(
+    InterruptedFixture, "Two cuts free their guest in either order of decisions", "[interrupted]"
+) {
+    power_cut_at(120, 100);
+    session.query("UPDATE tapline.journal SET reported_at = $1", evening(30));
+    session.run("UPDATE tapline.controller SET status = 'retired', status_at = now()");
+    finder.run(session);
+    settle::QuarantineFilter order;
+    order.newest_first = GENERATE(true, false);
+    for (const auto& item : settle::list_quarantine(session, order)) {
+        CHECK(settle::resolve_quarantined(session, item.id, {}, operator_word).device_may_hold_it);
+    }
+    check_books(100 + 317 + 100);
+}
+
+TEST_CASE_METHOD(
+    InterruptedFixture, "A pending row without flow waits once its Pi is silent", "[interrupted]"
+) {
+    session.run("DELETE FROM audit_logs");
+    finder.run(session);
+    CHECK(waiting_id() == 0);
+    session.run("UPDATE tapline.journal SET reported_at = now() - interval '181 s', depth = 0");
+    finder.run(session);
+    finder.run(session);
+    REQUIRE(bar.number("SELECT count(*) FROM tapline.quarantine") == 1);
+    std::int64_t paid = 330;
+    SECTION("the Pi returns with nothing") {
+        pi_returns();
+        paid = 0;
+    }
+    SECTION("the Pi returns with the row") {
+        row_arrives(330);
+    }
+    SECTION("a person decides, and then the row arrives") {
+        settle::Override guess;
+        guess.volume_ml = 300;
+        if (GENERATE(true, false)) {
+            settle::resolve_quarantined(session, waiting_id(), guess, operator_word);
+        } else {
+            settle::write_off_quarantined(session, waiting_id(), operator_word);
+        }
+        CHECK(backend.left_open() == 0);
+        row_arrives(330);
+        CHECK(paid_cents() < 100 + 330);
+        CHECK(charge() == "settled");
+    }
+    pi_returns();
+    CHECK(waiting_id() == 0);
+    CHECK(paid_cents() == 100 + paid);
+    CHECK(bar.keg_volume_ml(1) == 49'900 - paid);
+    CHECK(backend.left_open() == 0);
+}
+
+TEST_CASE_METHOD(
+    InterruptedFixture, "A preview gives the real change of the balance", "[interrupted]"
+) {
+    power_cut_at(120, 100);
+    session.run("UPDATE guests SET balance = 3");
+    const bool is_booked = GENERATE(true, false);
+    if (is_booked) {
+        book_at(300, 400);
+        session.run("UPDATE pours SET reconciled_at = now() WHERE is_manual_reconcile");
+    }
+    pi_returns();
+    const std::int64_t id =
+        bar.number("SELECT quarantine_id FROM tapline.quarantine WHERE client_tx_id = 'cut-60'");
+    const std::int64_t before_cents = bar.balance_cents(1);
+    const auto shown = settle::preview_resolving(session, id, {}, operator_word).result;
+    settle::resolve_quarantined(session, id, {}, operator_word);
+    CHECK(shown.balance_cents == bar.balance_cents(1));
+    CHECK(shown.balance_change_cents() == bar.balance_cents(1) - before_cents);
+    CHECK(shown.booking.value_or(settle::MatchedBooking()).volume_ml == (is_booked ? 400 : 0));
+    CHECK_FALSE(shown.device_may_hold_it);
+}
+
+TEST_CASE_METHOD(
+    InterruptedFixture,
+    "Rules with the seven older columns of flow still find a cut",
+    "[interrupted]"
+) {
+    const std::string flows = bar::choose_rules(session).rules->reported_flow.sql;
+    session.query(
+        "INSERT INTO tapline.settling_rules (name, body) VALUES ('own', $1)",
+        "-- Rules: own\n-- Based On: bar_0016\n-- tapline: reported flow\n"
+        "SELECT a, b, c, d, e, f, g FROM (\n" +
+            flows + "\n) AS flow (a, b, c, d, e, f, g)"
+    );
+    bar::forget_rules();
+    REQUIRE(bar::choose_rules(session).rules->name == "own");
+    pi_returns();
+    CHECK(quarantined() == "cut-60 interrupted");
 }
 
 TEST_CASE_METHOD(

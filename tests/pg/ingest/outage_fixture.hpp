@@ -47,6 +47,7 @@ struct OutageFixture {
         session.query("UPDATE tapline.balance_change SET began_at = $1", evening(0));
         session.query("UPDATE tapline.revision_log SET finished_at = $1", evening(0));
         journal.hello(session);
+        session.query("UPDATE tapline.journal SET created_at = $1", evening(0));
     }
 
     void pour_at(int second, const std::string& id, std::int64_t volume_ml, int visit = 1) {

@@ -144,14 +144,13 @@ TEST_CASE("Resolving a pour that was booked with another volume corrects the boo
 
 TEST_CASE("An interrupted pour stays for staff to book", "[outage]") {
     OutageFixture f;
-    const int next_visit = GENERATE(1, 2);
     f.pour_at(10, "before", 100);
     if (GENERATE(true, false)) {
         f.deliver();
     }
     f.power_cut_at(20, 450);
     for (const int second : {100, 200}) {
-        f.pour_at(second, fmt::format("after-{}", second), 450, next_visit);
+        f.pour_at(second, fmt::format("after-{}", second), 450, 2);
         f.deliver(1);
         CHECK(f.bar.text("SELECT status FROM taps") == "active");
         f.idle();
@@ -162,7 +161,7 @@ TEST_CASE("An interrupted pour stays for staff to book", "[outage]") {
     f.deliver();
     f.idle();
     settle::InterruptionFinder().run(f.session);
-    f.check_books(next_visit == 1 ? 1'900 : 1'000);
+    f.check_books(1'000);
 }
 
 TEST_CASE("The booking of an interrupted pour doesn't pay for the guest's next pour", "[outage]") {
@@ -172,14 +171,17 @@ TEST_CASE("The booking of an interrupted pour doesn't pay for the guest's next p
     f.pour_at(100, "next", next_ml);
     f.book_at(200, 450);
     f.deliver();
-    CHECK(f.quarantined() == (next_ml == 450 ? "next booking_ambiguous" : ""));
+    CHECK(f.paid_cents() == (next_ml == 450 ? 450 : 750));
     settle::Override instead;
     instead.separate = true;
-    f.resolve_all(instead);
+    for (const auto& item : settle::list_quarantine(f.session, {"booking_ambiguous", ""})) {
+        settle::resolve_quarantined(f.session, item.id, instead, {"tester", "checked"});
+    }
+    f.resolve_all();
     f.check_books(450 + next_ml);
 }
 
-TEST_CASE("A force-unlock waives an interrupted pour but not a waiting one", "[outage]") {
+TEST_CASE("A force-unlock waives neither a waiting nor an interrupted pour", "[outage]") {
     OutageFixture f;
     f.pour_at(10, "waiting", 100);
     f.backend.force_unlock(1, evening(20));
@@ -188,14 +190,12 @@ TEST_CASE("A force-unlock waives an interrupted pour but not a waiting one", "[o
     f.backend.force_unlock(1, evening(150));
     if (GENERATE(false, true)) {
         f.idle();
-        f.check_books(100);
     }
-    f.pour_at(200, "again", 300);
+    f.pour_at(200, "again", 300, GENERATE(1, 2));
     f.deliver();
-    f.check_books(400);
-    f.power_cut_at(300, 450);
-    f.idle();
-    CHECK(f.backend.left_open() >= 2);
+    CHECK(f.quarantined() == "cut-100 interrupted");
+    f.resolve_all();
+    f.check_books(100 + 450 + 300 - (10'000 - f.bar.balance_cents(2)));
 }
 
 TEST_CASE("Ordinary pours don't read the audit log, even beside an interrupted one", "[outage]") {
@@ -408,7 +408,12 @@ TEST_CASE("A gateway role settles with the grants of the previous release", "[ou
     f.power_cut_at(100, 450);
     f.pour_at(200, "c", 100);
     CHECK(deliver_as_gateway().empty());
-    CHECK(f.backend.left_open() == 2);
+    CHECK(f.quarantined() == "cut-100 interrupted");
+    f.power_cut_at(300, 200);
+    f.session.run("UPDATE tapline.controller SET status = 'revoked'; SET ROLE outage_gateway");
+    settle::InterruptionFinder().run(f.session);
+    f.session.run("RESET ROLE");
+    CHECK(f.bar.number("SELECT count(*) FROM tapline.quarantine") == 2);
 }
 
 TEST_CASE("Stored rules with their own `open pours` and `release` work as before", "[outage]") {

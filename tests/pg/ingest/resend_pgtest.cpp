@@ -475,4 +475,30 @@ TEST_CASE_METHOD(
     CHECK(flags(journal) == "{resent}");
 }
 
+TEST_CASE_METHOD(
+    RestoreFixture,
+    "A pooled card suggests nobody for a lost guest, and a blocked choice is flagged",
+    "[lost]"
+) {
+    session.run("SET search_path = public");
+    raise_bar(session, "0016");
+    take_backup();
+    bar.guest(2, 10'000);
+    LaterBar(session).visit(2, 2, "8c5efc0c", "2020-01-01");
+    const wire::Batch batch = acknowledged(add_pour(journal, 60));
+    restore();
+    CHECK(ack(deliver(batch)).quarantined.size() == 1);
+    bar.guest(3, 10'000);
+    LaterBar(session).visit(3, 3, "8c5efc0c", "now");
+    const auto lost = settle::list_lost_entries(session);
+    REQUIRE(lost.size() == 1);
+    CHECK(lost[0].current_key.empty());
+
+    session.query("UPDATE guests SET is_active = false WHERE guest_id = $1::uuid", guest_id(3));
+    const settle::Replacement choice{lost[0].ids.front(), settle::LostKind::guest, guest_id(3)};
+    const auto agrees = [](const auto&) { return true; };
+    CHECK(settle::replace_lost_entry(session, choice, anna, agrees).size() == 1);
+    CHECK_THAT(flags(journal), Catch::Contains("inactive_guest"));
+}
+
 }  // namespace tapline::test

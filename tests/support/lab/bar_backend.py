@@ -46,6 +46,12 @@ SELECT gen_random_uuid(), 'stub', 'pos_stub_pour_notified', 'Pour', %(pour_id)s,
     json_build_object('amount_cents', (%(amount)s * 100)::bigint, 'volume_ml', %(volume_ml)s)::text
 WHERE NOT EXISTS (SELECT FROM audit_logs WHERE action = 'pos_stub_pour_notified' AND target_id = %(pour_id)s)"""
 
+REPORT_FLOW = """INSERT INTO audit_logs (log_id, actor_id, action, target_entity, target_id, details)
+VALUES (gen_random_uuid(), 'internal_rpi', 'controller_flow_event', 'Tap', %(tap_id)s, %(details)s)"""
+LOG_UNLOCK = """INSERT INTO audit_logs (log_id, action, target_entity, target_id, details)
+VALUES (gen_random_uuid(), 'visit_force_unlock', 'Visit', %(visit_id)s,
+    json_build_object('card_uid', %(card_uid)s, 'previous_tap_id', %(tap_id)s)::text)"""
+
 
 class Books:
     """One transaction. `values` gathers the columns that it has read, and fills the parameters of its statements."""
@@ -155,3 +161,24 @@ class BarBackend(Backend):
 
         values = {"card_uid": card, "tap_id": tap, "volume_ml": volume_ml, "amount": amount, "short_id": short_id}
         assert self.transaction(book, values) == (200, None)
+
+    def open_valve(self, card: str, tap: int) -> None:
+        status, body = self.transaction(self.authorise, {"card_uid": card, "tap_id": tap})
+        assert status == 200, body
+
+    def report_flow(self, card: str, tap: int, pour_id: str, volume_ml: int, has_stopped: bool = False) -> None:
+        details = {"event_id": pour_id, "event_status": "stopped" if has_stopped else "updated", "tap_id": tap,
+                   "volume_ml": volume_ml, "card_uid": card, "short_id": pour_id[:8].upper()}
+        self.run(REPORT_FLOW, {"tap_id": tap, "details": json.dumps(details)})
+
+    def force_unlock(self, card: str, tap: int) -> None:
+        """The pending row stays, and keeps the visit and the shift open."""
+        self.run(f"{UNLOCK}; {LOG_UNLOCK}", {"card_uid": card, "tap_id": tap}, VISIT)
+
+    def run(self, statement: str, values: Row, *reads: str) -> None:
+        def work(books: Books) -> Answer:
+            assert all(books.read(query) for query in reads)
+            books.write(statement)
+            return 200, None
+
+        assert self.transaction(work, values) == (200, None)

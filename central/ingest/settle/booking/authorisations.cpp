@@ -44,11 +44,25 @@ std::vector<ReportedFlow> FlowQuery::run(pg::Session& session, const bar::Rules&
         taps.integer(tap_id);
     }
     since.timestamp_us(since_us_);
-    auto flows = pg::decode_all<ReportedFlow>(
-        bar::ask(session, rules.reported_flow, pg::column_count<ReportedFlow>, taps, since)
-    );
-    for (ReportedFlow& flow : flows) {
-        flow.card = normalised_card(flow.card);
+    const pg::Result answer = session.exec(rules.reported_flow, taps, since);
+    const bool has_last_report = answer.columns() == pg::column_count<ReportedFlow>;
+    if (!has_last_report && answer.columns() != pg::column_count<ReportedFlow> - 1) {
+        bar::refuse_text(rules.reported_flow, "it gives another number of columns");
+    }
+    constexpr std::int64_t long_pour_us = 60'000'000;
+    std::vector<ReportedFlow> flows;
+    for (const pg::Row row : answer) {
+        auto& [tap_id, card, id, short_id, volume_ml, first_us, finished, last_us] =
+            flows.emplace_back();
+        if (has_last_report) {
+            pg::decode_into(
+                row, tap_id, card, id, short_id, volume_ml, first_us, finished, last_us
+            );
+        } else {
+            pg::decode_into(row, tap_id, card, id, short_id, volume_ml, first_us, finished);
+            last_us = first_us + long_pour_us;
+        }
+        card = normalised_card(card);
     }
     return flows;
 }

@@ -9,6 +9,7 @@
 #include "central/ingest/settle/booking/bookings.hpp"
 #include "central/ingest/settle/core/prepare.hpp"
 #include "central/ingest/settle/core/statements.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::settle {
 
@@ -60,7 +61,7 @@ class VisitReviewer {
         sessions_.push_back(std::move(tap_session));
     }
 
-    VisitReview run(const pg::Pending& open_pours) {
+    VisitReview run(const pg::Pending& open_pours, bool may_quarantine) {
         VisitReview review;
         review.rows.resize(rows_.size());
         const auto open = read_authorisations(session_, rules_, tap_ids_);
@@ -72,13 +73,13 @@ class VisitReviewer {
             if (overtaken) {
                 review.abandoned.push_back(authorisation);
             }
-            if (authorisation.locked_us && (overtaken || served_other_sessions(authorisation))) {
+            if (overtaken || served_other_sessions(authorisation)) {
                 query.add(authorisation.tap_id, authorisation.first_us);
             }
         }
         auto matches = match_bookings(sessions_, bookings, open, {});
         for (const BookingMatch& match : matches) {
-            if (match.booking && !match.by_short_id) {
+            if (match.booking && match.booking->volume_ml) {
                 query.add(match.booking->tap_id, match.booking->authorised_us);
             }
         }
@@ -93,40 +94,59 @@ class VisitReviewer {
             row.ends_through_us = std::max(sessions_[i].ended_us, later_pour_us(rows_[row_of_[i]]));
         }
         for (const Authorisation& authorisation : open) {
-            review_own_sessions(authorisation, flows, review);
+            review_own_sessions(authorisation, flows, may_quarantine, review);
         }
         std::erase_if(review.abandoned, [&flows](const Authorisation& authorisation) {
             return authorisation.covers_any(flows);
         });
-        review.interrupted = find_interrupted(open, flows);
+        if (may_quarantine) {
+            review.interrupted = find_interrupted(open, bookings, flows);
+        }
         return review;
     }
 
   private:
-    /// An interrupted pour has also kept the locks of the guest's later pours.
+    /// An interrupted pour shares its pending row with the guest's later cuts and pours.
     [[nodiscard]] std::optional<std::int64_t> later_pour_us(const SettleRow& row) {
         if (!row.is_interrupted()) {
             return std::nullopt;
         }
         const pg::Result last = session_.query(last_pour_sql, *row.journal_id);
-        return last.empty() ? std::nullopt : last[0].optional_integer(0);
+        const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
+        const auto last_us = last.empty() ? std::nullopt : last[0].optional_integer(0);
+        return std::max(last_us.value_or(0), now.count() - row_is_due_us);
+    }
+
+    /// A session's own reports have the server's time, and so don't depend on the tap's clock.
+    [[nodiscard]] bool began_after(std::size_t session, const ReportedFlow& flow) const {
+        const auto own = first_report_us_.find(session);
+        return own != first_report_us_.end()
+                   ? own->second > flow.reported_us
+                   : sessions_[session].started_us > flow.reported_us + clocks_differ_us;
     }
 
     /// A journal is in the order of its sessions, so no row of an earlier flow can follow.
     [[nodiscard]] std::vector<std::pair<std::size_t, ReportedFlow>> find_interrupted(
-        const std::vector<Authorisation>& open, const std::vector<ReportedFlow>& flows
+        const std::vector<Authorisation>& open,
+        const std::vector<Booking>& bookings,
+        const std::vector<ReportedFlow>& flows
     ) {
         std::vector<std::pair<std::size_t, ReportedFlow>> interrupted;
         for (const ReportedFlow& flow : flows) {
             const auto& of_tap = by_tap_[flow.tap_id];
-            const auto later = std::ranges::find_if(of_tap, [&](std::size_t i) {
-                return sessions_[i].started_us > flow.reported_us + clocks_differ_us;
-            });
+            const auto later =
+                std::ranges::find_if(of_tap, [&](std::size_t i) { return began_after(i, flow); });
             const auto is_its_row = [&flow](const SettleRow& row) {
                 return storable_id(*row.raw) == flow.client_tx_id;
             };
             const auto covers = [&flow](const Authorisation& one) { return one.covers(flow); };
-            if (later != of_tap.end() && std::ranges::any_of(open, covers) &&
+            const auto may_be_for_it = [&flow](const Booking& one) {
+                return one.tap_id == flow.tap_id && one.card == flow.card &&
+                       one.overlaps(flow.reported_us, flow.reported_us);
+            };
+            if (later != of_tap.end() &&
+                (std::ranges::any_of(open, covers) || std::ranges::any_of(bookings, may_be_for_it)
+                ) &&
                 std::ranges::none_of(rows_, is_its_row)) {
                 interrupted.emplace_back(row_of_[*later], flow);
             }
@@ -154,44 +174,52 @@ class VisitReviewer {
         });
     }
 
-    /// A lock that survived an earlier pour is waiting for staff. Only the idle check looks at it
+    /// What survived an earlier pour is waiting for a person. Only the idle check looks at it
     /// again, so that the tap's other pours don't each scan the audit log.
     [[nodiscard]] bool was_examined(const Authorisation& authorisation) {
-        if (!authorisation.locked_us || rules_.reported_flow.empty()) {
+        if (rules_.reported_flow.empty()) {
             return false;
         }
         const SettleRow& row = rows_[row_of_[by_tap_[authorisation.tap_id].front()]];
         const auto previous =
             session_.exec(sql::find_time_before, *row.journal_id, row.epoch, row.raw->seq);
         return !previous.empty() &&
-               previous[0].integer(0) > *authorisation.locked_us + clocks_differ_us;
+               previous[0].integer(0) > authorisation.last_us() + clocks_differ_us;
     }
 
-    /// False for an ordinary pour, which was authorised once, before it ended.
+    /// False for an ordinary pour, which was authorised once, before it ended, and kept its lock.
     [[nodiscard]] bool served_other_sessions(const Authorisation& authorisation) {
         const auto own = own_sessions(authorisation);
-        return !own.empty() && (authorisation.last_us() > authorisation.first_us ||
-                                authorisation.last_us() > sessions_[own.back()].ended_us);
+        return !own.empty() &&
+               (!authorisation.locked_us || authorisation.last_us() > authorisation.first_us ||
+                authorisation.last_us() > sessions_[own.back()].ended_us);
     }
 
     [[nodiscard]] std::vector<ReportedFlow> without_own_flows(std::vector<ReportedFlow> flows) {
         std::erase_if(flows, [this](const ReportedFlow& flow) {
-            return std::ranges::any_of(by_tap_[flow.tap_id], [&](std::size_t i) {
+            const auto& of_tap = by_tap_[flow.tap_id];
+            const auto own = std::ranges::find_if(of_tap, [&](std::size_t i) {
                 return sessions_[i].client_tx_id == flow.client_tx_id;
             });
+            return own != of_tap.end() && first_report_us_.emplace(*own, flow.reported_us).second;
         });
         return flows;
     }
 
     void review_own_sessions(
         const Authorisation& authorisation,
-        const std::vector<ReportedFlow>& flows,
+        std::vector<ReportedFlow> flows,
+        bool may_quarantine,
         VisitReview& review
     ) {
         const auto own = own_sessions(authorisation);
         if (own.empty()) {
             return;
         }
+        // A guest who pours again is free, and the interrupted part waits in quarantine.
+        std::erase_if(flows, [&](const ReportedFlow& flow) {
+            return may_quarantine && began_after(own.back(), flow);
+        });
         const bool keep_lock = authorisation.covers_any(flows);
         // A later pour that finished has a journal row on its way, and needs no pending row.
         const bool keep_pending_row = std::ranges::any_of(flows, [&](const ReportedFlow& flow) {
@@ -203,7 +231,10 @@ class VisitReviewer {
             row.match.authorisation_booked |=
                 authorisation.first_us > rows_[row_of_[i]].latest_pending_us;
             row.keep_lock = keep_lock;
-            row.keep_pending_row = keep_pending_row;
+            // Only its pending row can bring a lock to a person's notice if the Pi stays dead.
+            const bool lock_stays = keep_lock || authorisation.locked_us > row.ends_through_us;
+            row.keep_pending_row =
+                keep_pending_row || (rows_[row_of_[i]].is_interrupted() && lock_stays);
             // A clock that was never set is behind, so its sessions seem to precede their lock.
             if (!sessions_[i].started_us && row.ends_through_us) {
                 row.ends_through_us = std::max(
@@ -220,6 +251,7 @@ class VisitReviewer {
     std::vector<std::size_t> row_of_;  ///< per session: its index in rows_
     std::set<std::int64_t> tap_ids_;
     std::map<std::int64_t, std::vector<std::size_t>> by_tap_;  ///< indexes in sessions_
+    std::map<std::size_t, std::int64_t> first_report_us_;      ///< by index in sessions_
 };
 
 }  // namespace
@@ -239,11 +271,8 @@ VisitReview review_visits(
             reviewer.add(i, std::move(*tap_session));
         }
     }
-    VisitReview review = reviewer.run(open_pours);
-    if (options.is_from_quarantine) {
-        review.interrupted.clear();  // the page's role may not add to the quarantine
-    }
-    return review;
+    // The page's role may not add to the quarantine.
+    return reviewer.run(open_pours, !options.is_from_quarantine);
 }
 
 }  // namespace tapline::settle

@@ -270,6 +270,7 @@ Decision decide(
     charged_cents += charge.amount_cents;
     drawn_ml += charge.volume_ml;
     const std::int64_t debt_cents = charged_cents - facts.holder->balance_cents;
+    charge.balance_cents = -debt_cents;
     if (charge.amount_cents > 0 && debt_cents > 0) {
         charge.flags |= flag_overdrawn;
         charge.flags |= tail_explains_debt(pour, charge, debt_cents) ? flag_small_tail : 0;

@@ -72,6 +72,7 @@ struct Charge {
     std::optional<std::string> visit_id;
     Flags flags = 0;
     Basis basis = Basis::unchanged;
+    std::int64_t balance_cents = 0;  ///< the guest's, afterwards
 };
 
 /// In `pours` already, with the same content: acked, charged to nobody.
@@ -100,9 +101,10 @@ struct DecideOptions {
     bool price_from_journal = false;
     bool operator_decided = false;       ///< legacy rows may be charged, flag_resolved is set
     bool separate_from_booking = false;  ///< the operator says that no booking by hand paid for it
-    bool was_ambiguous = false;    ///< a retry sees one pour alone, which must not settle the doubt
+    bool was_ambiguous = false;  ///< a retry sees one pour alone, which must not settle the doubt
     bool has_given_volume = false;  ///< the operator has named the volume
     bool is_from_quarantine = false;
+    bool is_remainder = false;  ///< it has only the volume that an earlier decision left open
     bool ends_interruption =
         false;  ///< an interrupted pour frees its guest although it isn't charged
     bool guess_uncertain = false;  ///< settle.uncertain_pours = "guess"

@@ -19,6 +19,15 @@ namespace tapline::settle {
 
 /// No journal has this epoch. It holds the pours that only a tap's flow reports tell of.
 inline constexpr std::int64_t interrupted_epoch = 0;
+/// There, the places above this one hold authorisations for which the tap reported no flow.
+inline constexpr Seq last_reported_seq = Seq{1} << 48;
+
+/// What a person has charged or waived for a pour that seemed interrupted, before its row arrived.
+struct EarlierDecision {
+    std::int64_t volume_ml = 0;
+    bool has_same_id = true;  ///< otherwise it only may have been this pour
+    bool took_id = false;     ///< the bar's table has a row with this pour's id
+};
 
 /// The pointers are the caller's and outlive the call.
 struct SettleRow {
@@ -57,12 +66,19 @@ struct SettleRow {
     /// Stands in for the pour's time if the tap's clock can't be trusted.
     std::optional<std::int64_t> authorised_us{};
     std::optional<PourTime> narrowed{};  ///< set if the bar's records say more than `time`
+    std::optional<EarlierDecision> earlier_decision{};
+    /// For a row from quarantine: the booking by hand that may be for it.
+    std::optional<PriorBooking> matched_booking{};
 
     [[nodiscard]] const std::vector<Column>& added_values() const {
         return given_values != nullptr ? *given_values : raw->more;
     }
 
     [[nodiscard]] bool is_interrupted() const { return epoch == interrupted_epoch; }
+
+    [[nodiscard]] bool is_unreported() const {
+        return is_interrupted() && raw->seq > last_reported_seq;
+    }
 
     [[nodiscard]] const PourTime& best_time() const { return narrowed ? *narrowed : *time; }
 };

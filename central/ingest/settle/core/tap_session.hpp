@@ -13,6 +13,10 @@ namespace tapline::settle {
 /// An authorisation and its pour are dated by different clocks.
 inline constexpr std::int64_t clocks_differ_us = 5'000'000;
 
+/// A tap reports every second while beer flows. It closes its valve after 15 s without flow, and
+/// then writes its row.
+inline constexpr std::int64_t row_is_due_us = 30'000'000;
+
 /// A journal row: a pour, an empty session or a refusal.
 struct TapSession {
     std::string client_tx_id;
@@ -41,6 +45,7 @@ struct ReportedFlow {
     std::int64_t volume_ml = 0;
     std::int64_t reported_us = 0;
     bool finished = false;  ///< otherwise more beer than volume_ml may have flowed
+    std::int64_t last_report_us = 0;
 };
 
 /// A visit's pending row and lock at a tap. Authorising again keeps the row and renews the lock.
@@ -53,10 +58,8 @@ struct Authorisation {
 
     [[nodiscard]] std::int64_t last_us() const { return locked_us.value_or(first_us); }
 
-    /// Staff can book only a locked visit, so a force-unlock gives up the claim to any flow.
     [[nodiscard]] bool covers(const ReportedFlow& flow) const {
-        return locked_us && flow.tap_id == tap_id && flow.card == card &&
-               flow.reported_us >= first_us;
+        return flow.tap_id == tap_id && flow.card == card && flow.reported_us >= first_us;
     }
 
     [[nodiscard]] bool covers_any(const std::vector<ReportedFlow>& flows) const {

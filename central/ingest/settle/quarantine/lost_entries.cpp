@@ -88,7 +88,8 @@ std::string find_current_key(
 ) {
     const auto key_in = [&entry](const Facts& facts) -> std::string {
         if (entry.kind == LostKind::guest) {
-            return facts.holder ? facts.holder->guest_id : "";
+            // A card that belongs to a visit goes from guest to guest, and so suggests nobody.
+            return facts.holder && !facts.visit_id ? facts.holder->guest_id : "";
         }
         return facts.keg ? facts.keg->keg_id : "";
     };

@@ -1,5 +1,7 @@
 #include "central/ingest/settle/quarantine/quarantine.hpp"
 
+#include <array>
+
 #include <fmt/format.h>
 
 #include "central/ingest/settle/booking/added_values.hpp"
@@ -16,6 +18,8 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
+#include "common/row_hash.hpp"
+#include "common/strings.hpp"
 #include "common/test_pour.hpp"
 
 namespace tapline::settle {
@@ -82,6 +86,8 @@ void apply_override(
 struct SettlingAttempt {
     Decision decision;
     std::string pour_id{};
+    std::optional<PriorBooking> booking{};
+    std::optional<EarlierDecision> earlier_decision{};
 };
 
 SettlingAttempt settle_item(
@@ -114,8 +120,41 @@ SettlingAttempt settle_item(
         return {rejection_for(error, *bar::choose_rules(session).rules, rows[0])};
     }
     // To the operator, a booking that stands is a pour that was paid already.
+    const SettleRow& row = rows[0];
     return {
-        rows[0].prior_booking ? Duplicate{rows[0].pour_id} : *rows[0].decision, rows[0].pour_id};
+        row.prior_booking ? Duplicate{row.pour_id} : *row.decision,
+        row.pour_id,
+        row.matched_booking,
+        row.earlier_decision};
+}
+
+/// What was decided when the pour seemed interrupted stands, so only the rest is charged.
+SettlingAttempt settle_remainder(
+    pg::Session& session, const WaitingRow& item, Override instead, DecideOptions options
+) {
+    const auto whole = repaired_pour(item, instead);
+    SettlingAttempt attempt = settle_item(session, item, whole, instead, options);
+    auto earlier = attempt.earlier_decision;
+    if (!earlier) {
+        return attempt;
+    }
+    earlier->volume_ml = instead.separate && !earlier->has_same_id ? 0 : earlier->volume_ml;
+    instead.volume_ml = std::get<CleanPour>(whole).volume_ml - earlier->volume_ml;
+    if (instead.volume_ml == 0) {
+        attempt.decision = Duplicate{};
+    } else if (instead.volume_ml > 0) {
+        auto rest = repaired_pour(item, instead);
+        // A copied card may send the pour again, and its rest must then have the same id.
+        if (auto& id = std::get<CleanPour>(rest).client_tx_id; earlier->took_id) {
+            id = "rest-" + to_hex(sha256(id)).substr(0, 32);
+        }
+        options.is_remainder = true;
+        options.separate_from_booking = true;  // the first decision has dealt with it
+        options.price_from_journal = false;    // that is the whole pour's
+        attempt = settle_item(session, item, rest, instead, options);
+    }
+    attempt.earlier_decision = earlier;
+    return attempt;
 }
 
 /// Whether a failed resolve may store its own cause. A value of the operator's may be what failed,
@@ -130,9 +169,22 @@ bool may_replace_code(const WaitingRow& item, const Override& instead) {
 MoveResult conclude(
     pg::Session& session, const WaitingRow& item, const SettlingAttempt& attempt, bool replaces_code
 ) {
-    const auto& [decision, pour_id] = attempt;
+    const auto& [decision, pour_id, booking, earlier] = attempt;
     MoveResult result;
     result.id = item.id;
+    result.decided_ml = earlier ? earlier->volume_ml : 0;
+    result.is_interrupted = item.epoch == interrupted_epoch;
+    result.device_may_hold_it = result.is_interrupted &&
+                                device_may_hold_pour(session, item.journal_id, item.time.poured_us);
+    if (booking) {
+        const auto* charge = std::get_if<Charge>(&decision);
+        const bool is_refunded = charge != nullptr && charge->guest_id == booking->guest_id;
+        result.booking = {
+            booking->volume_ml,
+            booking->amount_cents,
+            charge != nullptr,
+            is_refunded ? booking->amount_cents : 0};
+    }
     if (const auto* rejection = std::get_if<Rejection>(&decision)) {
         result.outcome = "waiting";
         result.code = rejection->code;
@@ -156,6 +208,7 @@ MoveResult conclude(
         result.keg_id = charge->keg_id;
         result.volume_ml = charge->volume_ml;
         result.amount_cents = charge->amount_cents;
+        result.balance_cents = charge->balance_cents;
     }
     session.exec(take_out, item.id);
     release_to_journal(session, item, "settled");
@@ -169,6 +222,11 @@ Preview preview_of(const MoveResult& result, const SettlingAttempt& attempt) {
     }
     return {result, "", ""};
 }
+
+constexpr std::string_view other_interruptions_sql =
+    "SELECT FROM tapline.quarantine WHERE journal_id = $1::uuid AND epoch = 0 AND state = "
+    "'waiting' "
+    "AND quarantine_id <> $2::bigint LIMIT 1";
 
 /// If a booking is the sum of several pours, giving it to one of them charges the others twice.
 void refuse_booked_sum(const RawPour& row, const Override& instead) {
@@ -198,7 +256,11 @@ Preview resolve_in_transaction(
     if (options.was_ambiguous) {
         refuse_booked_sum(row, instead);
     }
-    const auto attempt = settle_item(session, item, repaired_pour(item, instead), instead, options);
+    const auto attempt = settle_remainder(session, item, instead, options);
+    if (item.epoch == interrupted_epoch && attempt.booking &&
+        !session.query(other_interruptions_sql, item.journal_id, id).empty()) {
+        refuse_booked_sum(row, instead);
+    }
     const auto result = conclude(session, item, attempt, may_replace_code(item, instead));
     record_decision(session, item, "resolve", word, result);
     return preview_of(result, attempt);
@@ -297,6 +359,27 @@ Preview preview_resolving(
 ) {
     const pg::Transaction rolled_back(session);
     return resolve_in_transaction(session, id, instead, word);
+}
+
+std::optional<MoveResult> try_preview(
+    pg::Session& session, const QuarantineItem& item, const OperatorWord& word
+) {
+    constexpr std::array codes{
+        interrupted_code,
+        interrupted_volume_differs_code,
+        booking_ambiguous_code,
+        booking_volume_differs_code};
+    if (item.state != "waiting" || !has_item(codes, item.code)) {
+        return std::nullopt;
+    }
+    try {
+        return preview_resolving(session, item.id, {}, word).result;
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable && !session.is_alive()) {
+            throw;
+        }
+        return std::nullopt;
+    }
 }
 
 std::optional<Preview> resolve_if(

@@ -93,6 +93,14 @@ struct Override {
     const Override& instead = {}
 );
 
+/// A booking by hand that may be for a waiting pour.
+struct MatchedBooking {
+    std::int64_t volume_ml = 0;
+    std::int64_t amount_cents = 0;
+    bool is_replaced = false;
+    std::int64_t refund_cents = 0;  ///< of this, what goes back to the guest who is charged
+};
+
 struct MoveResult {
     std::int64_t id = 0;
     std::string outcome;  ///< settled, duplicate (pours had it), dismissed, written_off or waiting
@@ -104,6 +112,16 @@ struct MoveResult {
     std::string keg_id{};
     std::int64_t volume_ml = 0;
     std::int64_t amount_cents = 0;
+    std::int64_t balance_cents = 0;  ///< the charged guest's, afterwards
+    std::optional<MatchedBooking> booking{};
+    /// What was charged or waived when the pour seemed interrupted. This concerns only the rest.
+    std::int64_t decided_ml = 0;
+    bool is_interrupted = false;      ///< its volume is only what the tap has reported
+    bool device_may_hold_it = false;  ///< the same pour may still arrive
+
+    [[nodiscard]] std::int64_t balance_change_cents() const {
+        return (booking ? booking->refund_cents : 0) - amount_cents;
+    }
 };
 
 // All decisions throw Error{usage, "not_in_quarantine"}, Error{refused, "dismissed" |
@@ -141,6 +159,12 @@ struct Preview {
 /// What resolve_quarantined would do now. It does the same work, and rolls it back.
 [[nodiscard]] Preview preview_resolving(
     pg::Session& session, std::int64_t id, const Override& instead, const OperatorWord& word
+);
+
+/// The same without overrides, for showing a pour that is interrupted or may have been booked.
+/// Returns nullopt for other pours, and if it can't be tried now.
+[[nodiscard]] std::optional<MoveResult> try_preview(
+    pg::Session& session, const QuarantineItem& item, const OperatorWord& word
 );
 
 /// resolve_quarantined, but rolled back unless `agrees` accepts what it has done.

@@ -9,6 +9,7 @@
 #include "central/ingest/settle/recovery/resend.hpp"
 #include "central/ingest/settle/times/history.hpp"
 #include "common/error.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::settle {
 
@@ -120,9 +121,11 @@ ChargeEstimate try_estimate_charge(
 
 std::string current_card_holder(pg::Session& session, const std::string& card_uid) {
     const bar::Rules& rules = *bar::choose_rules(session).rules;
+    // Without a time, the rules would take the card's last visit, even if it has ended.
+    const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
     std::optional<Holder> holder;
     bar::with_settings(session, rules, [&] {
-        holder = probe_facts(session, rules, {{card_uid, 0, std::nullopt}}).front().holder;
+        holder = probe_facts(session, rules, {{card_uid, 0, now.count()}}).front().holder;
     });
     return holder ? holder->guest_id : "";
 }

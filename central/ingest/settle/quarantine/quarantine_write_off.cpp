@@ -1,4 +1,5 @@
 // The decisions after which nobody pays: writing off and dismissing (quarantine.hpp).
+#include <algorithm>
 #include <set>
 
 #include <fmt/format.h>
@@ -120,11 +121,10 @@ std::string lock_named_keg(
     throw_no_such_keg(keg_id);
 }
 
-/// Returns the volume and the keg, if any. It refuses rather than ignore what the operator named.
+/// Adds the volume and the keg, if any. It refuses rather than ignore what the operator named.
 MoveResult deduct_written_off(
-    pg::Session& session, const WaitingRow& item, const WriteOffOptions& options
+    pg::Session& session, const WaitingRow& item, const WriteOffOptions& options, MoveResult result
 ) {
-    MoveResult result;
     const bool is_explicit = options.volume_ml || options.tap_id || !options.keg_id.empty();
     // With a named keg, the tap's number doesn't matter.
     const auto repaired =
@@ -138,8 +138,10 @@ MoveResult deduct_written_off(
         throw Error(ErrorKind::data, code, printable(detail), "give both --volume and --keg");
     }
     const bar::Rules& rules = *bar::use_rules(session).rules;
-    result.volume_ml = pour->volume_ml;
-    if (pour->volume_ml == 0 || (!is_explicit && may_be_deducted(session, rules, item, *pour))) {
+    result.volume_ml = std::max<std::int64_t>(0, pour->volume_ml - result.decided_ml);
+    const bool is_rest = result.decided_ml > 0;
+    if (result.volume_ml == 0 ||
+        (!is_explicit && !is_rest && may_be_deducted(session, rules, item, *pour))) {
         return result;
     }
     if (item.code == "tap_not_yours" && !options.tap_id && options.keg_id.empty()) {
@@ -148,7 +150,7 @@ MoveResult deduct_written_off(
     result.keg_id = options.keg_id.empty() ? keg_to_write_off(session, rules, item, *pour)
                                            : lock_named_keg(session, rules, options.keg_id);
     if (!result.keg_id.empty()) {
-        draw_kegs(session, rules, {{result.keg_id, Draw{pour->volume_ml, item.time.poured_us}}});
+        draw_kegs(session, rules, {{result.keg_id, Draw{result.volume_ml, item.time.poured_us}}});
     } else if (is_explicit) {
         throw_keg_uncertain(item, fmt::format("tap {} had no keg with a price", pour->tap_id));
     }
@@ -156,15 +158,14 @@ MoveResult deduct_written_off(
 }
 
 /// Until now, an interrupted pour has kept its visit locked. With `guesses_volume`, the caller
-/// would deduct the reported volume.
-void free_interrupted_guest(
+/// would deduct the reported volume. Returns what a retry tells about the pour.
+MoveResult free_interrupted_guest(
     pg::Session& session, const WaitingRow& item, const OperatorWord& word, bool guesses_volume
 ) {
-    if (item.epoch != interrupted_epoch) {
-        return;
+    if (item.epoch != interrupted_epoch && item.code != interrupted_volume_differs_code) {
+        return {};
     }
-    const MoveResult retried =
-        retry_locked_row(session, item, word, IfInterrupted::free_guest).result;
+    MoveResult retried = retry_locked_row(session, item, word, IfInterrupted::free_guest).result;
     if (retried.outcome != "waiting") {
         throw Error(
             ErrorKind::refused,
@@ -180,9 +181,11 @@ void free_interrupted_guest(
             ErrorKind::refused,
             retried.code,
             retried.detail,
-            "if that booking was for other beer, give this pour's --volume; otherwise resolve it"
+            "give --volume 0 if that booking covers this pour, or its volume if it was for other "
+            "beer"
         );
     }
+    return retried;
 }
 
 MoveResult keep_uncharged(
@@ -208,9 +211,12 @@ MoveResult write_off_quarantined(
     require_write_offs(session);
     pg::Transaction transaction(session);
     const auto item = lock_waiting_row(session, id);
-    free_interrupted_guest(session, item, word, !options.volume_ml);
-    MoveResult result = deduct_written_off(session, item, options);
+    MoveResult result = deduct_written_off(
+        session, item, options, free_interrupted_guest(session, item, word, !options.volume_ml)
+    );
     result.id = id;
+    result.code.clear();
+    result.detail.clear();
     result.outcome = "written_off";
     session.query(
         insert_write_off_sql,

@@ -57,11 +57,12 @@ WHERE q.journal_id = i.journal_id AND q.row_hash = i.row_hash AND q.epoch = i.ep
 struct WaitingResend {
     bool has_first_charge = false;
     bool waits_for_visit = false;
+    bool has_replaced_guest = false;
     FirstCharge first;  ///< its flags are those for the new receipt, and are always set
 };
 
 constexpr pg::Statement find_waiting_resend{"resend_recall", R"sql(
-SELECT q.first_charge IS NOT NULL, q.code = 'unknown_visit', c.guest_id, c.keg_id, c.visit_id,
+SELECT q.first_charge IS NOT NULL, q.code = 'unknown_visit', q.first_charge ->> 'lost_guest_id' IS NOT NULL, c.guest_id, c.keg_id, c.visit_id,
     coalesce(c.volume_ml, 0), coalesce(c.amount_cents, 0), coalesce(c.price_cents_per_liter, 0), q.resend_flags
 FROM tapline.quarantine q
 LEFT JOIN LATERAL jsonb_to_record(q.first_charge)
@@ -256,6 +257,7 @@ void recall_resend(
     Flags flags = resend.first.flags;
     if (resend.has_first_charge) {
         prescribe_first_charge(row, resend.first, operator_decided, parts);
+        row.cleared_flags &= resend.has_replaced_guest ? ~flag_inactive_guest : ~Flags{0};
     } else {
         flags |= may_fall_within(row, periods) ? flag_history_lost : 0;
     }

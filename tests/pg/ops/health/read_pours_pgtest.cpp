@@ -66,6 +66,9 @@ TEST_CASE("Others' bookings of the last day add up to outages") {
     session.query(receipt_sql, "c", "ale", 72, 70, settle::flag_booked_by_staff);
     session.query(receipt_sql, "c", "ale", 5, 1, by_backend);
     session.run("UPDATE tapline.receipt SET volume_ml = 0 WHERE seq = 9999 - 5");
+    // An interrupted pour that staff have booked was never on its way to central.
+    session.query(receipt_sql, "c", "ale", 30, 20, settle::flag_booked_by_staff);
+    session.run("UPDATE tapline.receipt SET epoch = 0 WHERE seq = 9999 - 30");
 
     std::vector<std::array<std::int64_t, 3>> found;
     for (const health::Outage& outage : health::read_outages(session)) {
