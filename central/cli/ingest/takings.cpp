@@ -51,6 +51,10 @@ nlohmann::ordered_json takings_json(const pours::TakingsReport& report, const st
     for (const pours::TakingsRow& row : report.bar_totals) {
         bars.push_back(with_takings({{"bar", row.bar}}, row.sum));
     }
+    auto differences = nlohmann::ordered_json::array();
+    for (const auto& [day, bar, cause, sum] : report.differences) {
+        differences.push_back(with_takings({{"day", day}, {"bar", bar}, {"cause", cause}}, sum));
+    }
     return {
         {"from", report.from},
         {"to", report.until},
@@ -61,16 +65,15 @@ nlohmann::ordered_json takings_json(const pours::TakingsReport& report, const st
         {"quarantined_pours", report.quarantined_pours},
         {"incomplete_through", report.incomplete_through},
         {"complete", report.is_complete()},
-        {"unsent", unsent}};
+        {"unsent", unsent},
+        {"differences", differences},
+        {"bar_table", with_takings({}, report.total_in_bar_table())}};
 }
 
 std::string takings_text(const pours::TakingsReport& report, const std::string& by, bool charges) {
     std::string text = fmt::format(
         "{} from {} to {}\n", charges ? "Takings" : "Volumes", report.from, report.until
     );
-    if (report.rows.empty()) {
-        return text + "no settled pours\n";
-    }
     const TextTable table(
         {{by, 10},
          {"pours", 9, TextTable::right},
@@ -88,7 +91,7 @@ std::string takings_text(const pours::TakingsReport& report, const std::string& 
                 (row.is_complete ? "" : "  (incomplete)")
         );
     };
-    text += table.header();
+    text += report.rows.empty() ? "no settled pours\n" : table.header();
     for (const pours::TakingsRow& row : report.rows) {
         text += line(row.day, row);
     }
@@ -99,6 +102,14 @@ std::string takings_text(const pours::TakingsReport& report, const std::string& 
     }
     if (report.bar_totals.size() > 1) {
         text += line("total", {"", "(all bars)", report.total, report.is_complete()});
+    }
+    if (!report.differences.empty()) {
+        text += "\nThe bar's own table of pours has besides:\n";
+        for (const auto& [day, bar, cause, sum] : report.differences) {
+            const std::string why = english_view().translate("difference." + cause).plain_text();
+            text += line(day, {"", bar + (bar.empty() ? "" : ": ") + why, sum});
+        }
+        text += line("total", {"", "(with the takings)", report.total_in_bar_table()});
     }
     return text;
 }

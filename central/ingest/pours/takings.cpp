@@ -12,6 +12,7 @@
 #include "central/ingest/pours/bar_days.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
 #include "central/ingest/pours/store.hpp"
+#include "central/ingest/pours/takings_difference.hpp"
 #include "common/error.hpp"
 #include "common/natural_order.hpp"
 
@@ -26,11 +27,15 @@ constexpr std::string_view takings_settings_sql =
     " SET LOCAL enable_sort = off; SET LOCAL work_mem = '32MB'";
 
 // OFFSET 0 has each pour's time computed once.
+constexpr std::string_view counted_receipts_sql = R"sql(
+SELECT * FROM (SELECT r.journal_id, r.pour_id, {time}, {values} FROM tapline.receipt r {adjustments} WHERE {condition} OFFSET 0)
+    AS r (journal_id, pour_id, at, ml, amount)
+)sql";
+
+// {0} counted receipts, {1} the join of their days
 constexpr std::string_view daily_totals_sql = R"sql(
 SELECT business.day, place.bar, count(*) FILTER (WHERE r.ml <> 0 OR r.amount <> 0) AS pours, sum(r.ml) AS ml, sum(r.amount) AS amount
-FROM (SELECT r.journal_id, {time} AS at, {values} FROM tapline.receipt r {adjustments} WHERE {condition} OFFSET 0)
-    AS r (journal_id, at, ml, amount) {join_day}
-GROUP BY 1, 2
+FROM ({0}) r {1} GROUP BY 1, 2
 )sql";
 
 // $1 and $2 seconds. A pour of unknown time is settled any time later, or up to a day earlier by a
@@ -54,6 +59,15 @@ FROM ({0}) t JOIN unnest($3::text[], $4::date[], $5::date[]) AS w (bar, first_da
 GROUP BY 1, 2
 )sql";
 
+// The same for daily differences.
+constexpr std::string_view period_differences_sql = R"sql(
+SELECT to_char(greatest(date_trunc($6::text, t.day::timestamp), $7::date), 'YYYY-MM-DD'), t.bar, t.cause,
+    sum(t.pours)::bigint, sum(t.ml)::bigint, (sum(t.amount) * 100)::bigint
+FROM ({0}) t JOIN unnest($3::text[], $4::date[], $5::date[]) AS w (bar, first_day, last_day)
+    ON w.bar = t.bar AND t.day BETWEEN w.first_day AND w.last_day
+GROUP BY 1, 2, 3 HAVING sum(t.ml) <> 0 OR sum(t.amount) <> 0 ORDER BY 1, 2, 3
+)sql";
+
 // $1 the unit, $2 and $3 the first and last day, $4 limit
 constexpr std::string_view period_starts_sql = R"sql(
 SELECT to_char(greatest(s.day, $2::date), 'YYYY-MM-DD') FROM (
@@ -75,21 +89,24 @@ FROM tapline.period p JOIN tapline.archive_file f ON f.period_id = p.period_id
 WHERE f.row_count > 0 AND (to_jsonb(f) ->> 'has_takings')::boolean IS NOT TRUE
 )sql";
 
-std::string daily_totals(
-    pg::Session& session, const BarDays& days, const bar::Rules* rules, std::string_view condition
+std::string counted_receipts(
+    pg::Session& session, const bar::Rules* rules, std::string_view condition
 ) {
     const bool is_adjusted = bar::has_charge_records(session);
     return fmt::format(
-        fmt::runtime(daily_totals_sql),
+        fmt::runtime(counted_receipts_sql),
         fmt::arg("time", counted_time_sql(session, rules)),
         fmt::arg("values", is_adjusted ? sold_columns_sql : "r.volume_ml, r.amount"),
         fmt::arg(
             "adjustments",
             is_adjusted ? std::string(join_last_correction).append(join_accepted_edit) : ""
         ),
-        fmt::arg("condition", condition),
-        fmt::arg("join_day", days.join_day("r.journal_id", "r.at"))
+        fmt::arg("condition", condition)
     );
+}
+
+std::string daily_totals(const BarDays& days, const std::string& receipts) {
+    return fmt::format(daily_totals_sql, receipts, days.join_day("r.journal_id", "r.at"));
 }
 
 bool comes_before(const TakingsRow& left, const TakingsRow& right) {
@@ -186,9 +203,12 @@ class TakingsReader {
         if (rules != nullptr) {
             bar::apply_settings(session_, *rules);
         }
-        std::string totals = daily_totals(
-            session_, days_, rules, fmt::format(receipts_in_span_sql, indexed_time_sql)
-        );
+        const std::string receipts =
+            counted_receipts(session_, rules, fmt::format(receipts_in_span_sql, indexed_time_sql));
+        const bool has_table = rules != nullptr && !rules->pours.empty();
+        const std::string differences =
+            has_table ? daily_differences_sql(session_, days_, *rules, receipts) : "";
+        std::string totals = daily_totals(days_, receipts);
         totals += days_.has_history() ? archived_totals_sql : "";
         pg::ArrayBuilder names, first_days, last_days;
         for (const BarDay& span : spans_) {
@@ -198,16 +218,25 @@ class TakingsReader {
         }
         const TimeRange span = span_of(spans_);
         session_.run(takings_settings_sql);
-        report_.rows = pg::decode_all<TakingsRow>(session_.query(
-            fmt::format(period_totals_sql, totals),
-            span.from_us / 1'000'000,
-            span.until_us / 1'000'000,
-            names,
-            first_days,
-            last_days,
-            request_.by,
-            report_.from
-        ));
+        const auto by_period = [&](const std::string& sql) {
+            return session_.query(
+                sql,
+                span.from_us / 1'000'000,
+                span.until_us / 1'000'000,
+                names,
+                first_days,
+                last_days,
+                request_.by,
+                report_.from
+            );
+        };
+        report_.rows =
+            pg::decode_all<TakingsRow>(by_period(fmt::format(period_totals_sql, totals)));
+        if (has_table) {
+            report_.differences = pg::decode_all<TakingsDifference>(
+                by_period(fmt::format(period_differences_sql, differences))
+            );
+        }
         std::sort(report_.rows.begin(), report_.rows.end(), comes_before);
     }
 
@@ -271,6 +300,14 @@ TakingsSum& TakingsSum::operator+=(const TakingsSum& other) {
     return *this;
 }
 
+TakingsSum TakingsReport::total_in_bar_table() const {
+    TakingsSum sum = total;
+    for (const TakingsDifference& difference : differences) {
+        sum += difference.sum;
+    }
+    return sum;
+}
+
 std::map<std::string, std::set<std::string>> TakingsReport::devices_behind(const std::string& period
 ) const {
     const auto next = std::ranges::upper_bound(periods, period);
@@ -303,7 +340,10 @@ std::string keep_takings_sql(
     }
     return fmt::format(
         keep_totals_sql,
-        daily_totals(session, days, &rules, "r.ctid = ANY (ARRAY(SELECT unnest($1::tid[])))")
+        daily_totals(
+            days,
+            counted_receipts(session, &rules, "r.ctid = ANY (ARRAY(SELECT unnest($1::tid[])))")
+        )
     );
 }
 

@@ -1,7 +1,8 @@
 // What each bar has charged for its pours, by business day, week or month. Corrections and accepted
-// edits count on the day of their pour. Pours that the bar's own program booked are left out.
+// edits count on the day of their pour. What else the bar's own table has is listed beside them.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -42,6 +43,18 @@ struct TakingsRow {
     bool is_complete = true;  ///< no device may still hold its pours, and no archive lacks them
 };
 
+/// The causes for which the bar's table of pours may differ from the takings.
+inline constexpr std::array<std::string_view, 4> difference_causes{
+    "by_hand", "other_source", "other_day", "edited"};
+
+/// What the bar's table has more than the takings, or less.
+struct TakingsDifference {
+    std::string day;  ///< one of TakingsReport::periods
+    std::string bar;
+    std::string cause;
+    TakingsSum sum;
+};
+
 /// Dates are written as 2026-11-20, and bars are in natural order.
 struct TakingsReport {
     std::string from;
@@ -54,9 +67,13 @@ struct TakingsReport {
     std::int64_t quarantined_pours = 0;   ///< of these days; they wait, and are in no sum
     /// Sums up to this day may lack pours that were archived before t0021_bar_days.
     std::optional<std::string> incomplete_through;
-    std::vector<UnsentPours> unsent;  ///< those that concern these days and bars
+    std::vector<UnsentPours> unsent;             ///< those that concern these days and bars
+    std::vector<TakingsDifference> differences;  ///< by period, bar and cause
 
     [[nodiscard]] bool is_complete() const { return !incomplete_through && unsent.empty(); }
+
+    /// The takings with their differences.
+    [[nodiscard]] TakingsSum total_in_bar_table() const;
 
     /// For each bar, the devices that may still hold pours of this one of `periods`.
     [[nodiscard]] std::map<std::string, std::set<std::string>> devices_behind(

@@ -5,9 +5,47 @@
 #include <fmt/format.h>
 
 #include "central/ingest/settle/core/decide.hpp"
+#include "common/natural_order.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::pours {
+
+namespace {
+
+struct CsvLine {
+    TakingsSum sum;
+    std::map<std::string, TakingsSum, std::less<>> differences;  ///< by cause
+};
+
+struct NaturalLess {
+    bool operator()(const std::string& left, const std::string& right) const {
+        return natural_less(left, right);
+    }
+};
+
+/// By period and bar. A difference gets a line even if that bar has no takings then.
+auto csv_lines(const TakingsReport& report) {
+    std::map<std::string, std::map<std::string, CsvLine, NaturalLess>> lines;
+    for (const TakingsRow& row : report.rows) {
+        lines[row.day][row.bar].sum = row.sum;
+    }
+    for (const auto& [day, bar, cause, sum] : report.differences) {
+        lines[day][bar].differences[cause] = sum;
+    }
+    return lines;
+}
+
+std::string difference_cells(const CsvLine& line) {
+    std::string cells;
+    for (const std::string_view cause : difference_causes) {
+        const auto found = line.differences.find(cause);
+        const TakingsSum sum = found == line.differences.end() ? TakingsSum() : found->second;
+        cells += fmt::format(",{},{}", sum.charged_ml, sum.charged_cents);
+    }
+    return cells;
+}
+
+}  // namespace
 
 // A spreadsheet that expects semicolons or tabs starts a cell after each of them, in spite of the
 // quotes, so those places are guarded like the beginning.
@@ -45,29 +83,36 @@ std::string devices_behind_cell(const std::string& bar, const std::set<std::stri
 
 std::string takings_csv(const TakingsReport& report) {
     // Without the byte order mark, Excel reads Russian names in the machine's code page.
-    std::string text = "\uFEFFday,bar,pours,charged_ml,charged_cents,complete,litres,amount\r\n";
-    auto row = report.rows.begin();
+    std::string text = "\uFEFFday,bar,pours,charged_ml,charged_cents,complete,litres,amount";
+    for (const std::string_view cause : difference_causes) {
+        text += fmt::format(",{0}_ml,{0}_cents", cause);
+    }
+    text += "\r\n";
+    auto lines = csv_lines(report);
     for (const std::string& day : report.periods) {
-        const auto first = row;
-        for (; row != report.rows.end() && row->day == day; ++row) {
-            const auto& [count, ml, cents] = row->sum;
+        const auto behind = report.devices_behind(day);
+        for (const auto& [bar, line] : lines[day]) {
+            const auto& [count, ml, cents] = line.sum;
             text += fmt::format(
-                "{},{},{},{},{},{},{}\r\n",
+                "{},{},{},{},{},{},{}{}\r\n",
                 day,
-                csv_cell(row->bar),
+                csv_cell(bar),
                 count,
                 ml,
                 cents,
-                row->is_complete,
-                decimal_cells(ml, cents)
+                day > report.incomplete_through && !behind.contains(bar),
+                decimal_cells(ml, cents),
+                difference_cells(line)
             );
         }
-        if (row == first && day <= report.incomplete_through) {
-            text += day + ",,,,,false,,\r\n";
+        const std::string zeros = difference_cells({});
+        if (lines[day].empty() && day <= report.incomplete_through) {
+            text += fmt::format("{},,,,,false,,{}\r\n", day, zeros);
         }
-        for (const auto& [bar, devices] : report.devices_behind(day)) {
-            text +=
-                fmt::format("{},{},0,0,0,false,0,0\r\n", day, devices_behind_cell(bar, devices));
+        for (const auto& [bar, devices] : behind) {
+            text += fmt::format(
+                "{},{},0,0,0,false,0,0{}\r\n", day, devices_behind_cell(bar, devices), zeros
+            );
         }
     }
     return text;

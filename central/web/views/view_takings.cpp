@@ -174,6 +174,24 @@ Html sums_by_period(const View& view, const pours::TakingsReport& report, const 
     return sums_section(view, "by_" + by, table);
 }
 
+Html differences_section(const View& view, const pours::TakingsReport& report) {
+    if (report.differences.empty()) {
+        return {};
+    }
+    Table table = sums_table(view, "difference.cause");
+    for (const auto& [day, bar, cause, sum] : report.differences) {
+        const Html why = view.translate("difference." + cause);
+        add_sum_row(
+            view,
+            table,
+            html("<time>{}</time> {}: {}", {day, takings_bar_label(view, bar), why}),
+            sum
+        );
+    }
+    add_sum_row(view, table, view.translate("difference.total"), report.total_in_bar_table());
+    return sums_section(view, "differences", table);
+}
+
 }  // namespace
 
 std::optional<std::string> selected_bar(const Fields& query) {
@@ -210,6 +228,7 @@ Page takings_page(const View& view, const pours::TakingsReport& report) {
             {sums_by_bar(view, report, shown), sums_by_period(view, report, shown.by)}
         );
     }
+    body += differences_section(view, report);
     Html title = view.wording("part.takings");
     if (const auto only = selected_bar(view.query)) {
         title += ": " + takings_bar_label(view, *only);

@@ -127,7 +127,8 @@ class Settling(unittest.TestCase):
         before = self.central(*takings)
         self.assertEqual(before["total"]["pours"], 2)  # the third is void
         self.central("archive", "--output", "archive.jsonl")
-        self.assertEqual(self.central(*takings), before)
+        # Archived days aren't compared with the bar's table.
+        self.assertEqual(self.central(*takings), {**before, "differences": [], "bar_table": before["total"]})
         lines = map(json.loads, (self.directory / "archive.jsonl").read_text().splitlines())
         receipt = next(line["row"] for line in lines if line.get("table") == "receipt")
         self.assertEqual((receipt["corrected_at"], receipt["row_hash"][:2]), (SUMMER.isoformat(), "\\x"))

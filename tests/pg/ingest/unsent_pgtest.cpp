@@ -120,8 +120,8 @@ TEST_CASE("A replaced card counts until it is imported or retired", "[takings]")
     CHECK_THAT(
         pours::takings_csv(report),
         Catch::Contains(fmt::format(
-            "{0},\"Harbour\",1,100,100,false,0.100,1.00\r\n"
-            "{0},\"Harbour (pours may still be on pi)\",0,0,0,false,0,0\r\n",
+            "{0},\"Harbour\",1,100,100,false,0.100,1.00,0,0,0,0,0,0,-100,-100\r\n"
+            "{0},\"Harbour (pours may still be on pi)\",0,0,0,false,0,0,0,0,0,0,0,0,0,0\r\n",
             report.periods.at(1)
         ))
     );
