@@ -21,7 +21,8 @@ SEEDS = 12 if LONG and not IS_CHOSEN else 1
 EVENTS = 25 if LONG or IS_CHOSEN else 8
 # These are possible only after others, and most faults need them.
 FAVOURED = {"deploy": 4, "interrupt_deployment": 2, "undo": 6, "retire_column": 4, "update_program": 4, "add_column": 2,
-            "use_older_card": 3, "restore": 4, "rebuild": 2, "pour_odd_value": 3, "upgrade": 2, "seed_rows": 2}
+            "use_older_card": 3, "restore": 4, "rebuild": 2, "pour_odd_value": 3, "upgrade": 2, "seed_rows": 2,
+            "cut_power": 4}
 
 
 def names_of(played):

@@ -14,7 +14,7 @@ from urllib.parse import unquote
 
 from .alembic_project import ENV_PY, HEAD
 from .cluster import Cluster
-from .existing_bar import BASELINE
+from .existing_bar import BASELINE, TO_0016
 from .journals import sql
 from .live_tap import columns_of, insert_sql
 from .programs import ROOT, Central, Program, clean_environment, program
@@ -23,7 +23,7 @@ from .waiting import PATIENCE, free_port, wait_until, work_directory
 OLD_RELEASE = "ec4d1831"
 # These managed bars open with the programs of the release that they name.
 UPGRADING = (f"managed@{OLD_RELEASE}", "managed@2e3f6555")
-KINDS = ("managed", "alembic", "owner", "recording", *UPGRADING)
+KINDS = ("managed", "alembic", "owner", "recording", "visits", *UPGRADING)
 CONFIRM = "--confirm bar-PROD-OK"
 COMMAND_LIMIT_S = 300
 SERVER_SETTINGS = """alerts.ignore = ["clock_synchronized"]  # The test's machine may have no time server.
@@ -53,7 +53,9 @@ class Server:
     """`root` is its disk. The project and the folder `safe` are elsewhere, so they survive its loss."""
 
     def __init__(self, kind: str) -> None:
-        self.kind, self.port = kind, free_port()
+        # A bar with visits has the backend's newest tables, and its own Alembic.
+        self.has_visits = kind == "visits"
+        self.kind, self.port = "alembic" if self.has_visits else kind, free_port()
         self.home = Path(work_directory(on_disk=True))
         self.project, self.safe, self.root = self.home / "project", self.home / "safe", self.home / "server"
         self.config = self.root / "etc/tapline/central.toml"
@@ -96,7 +98,7 @@ class Server:
         if self.kind == "alembic":
             self.must("alembic init db && echo __pycache__ > .gitignore")
             (self.project / "db/env.py").write_text(ENV_PY)
-            self.write_alembic_revision("0001_m1_baseline", BASELINE, "")
+            self.write_alembic_revision("0001_m1_baseline", BASELINE + TO_0016 * self.has_visits, "")
             self.must("alembic upgrade head")
         elif self.is_old:
             self.cluster.rows("SET ROLE owner;" + BASELINE)

@@ -5,12 +5,14 @@ import os
 import random
 import re
 import shutil
+import uuid
 from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass, field
 from functools import partial
 
 from .backend import STATUS, Backend, Endpoint
+from .bar_backend import BarBackend
 from .journals import sql
 from .life_bar import CONFIRM, Output, Pi, Server, is_integer
 from .life_model import BEERS, GUESTS, Model, key
@@ -25,6 +27,7 @@ POURS_AS_PROOF = 21
 SENT_WITHIN_S = 30
 SENT_AFTER_APPROVAL_S = 120  # A Pi that waits for approval asks about once a minute.
 RECORDS_WITHIN_S = 90
+CUT_SHOWN_WITHIN_S = 120
 
 
 @dataclass
@@ -172,6 +175,21 @@ class Life:
 
     def pour(self) -> None:
         self.pour_everywhere(self.dice.randrange(1, 4))
+
+    def cut_power(self) -> None:
+        """The valve is open, so only the backend knows of the beer. Staff may unlock the guest."""
+        pi, card = self.dice.choice(self.pis()), self.dice.choice(sorted(self.model.cards))
+        pour_id, volume_ml = str(uuid.uuid4()), self.dice.randrange(100, 600)
+        with closing(BarBackend(self.server.url)) as backend:
+            backend.open_valve(card, pi.tap)
+            backend.report_flow(card, pi.tap, pour_id, volume_ml)
+            pi.agent.sigkill()
+            if self.dice.random() < 0.5:
+                backend.force_unlock(card, pi.tap)
+        self.model.record(pour_id, card, pi.tap, volume_ml, {})
+        self.without_card.add(pour_id)
+        pi.agent.start()
+        wait_until(lambda: "quarantined" in self.problem_codes(), CUT_SHOWN_WITHIN_S, "status names the cut", 10)
 
     def pour_odd_value(self) -> None:
         pi, name = self.dice.choice(self.pis()), self.dice.choice(self.integer_columns())
@@ -618,10 +636,11 @@ def can_undo(life: Life) -> bool:
 CONDITIONS: dict[str, Callable[[Life], object]] = {
     "pour": lambda life: True,
     "pour_odd_value": Life.integer_columns,
+    "cut_power": lambda life: life.server.has_visits,
     "top_up": lambda life: life.model.charges,
     "give_card": lambda life: life.model.charges,
     "change_keg": lambda life: life.model.charges,
-    "hand_card_over": lambda life: life.model.charges,
+    "hand_card_over": lambda life: life.model.charges and not life.server.has_visits,
     "change_price": lambda life: life.model.charges,
     "refund": Life.refundable,
     "add_column": lambda life: True,

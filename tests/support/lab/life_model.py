@@ -81,6 +81,10 @@ class Model:
         self.cards[card] = guest
         self.write(f"INSERT INTO cards (card_uid, guest_id, status) VALUES ('{card}', '{key(1, guest)}', 'active')"
                    " ON CONFLICT DO NOTHING")
+        if self.server.has_visits:
+            self.write("INSERT INTO visits (visit_id, guest_id, card_uid, status, opened_at) VALUES"
+                       f" ('{key(4, len(self.cards))}', '{key(1, guest)}', '{card}', 'active', '2026-01-01')"
+                       " ON CONFLICT DO NOTHING")
 
     def hand_card_over(self, card: str, guest: int) -> None:
         self.cards[card] = guest
