@@ -81,7 +81,7 @@ bool selects_all_unseen(const pours::Filter& filter) {
 
 std::vector<std::optional<std::int64_t>> times_in(const pours::Explanation& explanation) {
     std::vector<std::optional<std::int64_t>> times{
-        explanation.pour.time_us,
+        explanation.pour.shown_time_us(),
         explanation.recorded_us,
         explanation.earliest_us,
         explanation.latest_us,
@@ -134,7 +134,7 @@ Page read_search_page(const View& view, pg::Session& session) {
     }
     std::vector times{result.filter.from_us, result.filter.until_us};
     for (const pours::SettledPour& pour : result.found.pours) {
-        times.emplace_back(pour.time_us);
+        times.emplace_back(pour.shown_time_us());
     }
     result.labels.times = read_local_times(view, session, times);
     return search_page(view, result);

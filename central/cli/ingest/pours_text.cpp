@@ -61,7 +61,7 @@ std::string headline(pg::Session& session, const pours::SettledPour& pour) {
         printable(pour.pour_id),
         tap_text(pour),
         card_text(pour),
-        local_time(session, pour.time_us)
+        local_time(session, pour.shown_time_us())
     );
 }
 
@@ -84,6 +84,8 @@ std::string time_sentences(pg::Session& session, const Explanation& explanation)
     if (explanation.pour.receipt.epoch == settle::interrupted_epoch) {
         text =
             "It was interrupted, so its time is that of the tap's first report to the backend.\n";
+    } else if (explanation.pour.device_time_us) {
+        return "It is from the device's history, so only the device vouches for its time.\n";
     } else if (quality == "exact") {
         text = "Its time comes from the device's synchronised clock.\n";
     } else if (quality == "corrected") {
@@ -203,7 +205,7 @@ std::string remarks(const pours::SettledPour& pour) {
         notes.emplace_back(pour.voided ? "voided" : "amended");
     }
     if (pour.time_quality != "exact" && pour.time_quality != "corrected") {
-        notes.push_back("time " + pour.time_quality);
+        notes.push_back(pour.device_time_us ? "device's time" : "time " + pour.time_quality);
     }
     for (const std::string& name : pours::flag_names(pour.flags & pours::reported_flags)) {
         const bool is_unseen = (pour.unseen_flags & pours::parse_flag(name)) != 0;
@@ -233,7 +235,7 @@ std::string page_text(pg::Session& session, const pours::SearchPage& page) {
         const std::string guest = pour.guest_name.empty()
                                       ? label(pour.charge.guest_id, pour.guest_name)
                                       : printable(pour.guest_name);
-        const std::string time = local_time(session, pour.time_us);
+        const std::string time = local_time(session, pour.shown_time_us());
         table.add(
             printable(width ? pours::short_key(pour.pour_id) : pour.pour_id),
             width ? time.substr(weekday_chars, minute_chars) : time,

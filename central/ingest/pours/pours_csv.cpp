@@ -39,7 +39,7 @@ std::vector<PourPlace> places_of(pg::Session& session, const std::vector<Settled
     pg::ArrayBuilder times;
     for (const SettledPour& pour : found) {
         journals.text(pour.receipt.journal_id);
-        times.integer(pour.time_us);
+        times.integer(pour.shown_time_us());
     }
     const std::string sql =
         fmt::format(pour_places_sql, BarDays(session).join_day("i.journal_id", "i.at"));

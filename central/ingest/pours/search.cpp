@@ -82,12 +82,13 @@ SELECT r.journal_id, r.epoch, r.seq, r.pour_id, (SELECT j.controller FROM taplin
     coalesce(c.new_guest_id, r.guest_id::text), coalesce(c.new_keg_id, r.keg_id::text), coalesce(c.new_volume_ml, r.volume_ml),
     (coalesce(c.new_amount, r.amount) * 100)::bigint, (coalesce(c.price_per_liter, r.price_per_liter) * 100)::bigint,
     coalesce(c.number, 0), (c.new_volume_ml = 0 AND c.new_amount = 0) IS TRUE, r.flags, {unseen},
-    r.id, coalesce(c.card_uid, r.card::text), r.tap::bigint, '', ''
+    r.id, coalesce(c.card_uid, r.card::text), r.tap::bigint, '', '',
+    CASE WHEN r.time_quality = 'unknown' AND r.flags & 512 <> 0 THEN (extract(epoch FROM r.recorded_at) * 1000000)::bigint END
 FROM (
     SELECT r.*, b.id, b.card, b.tap
     FROM (
         SELECT {time} AS at, r.journal_id, r.epoch, r.seq, r.pour_id, r.guest_id, r.keg_id, r.volume_ml, r.amount,
-            r.price_per_liter, r.flags, r.time_quality, r.settled_at
+            r.price_per_liter, r.flags, r.time_quality, r.settled_at, r.recorded_at
         FROM tapline.receipt r {join_bar} WHERE {receipt_conditions}
         ORDER BY 1 DESC, 2 DESC, 3 DESC, 4 DESC OFFSET 0) r
     LEFT JOIN LATERAL (SELECT b.id, b.card, b.tap FROM {bar} WHERE {same_pour} LIMIT 1) b ON true

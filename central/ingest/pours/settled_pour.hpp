@@ -51,6 +51,10 @@ struct SettledPour {
     std::optional<std::int64_t> tap_id;
     std::string guest_name;
     std::string beer_name;
+    /// For history whose time is unknown: what the device's table says.
+    std::optional<std::int64_t> device_time_us{};
+
+    [[nodiscard]] std::int64_t shown_time_us() const { return device_time_us.value_or(time_us); }
 };
 
 /// Follows `FROM tapline.receipt r`. It adds the correction in effect as `c`, which is NULL for

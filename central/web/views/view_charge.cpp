@@ -42,7 +42,13 @@ Html pour_facts(const View& view, const pours::SettledPour& pour, const Labels& 
            fact(translate("column.tap"), pour.tap_id ? Html(*pour.tap_id) : Html("–")) +
            fact(
                translate("column.poured_at"),
-               known ? precise_time(labels.times, pour.time_us) : translate("time.unknown")
+               pour.device_time_us ? html(
+                                         "{} ({})",
+                                         {precise_time(labels.times, *pour.device_time_us),
+                                          translate("time.of_device")}
+                                     )
+               : known ? precise_time(labels.times, pour.time_us)
+                       : translate("time.unknown")
            );
 }
 

@@ -91,7 +91,7 @@ Html pour_remarks(const View& view, const pours::SettledPour& pour) {
         add(html("<b>{}</b>", {view.translate(pour.voided ? "kind.void" : "kind.amend")}));
     }
     if (pour.time_quality == "bounded" || pour.time_quality == "unknown") {
-        add(view.translate("delay.unknown"));
+        add(view.translate(pour.device_time_us ? "time.of_device" : "delay.unknown"));
     }
     for (const std::string& name : pours::flag_names(pour.flags & pours::reported_flags)) {
         const Html flag = view.translate.term("flag.", name);
@@ -114,7 +114,7 @@ Html found_pours_table(const View& view, const SearchResult& result) {
     );
     for (std::size_t i = 0; i < result.found.pours.size(); ++i) {
         const pours::SettledPour& pour = result.found.pours[i];
-        const When poured = result.labels.times.at(pour.time_us);
+        const When poured = result.labels.times.at(pour.shown_time_us());
         const Html tap = pour.tap_id ? Html(*pour.tap_id) : Html("–");
         table.add(
             {link_to(charge_address(pours::to_string(pour.receipt)), time_of(poured)),
