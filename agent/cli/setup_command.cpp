@@ -15,6 +15,7 @@
 #include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/doctor/tap_program.hpp"
+#include "agent/handover/example.hpp"
 #include "agent/journal/file/new_file.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
@@ -25,7 +26,6 @@ namespace tapline::cli {
 
 namespace {
 
-constexpr const char* default_new_journal = "/var/lib/tap/local_journal.db";
 constexpr const char* insert_statement =
     "INSERT INTO pours (client_tx_id, card_uid, tap_id, volume_ml, duration_ms) VALUES (?, ?, ?, "
     "?, ?)";
@@ -52,7 +52,7 @@ std::string choose_journal(
         return journals.front();
     }
     if (journals.empty() && creates) {
-        return doctor::Look(arguments.root).at(default_new_journal);
+        return doctor::Look(arguments.root).at(handover::default_new_journal);
     }
     const std::string hint = "Name the journal: tapline-agent setup URL /path/to/local_journal.db";
     if (journals.empty()) {
@@ -121,6 +121,12 @@ int run_setup(const SetupArguments& given) {
         result["adopt"] = run_adopt(adoption);
     }
     test_stop_at("setup.adopted");
+    const std::string config = enrolment.flags.config.value_or(
+        process_environment()("TAPLINE_CONFIG").value_or(service::default_config)
+    );
+    if (handover::leave_example(doctor::Look(switchover.root), config, adoption.file) && !as_json) {
+        print_safely("The example program is off, and central has all its pours.\n");
+    }
     result.update(run_handover(switchover));
     if (!user.empty()) {
         result["insert"] = insert_statement;

@@ -84,7 +84,10 @@ std::string how_to_open(const std::filesystem::path& journal, const struct stat&
         return "The journal or its SQLite side files are read-only for their owner: " + how;
     }
     if (file.st_uid == 0 && seen && directory.st_uid != 0) {
-        return "The journal belongs to root, and the tap's program can't open it: " +
+        return "The journal belongs to root, but its directory doesn't, and the service can't "
+               "write "
+               "there. If the tap's program runs as root, move the file to a directory of root's. "
+               "Otherwise that program can't open it: " +
                journal::give_back_to_directory(journal);
     }
     if (const auto closed = file.st_uid == 0 ? directory_closed_to_root(journal) : std::nullopt) {

@@ -74,6 +74,8 @@ def start(unit: str) -> int:
         file.write(str(process.pid))
     if settings.get("Type") == ["oneshot"]:
         return int(str(process.wait()) not in ("0", *settings.get("SuccessExitStatus", [])))
+    if "Type" not in settings:
+        return 0
     while process.poll() is None:
         if select.select([notify], [], [], 0.1)[0] and b"READY=1" in notify.recv(65536):
             return 0
@@ -121,7 +123,7 @@ def main(verb: str, words: list[str]) -> int:
         return 0
     return int({
         "daemon-reload": lambda: 0,
-        "disable": lambda: os.remove(link(unit)) or 0,
+        "disable": lambda: os.remove(link(unit)) or ("--now" in words and stop(unit)),
         "cat": lambda: not read_unit(unit),
         "start": lambda: start(unit),
         "stop": lambda: stop(unit),
