@@ -211,6 +211,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      "Take PRAGMA journal_mode out of the tap's program and restart it. Ignore this if the journal "
      "was just restored from a backup. The tap's next pour clears the message."},
     {"source_table", critical},
+    {"source_changed", warning},
     {"pour_trigger",
      critical,
      "Drop that trigger; the agent prunes old pours by itself (docs/reference/room.md)."},
@@ -449,7 +450,8 @@ constexpr auto rows = std::to_array<ProblemType>({
     // The servers and their replication.
     {"backup_copy",
      warning,
-     "Devices keep their pours until a backup is copied, unless `tapline-central backup copy --off` ends that "
+     "Devices keep their pours until a backup is copied, unless `tapline-central backup copy "
+     "--off` ends that "
      "rule. Check backup.copy_command and its destination (a remote one has a colon), and run on "
      "the server:",
      "tapline-central backup copy"},

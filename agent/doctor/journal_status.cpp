@@ -264,7 +264,7 @@ void check_journal_file(const Look& look, JournalStatus& status) {
     check_pending_request(status);
     check_blocked_tap(status);
     if (const auto& problem = status.facts->source_problem) {
-        add_failure(status, "source_table", problem->what, problem->advice);
+        add_failure(status, problem->code, problem->what, problem->advice);
     }
     add_check(status, check_journal_mode(look, status));
     check_agent_progress(status);

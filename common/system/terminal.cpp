@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <ctime>
 #include <filesystem>
+#include <iostream>
 #include <thread>
 
 #include <sys/ioctl.h>
@@ -15,6 +16,7 @@
 #include "common/config.hpp"
 #include "common/counted.hpp"
 #include "common/pour.hpp"
+#include "common/strings.hpp"
 #include "common/system/clock.hpp"
 #include "common/text_layout.hpp"
 
@@ -132,6 +134,21 @@ std::string span_text(std::int64_t seconds) {
 
 std::string age_text(std::int64_t seconds) {
     return seconds < 0 ? "in " + span_text(-seconds) : span_text(seconds) + " ago";
+}
+
+bool runs_at_terminal() {
+    return ::isatty(STDIN_FILENO) != 0 && ::isatty(STDOUT_FILENO) != 0;
+}
+
+std::optional<bool> ask_yes_or_no(std::string_view prompt) {
+    std::cout << prompt << ' ' << std::flush;
+    std::string answer;
+    std::getline(std::cin, answer);
+    answer = lower_case(trimmed(answer));
+    if (answer == "y" || answer == "yes" || answer == "n" || answer == "no") {
+        return answer.front() == 'y';
+    }
+    return std::nullopt;
 }
 
 void watch_output(std::chrono::seconds interval, bool is_json, const std::function<void()>& show) {

@@ -49,6 +49,12 @@ struct LocalStyle {
 /// "41 min ago", or "in 3 days" if `seconds` is negative.
 [[nodiscard]] std::string age_text(std::int64_t seconds);
 
+/// Whether both standard input and standard output are a terminal.
+[[nodiscard]] bool runs_at_terminal();
+
+/// Returns nullopt for any other answer.
+[[nodiscard]] std::optional<bool> ask_yes_or_no(std::string_view prompt);
+
 /// Calls `show` until the program is interrupted or its output is closed. Text replaces the screen;
 /// JSON and pipes get one result after the other.
 void watch_output(std::chrono::seconds interval, bool is_json, const std::function<void()>& show);

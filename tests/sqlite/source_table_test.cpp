@@ -1,11 +1,15 @@
 // A program's own table, connected to `pours`.
 #include "agent/journal/schema/source/source_table.hpp"
 
+#include <fstream>
 #include <set>
 
 #include <catch2/catch.hpp>
 
 #include "agent/journal/schema/source/source_check.hpp"
+#include "agent/journal/schema/source/source_ledger.hpp"
+#include "agent/journal/schema/source/source_rebuild.hpp"
+#include "common/wire/wire.hpp"
 #include "tests/sqlite/user_journal.hpp"
 
 namespace tapline::test {
@@ -13,6 +17,8 @@ namespace tapline::test {
 namespace {
 
 constexpr const char* dispenses_columns = "(id INTEGER PRIMARY KEY, faucet, ml, done DEFAULT 1)";
+constexpr const char* drop_our_tables =
+    "DROP TABLE _tapline_source_row; DROP TABLE _tapline_source; DROP TABLE pours";
 
 struct OwnTable : UserJournal {
     journal::ConnectRequest request{
@@ -46,7 +52,24 @@ struct OwnTable : UserJournal {
     [[nodiscard]] std::int64_t restore(std::chrono::milliseconds limit = std::chrono::minutes(1))
         const {
         journal::Database database(file);
+        journal::rebuild_journal(database);
         return journal::restore_source(database, limit);
+    }
+
+    /// As the agent does around each batch.
+    void send(bool is_acked) const {
+        if (is_acked) {
+            exec("UPDATE tapline_journal SET acked_through = (SELECT max(seq) FROM pours)");
+            exec("UPDATE pours SET status = 'confirmed'");
+        }
+        journal::Database database(file);
+        REQUIRE(journal::update_ledger(database).empty());
+    }
+
+    /// The column `done` then serves as the time.
+    void connect_with_time() {
+        request.source.values["end_ts"] = "done";
+        REQUIRE(connect() == "ok");
     }
 
     [[nodiscard]] std::string problem() const {
@@ -70,6 +93,9 @@ TEST_CASE("The user states which earlier rows are unpaid, and connecting again c
     CHECK(own.connect("1") == "ok");
     own.exec("UPDATE dispenses SET faucet = 2");
     own.dispense(300);
+    CHECK(own.volumes() == "200,300");
+    CHECK_THAT(own.problem(), Catch::Contains("2 rows of the table dispenses changed"));
+    CHECK(own.connect("1") == "ok");
     CHECK(own.volumes() == "200,300");
     CHECK(own.problem().empty());
 }
@@ -159,17 +185,129 @@ TEST_CASE(
     CHECK(own.volumes() == "100,200,300");
 }
 
-TEST_CASE("A program that drops the connection's tables writes on, and that is reported") {
+TEST_CASE("After any of our tables is dropped, the program writes on and each pour is kept once") {
     OwnTable own;
-    REQUIRE(own.connect() == "ok");
-    own.exec("DROP TABLE _tapline_source; DROP TABLE _tapline_source_row");
-    CHECK_FALSE(own.problem().empty());
-    CHECK(own.restore() == 0);
+    own.dispense(50);
+    REQUIRE(own.connect("0") == "ok");
     own.dispense(100);
-    CHECK_FALSE(own.problem().empty());
-    CHECK(own.connect("1") == "ok");
-    CHECK(own.volumes() == "100");
+    own.send(true);
+    own.dispense(200);
+    own.send(false);
+    const std::string unacked_id = own.one("SELECT client_tx_id FROM pours WHERE seq = 2");
+    own.dispense(300);
+    const std::string table = GENERATE(
+        "pours", "tapline_journal", "_tapline_source", "_tapline_source_row", "_tapline_source_pour"
+    );
+    CAPTURE(table);
+    own.exec("DROP TABLE " + table);
+    {
+        journal::Database database(own.file);
+        journal::drop_unusable_triggers(database);
+    }
+    own.dispense(400);
+    static_cast<void>(own.restore());
+    own.dispense(500);
+    CHECK(own.volumes() == (table.starts_with('_') ? "100,200,300,400,500" : "200,300,400,500"));
+    CHECK(own.one("SELECT client_tx_id FROM pours WHERE volume_ml = 200") == unacked_id);
     CHECK(own.problem().empty());
+}
+
+TEST_CASE("Without its ledger, a connection that has lost its list asks for every row") {
+    OwnTable own;
+    own.dispense(100);
+    REQUIRE(own.connect("0") == "ok");
+    const auto ledger = own.file.string() + ".tapline.source";
+    if (GENERATE(true, false)) {
+        std::filesystem::remove(ledger);
+    } else {
+        std::ofstream(ledger) << std::string(4'096, 'x');
+    }
+    own.exec("DROP TABLE _tapline_source_row");
+    CHECK(own.restore() == 0);
+    CHECK_THAT(own.problem(), Catch::Contains("may or may not have been sent"));
+}
+
+TEST_CASE("A row that is saved again is no new pour, whatever the program's pragmas") {
+    OwnTable own;
+    const bool has_time = GENERATE(true, false);
+    has_time ? own.connect_with_time() : static_cast<void>(own.connect());
+    const std::string pragma = GENERATE("on", "off");
+    const auto save = [&](const std::string& row) {
+        own.exec(
+            "PRAGMA recursive_triggers = " + pragma + "; REPLACE INTO dispenses VALUES " + row
+        );
+    };
+    save("(1, 1, 500, 1001)");
+    save("(1, 1, 500, 1001)");
+    CHECK(own.volumes() == "500");
+    CHECK(own.problem().empty() == has_time);
+    if (has_time) {
+        save("(1, 1, 500, 1002)");
+        CHECK(own.volumes() == "500,500");
+        CHECK(own.problem().empty());
+        own.exec("DELETE FROM dispenses");
+        save("(7, 1, 500, 1001)");
+        CHECK(own.volumes() == "500,500");
+        CHECK_THAT(own.problem(), Catch::Contains("(id 7)"));
+        CHECK(own.connect("id = 7") == "ok");
+        CHECK(own.volumes() == "500,500,500");
+    }
+}
+
+TEST_CASE("A row that gets its volume after it was sent is reported, and can be sent again") {
+    OwnTable own;
+    own.connect_with_time();
+    own.exec("INSERT INTO dispenses VALUES (1, 1, 0, 1001); UPDATE dispenses SET ml = 300");
+    CHECK_THAT(own.problem(), Catch::Contains("(id 1)"));
+    CHECK(own.connect("1") == "ok");
+    CHECK(own.volumes() == "0,300");
+}
+
+TEST_CASE("Another key or unit with --unpaid all sends nothing twice, also after a loss") {
+    OwnTable own;
+    own.exec("CREATE UNIQUE INDEX by_time ON dispenses (done)");
+    GENERATE(true, false) ? own.connect_with_time() : static_cast<void>(own.connect());
+    own.exec("INSERT INTO dispenses VALUES (1, 1, 100, 2), (2, 1, 200, 1)");
+    own.send(true);
+    const bool is_lost = GENERATE(true, false);
+    if (is_lost) {
+        own.exec(drop_our_tables);
+        journal::Database database(own.file);
+        journal::rebuild_journal(database);
+    }
+    own.request.source.key = GENERATE("id", "done");
+    own.request.source.values["volume_ml"] = GENERATE("ml", "ml * 2");
+    CHECK(own.connect("1") == "ok");
+    CHECK(own.connect("1") == "ok");
+    CHECK(own.one("SELECT count(*) FROM pours") == (is_lost ? "0" : "2"));
+}
+
+TEST_CASE("Rows with times that a migration has renumbered aren't sent again by --unpaid all") {
+    OwnTable own;
+    own.connect_with_time();
+    own.exec("INSERT INTO dispenses VALUES (2, 1, 100, 1001), (3, 1, 200, 1002)");
+    own.rebuild(GENERATE("id + 1, faucet, ml, done", "id - 1, faucet, ml, done"));
+    own.exec("INSERT INTO dispenses VALUES (9, 1, 300, 1003)");
+    CHECK(own.connect() == "unpaid_unknown");
+    CHECK(own.connect("1") == "ok");
+    CHECK(own.volumes() == "100,200,300");
+}
+
+TEST_CASE("A value is cut at the size of a batch, and the agent leaves larger ones to the command"
+) {
+    OwnTable own;
+    own.request.source.values["card_uid"] = "done";
+    REQUIRE(own.connect() == "ok");
+    const std::string insert =
+        "INSERT INTO dispenses VALUES (NULL, 1, 9, '1' || hex(zeroblob(2e6)))";
+    own.exec(insert);
+    CHECK(own.one("SELECT length(card_uid) FROM pours") == std::to_string(wire::max_batch_bytes));
+    own.rebuild();
+    own.exec(insert);
+    CHECK(own.restore() == 0);
+    CHECK_THAT(own.problem(), Catch::Contains("has lost its triggers"));
+    CHECK(own.connect() == "ok");
+    CHECK(own.volumes() == "9,9");
 }
 
 TEST_CASE("On an older card, a key that is copied late for another pour gets another id") {
@@ -263,9 +401,19 @@ TEST_CASE("A pour that a revision's CHECK refuses is reported, and the program w
     own.exec("ALTER TABLE pours ADD COLUMN faucet CHECK (faucet < 5)");
     own.request.source.values["faucet"] = "faucet";
     REQUIRE(own.connect() == "ok");
-    own.exec("INSERT INTO dispenses (faucet, ml) VALUES (1, 100), (9, 200)");
+    const std::string clause = GENERATE("", "OR REPLACE", "OR ABORT", "OR FAIL", "OR ROLLBACK");
+    own.exec("INSERT " + clause + " INTO dispenses (faucet, ml) VALUES (1, 100), (9, 200)");
     CHECK(own.volumes() == "100");
     CHECK_THAT(own.problem(), Catch::Contains("1 row") && Catch::Contains("id 2"));
+    CHECK(own.connect("1") == "constraint");
+    CHECK(own.connect("0") == "ok");
+}
+
+TEST_CASE("A column with a foreign key can't be filled") {
+    OwnTable own;
+    own.exec("CREATE TABLE glass (id PRIMARY KEY); ALTER TABLE pours ADD glass REFERENCES glass");
+    own.request.source.values["glass"] = "faucet";
+    CHECK(own.connect() == "bad_value");
 }
 
 TEST_CASE("A key must be unique") {

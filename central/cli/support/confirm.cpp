@@ -1,32 +1,13 @@
 #include "central/cli/support/confirm.hpp"
 
-#include <iostream>
 #include <string>
-
-#include <unistd.h>
 
 #include <nlohmann/json.hpp>
 
 #include "central/cli/support/revision_options.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::cli {
-
-bool runs_at_terminal() {
-    return ::isatty(STDIN_FILENO) != 0 && ::isatty(STDOUT_FILENO) != 0;
-}
-
-std::optional<bool> ask_yes_or_no(std::string_view prompt) {
-    std::cout << prompt << ' ' << std::flush;
-    std::string answer;
-    std::getline(std::cin, answer);
-    answer = lower_case(trimmed(answer));
-    if (answer == "y" || answer == "yes" || answer == "n" || answer == "no") {
-        return answer.front() == 'y';
-    }
-    return std::nullopt;
-}
 
 void Confirmation::add_to(Command& command, Option* reason) {
     command.add_flag("--dry-run", dry_run, "only show the effect")

@@ -5,14 +5,9 @@
 #include <string_view>
 
 #include "central/cli/support/context.hpp"
+#include "common/system/terminal.hpp"
 
 namespace tapline::cli {
-
-/// Whether both standard input and standard output are a terminal.
-[[nodiscard]] bool runs_at_terminal();
-
-/// Returns nullopt for any other answer.
-[[nodiscard]] std::optional<bool> ask_yes_or_no(std::string_view prompt);
 
 /// The flags of a command whose effect is final. A script is never asked.
 struct Confirmation {

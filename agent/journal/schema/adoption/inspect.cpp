@@ -16,6 +16,7 @@
 #include "agent/journal/schema/repair/altered_table.hpp"
 #include "agent/journal/schema/repair/damage_check.hpp"
 #include "agent/journal/schema/repair/own_objects.hpp"
+#include "agent/journal/schema/source/source_ledger.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/counted.hpp"
 #include "common/strings.hpp"
@@ -186,7 +187,9 @@ void check_wal(const fs::path& file, const StableCopy& copy) {
     std::int64_t lost = 0;
     try {
         Database whole = open_copy(copy.main(), file);
-        lost = lost_with_wal(whole, alone);
+        // A program may drop or restore the file of its connected table; the ledger makes up for
+        // it.
+        lost = SourceLedger(file).source() ? 0 : lost_with_wal(whole, alone);
     } catch (const Error& error) {
         if (error.kind() != ErrorKind::storage_corrupt) {
             throw;
@@ -310,6 +313,19 @@ Inspection look(const fs::path& file, Database& database, const Rehearse& wanted
 }  // namespace
 
 void refuse_foreign_pours(Database& database) {
+    if (const std::string encoding = database.text("PRAGMA encoding"); encoding != "UTF-8") {
+        throw FileError(
+            "unknown_shape",
+            fmt::format(
+                "{} has the encoding {}, and tapline needs UTF-8",
+                database.file().string(),
+                encoding
+            ),
+            "Nothing was changed. Stop the tap's program, and convert the file: `sqlite3 OLD .dump "
+            "| sqlite3 NEW`.",
+            recognise(database).differences
+        );
+    }
     const auto pours = read_table(database, "pours");
     if (!pours || pours->columns.contains("client_tx_id") || has_ledger(database) ||
         recognise(database).kind != Recognised::Kind::unknown) {

@@ -30,6 +30,8 @@ constexpr std::array<std::string_view, 7> reserved_columns{
 constexpr std::string_view sql_is_own_table = R"sql(
 SELECT count(*) FROM pragma_table_list(?1) WHERE type = 'table' AND schema = 'main' AND lower(name) <> 'pours'
     AND lower(name) NOT GLOB 'tapline_*' AND lower(name) NOT GLOB '_tapline*' AND name NOT GLOB 'sqlite_*')sql";
+constexpr std::string_view sql_referring_columns =
+    "SELECT lower(k.\"from\") FROM pragma_foreign_key_list('pours') AS k";
 constexpr std::string_view sql_is_unique = R"sql(
 SELECT count(*) FROM pragma_index_list(?1) AS i WHERE i."unique" AND NOT i.partial
     AND (SELECT count(*) = 1 AND min(name) = ?2 COLLATE NOCASE FROM pragma_index_info(i.name)))sql";
@@ -128,6 +130,9 @@ void check_value_names(Database& database, const Source& source) {
             refuse(fmt::format("pours has no column {} to fill", printable(column)));
         }
     }
+    if (const std::string column = filled_foreign_key(database, source); !column.empty()) {
+        refuse(fmt::format("the foreign key of pours.{} could fail the program's write", column));
+    }
     for (const std::string column : {"tap_id", "volume_ml"}) {
         if (!source.values.contains(column)) {
             refuse("no expression is given for " + column);
@@ -136,6 +141,15 @@ void check_value_names(Database& database, const Source& source) {
 }
 
 }  // namespace
+
+std::string filled_foreign_key(Database& database, const Source& source) {
+    for (const std::string& column : all_texts(database.prepare(sql_referring_columns))) {
+        if (source.values.contains(column)) {
+            return column;
+        }
+    }
+    return {};
+}
 
 std::string primary_key_of(Database& database, const std::string& table) {
     auto columns = read_column_info(database, table);
@@ -177,6 +191,18 @@ void check_source(Database& database, const Source& source) {
     for (const auto& [column, expression] : source.values) {
         check_expression(database, source.table, expression);
     }
+}
+
+std::string misfit_of(Database& database, const Source& source) {
+    try {
+        check_source(database, source);
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::usage) {
+            throw;
+        }
+        return error.what();
+    }
+    return {};
 }
 
 }  // namespace tapline::journal

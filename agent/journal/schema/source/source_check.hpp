@@ -15,6 +15,13 @@ inline constexpr std::size_t max_expression_bytes = 1'000;
 /// "bad_value" | "bad_expression"}.
 void check_source(Database& database, const Source& source);
 
+/// Returns why check_source() would refuse, or "".
+[[nodiscard]] std::string misfit_of(Database& database, const Source& source);
+
+/// Returns a column of `pours` that the source fills and that has a foreign key, or "". No conflict
+/// clause keeps that key from failing the program's write.
+[[nodiscard]] std::string filled_foreign_key(Database& database, const Source& source);
+
 /// Throws Error{usage, "bad_expression"}.
 void check_expression(Database& database, const std::string& table, const std::string& expression);
 

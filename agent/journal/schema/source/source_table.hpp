@@ -1,11 +1,12 @@
 // Keeps a program's own table connected to `pours` (docs/reference/own-table.md). A journal has one
-// source at most, whose definition is in _tapline_source.
+// source at most, whose definition is in _tapline_source and in the ledger (source_ledger.hpp).
 #pragma once
 
 #include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "agent/journal/file/database.hpp"
@@ -16,19 +17,24 @@ namespace tapline::journal {
 /// A catch-up reads the whole table while the program's writes wait, as in a migration.
 inline constexpr std::chrono::milliseconds max_catch_up_time{2'000};
 
+/// As ConnectRequest::unpaid, it leaves out the rows that resemble a sent one.
+inline constexpr std::string_view all_rows = "1";
+
 struct ConnectRequest {
     Source source;
     /// An SQL condition that says which of the earlier or doubtful rows are to be copied.
     std::optional<std::string> unpaid{};
     std::optional<std::chrono::milliseconds> time_limit = max_catch_up_time;
+    bool accepts_changes = true;  ///< rows that were corrected after sending are no longer reported
 };
 
 struct ConnectReport {
     std::int64_t copied = 0;
+    std::int64_t sent_before = 0;  ///< called unpaid, but left out because they resemble a sent row
     std::vector<std::string> replaced_triggers{};  ///< those that were written by hand
 };
 
-/// Throws Error{refused, "newer_source"}.
+/// The newer of the file's and the ledger's. Throws Error{refused, "newer_source"}.
 [[nodiscard]] std::optional<Source> read_source(Database& database);
 
 /// Finds what connect_source() would refuse at first, also before adoption. Throws as it does.
@@ -40,6 +46,9 @@ ConnectReport connect_source(Database& database, ConnectRequest request);
 
 /// Stops copying this table, or any if it is empty, and no longer reports its lost triggers.
 void disconnect_source(Database& database, const std::string& table);
+
+/// Drops the triggers if they would fail the program's writes. The file needn't be a journal.
+void drop_unusable_triggers(Database& database);
 
 /// Call it after each change of the schema. It restores lost triggers and copies the rows that they
 /// have missed. Returns how many. If it can't, source_problem() says why.
@@ -54,6 +63,7 @@ void repair_source_list(Database& database, bool is_list_incomplete);
 struct SourceProblem {
     std::string what;
     std::string advice;
+    const char* code = "source_table";
 };
 
 /// Only reads.

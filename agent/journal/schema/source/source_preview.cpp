@@ -1,0 +1,109 @@
+#include "agent/journal/schema/source/source_preview.hpp"
+
+#include <fmt/format.h>
+
+#include "agent/journal/file/first_column.hpp"
+#include "agent/journal/file/stable_copy.hpp"
+#include "agent/journal/schema/schema.hpp"
+#include "agent/journal/schema/source/source_ledger.hpp"
+#include "agent/journal/schema/source/source_rebuild.hpp"
+#include "common/counted.hpp"
+#include "common/pour.hpp"
+
+namespace tapline::journal {
+
+namespace {
+
+/// If no pour is larger, the volumes are probably litres or ounces.
+constexpr std::int64_t smallest_glass_ml = 40;
+
+// {0} the complete rows, {1} the largest volume of a pour
+constexpr std::string_view sql_sum_rows = R"sql(
+SELECT count(*), CAST(round(total(ml)) AS INTEGER), min(nullif(time, '')), max(time), max(CAST(ml AS REAL)),
+    sum(coalesce(CAST(ml AS REAL), 0) = 0),
+    sum((CAST(ml AS REAL) BETWEEN 0 AND {1} AND ml NOT GLOB '*[^0-9.e+-]*' AND tap GLOB '[0-9]*') IS NOT 1),
+    sum(time NOT GLOB '[0-9][0-9][0-9][0-9][0-9-]*'),
+    sum(time GLOB '????-*' AND time NOT GLOB '??????????*[Z+-]*')
+FROM {0})sql";
+constexpr std::string_view sql_sample_rows = R"sql(
+SELECT substr(key, 1, 40), time, substr(tap, 1, 20), CASE typeof(ml) WHEN 'real' THEN printf('%g', ml) ELSE substr(ml, 1, 20) END, card
+FROM (SELECT * FROM (SELECT * FROM {0} ORDER BY key LIMIT 2) UNION SELECT * FROM (SELECT * FROM {0} ORDER BY key DESC LIMIT 3))
+ORDER BY key)sql";
+
+void sum_up_rows(Database& database, const Source& source, ConnectPreview& preview) {
+    const SourceSql sql(source);
+    auto sum = database.prepare(fmt::format(sql_sum_rows, sql.complete_rows(), max_volume_ml));
+    sum.step();
+    preview.rows = sum.integer(0);
+    preview.volume_ml = sum.integer(1);
+    preview.first_time = sum.text(2);
+    preview.last_time = sum.text(3);
+    const auto warn_of = [&](int column, std::string_view what) {
+        if (const std::int64_t rows = sum.integer(column); rows > 0) {
+            preview.warnings.push_back(
+                fmt::format("{} {}", counted(rows, "row has", "rows have"), what)
+            );
+        }
+    };
+    if (preview.rows > sum.integer(5) && sum.integer(4) < smallest_glass_ml) {
+        preview.warnings.push_back(fmt::format(
+            "No pour has {} ml. Check the unit: litres need `* 1000`, and US ounces `* 29.5735`.",
+            smallest_glass_ml
+        ));
+    }
+    if (source.condition == Source().condition) {
+        warn_of(5, "no volume. If the program completes its rows later, add --when.");
+    }
+    warn_of(6, "a tap or volume that central would hold in quarantine. Check the unit.");
+    if (sql.has_time()) {
+        warn_of(7, "no time that central can read.");
+        warn_of(
+            8,
+            "a time without a zone. Give it as strftime('%s', COLUMN) if it is UTC, and as "
+            "strftime('%s', COLUMN, 'utc') if it is local."
+        );
+    } else {
+        preview.warnings.emplace_back(
+            "No time is given, so a row that is saved again can't be told from a new pour, and "
+            "needs a decision. Give start_ts or end_ts if the table has one."
+        );
+    }
+    for (auto row = database.prepare(fmt::format(sql_sample_rows, sql.complete_rows()));
+         row.step();) {
+        preview.samples.push_back({row.text(0), row.text(1), row.text(2), row.text(3), row.text(4)}
+        );
+    }
+}
+
+}  // namespace
+
+ConnectPreview preview_connection(
+    const std::filesystem::path& real_journal, ConnectRequest request
+) {
+    const StableCopy copy(real_journal);
+    SourceLedger(real_journal).copy_beside(copy.main());
+    Database database(copy.main());
+    rebuild_journal(database);
+    // The file of an old tap release has a table pours already.
+    upgrade(
+        database,
+        "head",
+        {.deadline = std::nullopt, .writer_statements = {}, .progress = {}, .check = {}}
+    );
+    const Seq newest = database.integer("SELECT max(seq) FROM pours");
+    // The file itself has a margin then, so that it isn't refused after its adoption.
+    if (request.time_limit) {
+        *request.time_limit = *request.time_limit * 3 / 4;
+    }
+    ConnectPreview preview;
+    preview.report = connect_source(database, request);
+    preview.copied_ml = first_integer(
+        database
+            .prepare("SELECT CAST(round(total(volume_ml)) AS INTEGER) FROM pours WHERE seq > ?1")
+            .bind(1, newest)
+    );
+    sum_up_rows(database, request.source, preview);
+    return preview;
+}
+
+}  // namespace tapline::journal

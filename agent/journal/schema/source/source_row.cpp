@@ -1,0 +1,107 @@
+#include "agent/journal/schema/source/source_row.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "common/strings.hpp"
+
+namespace tapline::journal {
+
+namespace {
+
+std::string part_from_end(const std::string& values, std::size_t place) {
+    const auto parts = split_at(values, '|');
+    return parts.size() < place ? "" : std::string(parts[parts.size() - place]);
+}
+
+std::string listed_time(const std::string& values) {
+    return part_from_end(values, 3);
+}
+
+std::string listed_volume(const std::string& values) {
+    return part_from_end(values, 1);
+}
+
+bool is_same_row(const SourceRowFacts& row, const std::string& values) {
+    return values == row.values || values == row.earlier_values;
+}
+
+bool has_same_time(const SourceRowFacts& row, const std::string& values) {
+    return !row.has_time || listed_time(values) == listed_time(row.earlier_values);
+}
+
+/// A migration may have converted the times, so another time alone proves nothing.
+bool is_later_pour(const SourceRowFacts& row, const std::string& values) {
+    const std::string time = listed_time(row.values);
+    const std::string before = listed_time(values);
+    return row.has_time && time > before && time.substr(0, 2) == before.substr(0, 2) &&
+           listed_volume(values) != listed_volume(row.values);
+}
+
+/// Without a time, a key that has served several pours doesn't tell which of them this is.
+std::optional<RowVerdict> find_in_ledger(const SourceRowFacts& row) {
+    const auto is_same = [&row](const SentRow& sent) { return is_same_row(row, sent.values); };
+    if (std::ranges::none_of(row.sent, is_same)) {
+        return std::nullopt;
+    }
+    RowVerdict verdict{RowFate::sent};
+    std::set<std::string> pours;
+    for (const SentRow& sent : row.sent) {
+        if (has_same_time(row, sent.values) && !sent.pour_id.ends_with('-')) {
+            pours.insert(sent.pour_id);
+            verdict = sent.is_acked ? verdict : RowVerdict{RowFate::unacked, sent.pour_id};
+        }
+    }
+    return row.has_time || pours.size() <= 1 ? verdict : RowVerdict{RowFate::doubtful};
+}
+
+/// Returns nullopt if the entry is that of an earlier pour with this key.
+std::optional<RowFate> judge_listed_row(const SourceRowFacts& row) {
+    if (!row.listed_values) {
+        return RowFate::doubtful;
+    }
+    const std::string& values = *row.listed_values;
+    if (is_same_row(row, values)) {
+        return row.has_time || row.state != RowState::vanished ? RowFate::sent : RowFate::doubtful;
+    }
+    if (has_same_time(row, values)) {
+        return row.state == RowState::changed ? RowFate::changed : RowFate::doubtful;
+    }
+    if (row.state == RowState::replaced || is_later_pour(row, values)) {
+        return std::nullopt;
+    }
+    return RowFate::doubtful;
+}
+
+}  // namespace
+
+RowVerdict judge_row(const SourceRowFacts& row) {
+    if (const auto fate = row.state ? judge_listed_row(row) : std::nullopt) {
+        return {*fate};
+    }
+    // A list that is up to date has forgotten only the keys whose rows it saw deleted.
+    if (!row.has_time && !row.is_list_stale) {
+        return {RowFate::fresh};
+    }
+    if (auto verdict = find_in_ledger(row)) {
+        return *verdict;
+    }
+    const bool may_be_sent = std::ranges::any_of(row.sent, [&row](const SentRow& sent) {
+        return has_same_time(row, sent.values) ||
+               (row.is_list_stale && !is_later_pour(row, sent.values));
+    });
+    const bool has_twin = row.has_time && row.equal_sent + row.equal_listed > 0;
+    return {may_be_sent || has_twin ? RowFate::doubtful : RowFate::fresh};
+}
+
+bool resembles_sent_row(const SourceRowFacts& row) {
+    const bool has_moved = row.has_time && row.equal_sent > row.equal_present;
+    return has_moved || std::ranges::any_of(row.sent, [&row](const SentRow& sent) {
+               const std::string volume = listed_volume(sent.values);
+               const bool had_beer = !volume.empty() && volume != "0";
+               return is_same_row(row, sent.values) ||
+                      (row.has_time && had_beer && has_same_time(row, sent.values));
+           });
+}
+
+}  // namespace tapline::journal
