@@ -237,6 +237,19 @@ TEST_CASE_METHOD(
 }
 
 TEST_CASE_METHOD(
+    InterruptedFixture,
+    "A decision keeps the pending row of a lock that it can't end",
+    "[interrupted]"
+) {
+    pi_returns();
+    session.run("UPDATE visits SET lock_set_at = now() + interval '1 hour' WHERE active_tap_id = 1"
+    );
+    CHECK(charge() == "settled");
+    CHECK(locks() == 1);
+    CHECK(bar.number("SELECT count(*) FROM pours WHERE sync_status = 'pending_sync'") == 1);
+}
+
+TEST_CASE_METHOD(
     InterruptedFixture, "A later pour reveals a cut whatever the tap's clock says", "[interrupted]"
 ) {
     if (GENERATE(true, false)) {

@@ -230,11 +230,11 @@ class VisitReviewer {
             RowReview& row = review.rows[row_of_[i]];
             row.match.authorisation_booked |=
                 authorisation.first_us > rows_[row_of_[i]].latest_pending_us;
-            row.keep_lock = keep_lock;
             // Only its pending row can bring a lock to a person's notice if the Pi stays dead.
-            const bool lock_stays = keep_lock || authorisation.locked_us > row.ends_through_us;
-            row.keep_pending_row =
-                keep_pending_row || (rows_[row_of_[i]].is_interrupted() && lock_stays);
+            const bool is_interrupted = rows_[row_of_[i]].is_interrupted();
+            row.keep_lock =
+                keep_lock || (is_interrupted && authorisation.locked_us > row.ends_through_us);
+            row.keep_pending_row = keep_pending_row || (is_interrupted && row.keep_lock);
             // A clock that was never set is behind, so its sessions seem to precede their lock.
             if (!sessions_[i].started_us && row.ends_through_us) {
                 row.ends_through_us = std::max(
