@@ -3,6 +3,7 @@
 
 #include <fstream>
 #include <set>
+#include <thread>
 
 #include <catch2/catch.hpp>
 
@@ -291,6 +292,70 @@ TEST_CASE("Rows with times that a migration has renumbered aren't sent again by 
     CHECK(own.connect() == "unpaid_unknown");
     CHECK(own.connect("1") == "ok");
     CHECK(own.volumes() == "100,200,300");
+}
+
+TEST_CASE("A pour without an ack survives another time expression or a correction, and a loss") {
+    OwnTable own;
+    own.connect_with_time();
+    own.exec("INSERT INTO dispenses VALUES (1, 1, 100, 1001)");
+    own.send(false);
+    const std::string first_id = own.one("SELECT client_tx_id FROM pours");
+    if (GENERATE(true, false)) {
+        own.request.source.values["end_ts"] = "done * 1000";
+        REQUIRE(own.connect() == "ok");
+    } else {
+        own.exec("UPDATE dispenses SET ml = 101");
+    }
+    own.exec(drop_our_tables);
+    static_cast<void>(own.restore());
+    CHECK(own.connect("1") == "ok");
+    CHECK(own.one("SELECT group_concat(client_tx_id) FROM pours") == first_id);
+}
+
+TEST_CASE("An INSERT that was ignored doesn't make a later correction of the time a new pour") {
+    OwnTable own;
+    own.connect_with_time();
+    own.exec("INSERT INTO dispenses VALUES (1, 1, 100, 1001)");
+    own.exec("INSERT OR IGNORE INTO dispenses VALUES (1, 1, 100, 1001)");
+    std::this_thread::sleep_for(std::chrono::milliseconds(1'100));
+    own.exec("UPDATE dispenses SET done = 1005");
+    CHECK(own.volumes() == "100");
+    CHECK_THAT(own.problem(), Catch::Contains("(id 1)"));
+}
+
+TEST_CASE("After a stop and a restore, another time expression sends nothing twice") {
+    OwnTable own;
+    own.connect_with_time();
+    own.exec("INSERT INTO dispenses VALUES (1, 1, 100, 1001)");
+    own.send(true);
+    {
+        journal::Database database(own.file);
+        journal::disconnect_source(database, "");
+        database.exec(drop_our_tables);
+        journal::rebuild_journal(database);
+    }
+    own.request.source.values["end_ts"] = "done * 1000";
+    CHECK(own.connect("1") == "ok");
+    CHECK(own.one("SELECT count(*) FROM pours") == "0");
+}
+
+TEST_CASE("A question stays until it is answered, also if the program prunes its row") {
+    OwnTable own;
+    REQUIRE(own.connect() == "ok");
+    own.dispense(100);
+    own.exec("REPLACE INTO dispenses VALUES (1, 1, 200, 1); DELETE FROM dispenses");
+    CHECK_THAT(own.problem(), Catch::Contains("(id 1)"));
+    CHECK(own.connect("0") == "ok");
+    CHECK(own.problem().empty());
+}
+
+TEST_CASE("A new journal leaves the program's tables alone, whatever their names") {
+    OwnTable own;
+    own.exec("CREATE TABLE tapline_notes AS SELECT 7");
+    REQUIRE(own.connect() == "ok");
+    own.exec(drop_our_tables);
+    static_cast<void>(own.restore());
+    CHECK(own.one("SELECT * FROM tapline_notes") == "7");
 }
 
 TEST_CASE("A value is cut at the size of a batch, and the agent leaves larger ones to the command"

@@ -49,7 +49,7 @@ struct ConnectArguments {
 /// What isn't given stays as it was.
 journal::ConnectRequest request_of(journal::Database& database, const ConnectArguments& arguments) {
     const auto stored = journal::read_source(database);
-    if ((!stored || stored->table.empty()) && !arguments.table) {
+    if (!stored && !arguments.table) {
         throw Error(
             ErrorKind::usage, "usage", "no table is connected yet", "Name one with --table."
         );

@@ -181,7 +181,7 @@ class CatchUp {
         facts.is_list_stale = is_list_stale_;
         facts.sent = ledger_.find(row.earlier_id_prefix);
         if (facts.has_time) {
-            facts.equal_sent = ledger_.count_equal(facts.values);
+            facts.equal_sent = ledger_.find_equal(facts.values);
             auto equal = database_.cached(sql_count_equal);
             equal.bind(1, facts.values).step();
             facts.equal_listed = equal.integer(0);
@@ -214,8 +214,11 @@ class CatchUp {
     /// An answer that wasn't meant for this row must not send it twice.
     void decide(const OpenRow& row) {
         const bool is_named = has_same_keys_ && request_.unpaid != all_rows;
-        if (row.is_unpaid && !is_named && resembles_sent_row(row.facts)) {
-            ++report_.sent_before;
+        const RowVerdict verdict = is_named ? RowVerdict() : judge_by_resemblance(row.facts);
+        if (row.is_unpaid && verdict.fate != RowFate::fresh) {
+            const bool is_copied =
+                verdict.fate == RowFate::unacked && copy(row, verdict.pour_id) > 0;
+            ++(is_copied ? report_.copied : report_.sent_before);
         } else if (row.is_unpaid) {
             if (copy(row, fmt::format("{}{}", row.id_prefix, source_.catch_ups)) == 0) {
                 has_refused_row_ = true;

@@ -4,7 +4,6 @@
 #include <map>
 #include <system_error>
 
-#include "agent/journal/file/first_column.hpp"
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/schema/adoption/inspect.hpp"
 #include "agent/journal/schema/step_tables.hpp"
@@ -135,19 +134,15 @@ void write_ledger(Database& journal) {
     Database ledger = open_ledger(journal.file());
     if (own && (!source || own->catch_ups > source->catch_ups)) {
         Transaction transaction(ledger);
-        store_source(
-            ledger, own->is_stopped ? Source{"", "", {}, "1", own->id, own->catch_ups, true} : *own
-        );
+        store_source(ledger, *own);
         transaction.commit();
     }
     const bool is_current = own && (!source || own->catch_ups >= source->catch_ups);
     source = is_current ? own : source;
-    if (!source->values.empty()) {
-        LedgerUpdate update(journal, ledger, *source);
-        update.record_pours();
-        if (is_current && has_table(journal, source_rows_table)) {
-            update.record_list();
-        }
+    LedgerUpdate update(journal, ledger, *source);
+    update.record_pours();
+    if (is_current && has_table(journal, source_rows_table)) {
+        update.record_list();
     }
 }
 
@@ -225,19 +220,22 @@ bool SourceLedger::is_complete() {
 }
 
 std::vector<SentRow> SourceLedger::find(const std::string& id_prefix) {
+    return select(sql_find_sent, id_prefix);
+}
+
+std::vector<SentRow> SourceLedger::find_equal(const std::string& values) {
+    return select("SELECT id, vals, is_acked FROM pour WHERE vals = ?1 LIMIT 100", values);
+}
+
+std::vector<SentRow> SourceLedger::select(std::string_view sql, const std::string& parameter) {
     std::vector<SentRow> rows;
     if (source_) {
-        auto row = database_->cached(sql_find_sent);
-        for (row.bind(1, id_prefix); row.step();) {
+        auto row = database_->cached(sql);
+        for (row.bind(1, parameter); row.step();) {
             rows.push_back({row.text(0), row.text(1), row.integer(2) != 0});
         }
     }
     return rows;
-}
-
-std::int64_t SourceLedger::count_equal(const std::string& values) {
-    constexpr std::string_view sql = "SELECT count(*) FROM pour WHERE vals = ?1";
-    return source_ ? first_integer(database_->cached(sql).bind(1, values)) : 0;
 }
 
 void SourceLedger::copy_beside(const std::filesystem::path& other_journal) {

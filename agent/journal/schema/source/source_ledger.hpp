@@ -2,10 +2,10 @@
 // the rows that went to central. The program may restore or recreate its file, but not this one.
 #pragma once
 
-#include <cstdint>
 #include <filesystem>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "agent/journal/file/database.hpp"
@@ -29,10 +29,12 @@ class SourceLedger {
     /// Whether it also has the rows that were never to be sent.
     [[nodiscard]] bool is_complete();
     [[nodiscard]] std::vector<SentRow> find(const std::string& id_prefix);
-    [[nodiscard]] std::int64_t count_equal(const std::string& values);
+    [[nodiscard]] std::vector<SentRow> find_equal(const std::string& values);
     void copy_beside(const std::filesystem::path& other_journal);
 
   private:
+    std::vector<SentRow> select(std::string_view sql, const std::string& parameter);
+
     std::optional<Database> database_;
     std::optional<Source> source_;
 };

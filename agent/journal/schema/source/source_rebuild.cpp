@@ -27,7 +27,8 @@ SELECT count(*) < 5 AND (SELECT count(*) = 0 OR sum(name = 'legacy_status') FROM
 FROM sqlite_schema WHERE type = 'table'
     AND name IN ('pours', 'tapline_journal', 'tapline_hash', 'tapline_clock', 'tapline_revision'))sql";
 constexpr std::string_view sql_leftover_tables = R"sql(
-SELECT name FROM sqlite_schema WHERE type = 'table' AND (name = 'pours' OR name GLOB 'tapline_*' OR name GLOB '_tapline_*')
+SELECT name FROM sqlite_schema WHERE type = 'table' AND (name GLOB '_tapline_*'
+        OR name IN ('pours', 'tapline_journal', 'tapline_hash', 'tapline_clock', 'tapline_revision', 'tapline_salvage'))
     AND name NOT IN ('_tapline_source', '_tapline_source_unsent', '_tapline_manual_trigger'))sql";
 constexpr std::string_view sql_save_unsent = R"sql(
 CREATE TABLE IF NOT EXISTS _tapline_source_unsent AS SELECT * FROM pours WHERE status IN ('new', 'held') ORDER BY seq)sql";
@@ -78,7 +79,7 @@ void recover_connected_file(Database& database) {
     drop_unusable_triggers(database);
     if (lacks_journal_tables(database)) {
         const auto source = SourceLedger(database.file()).source();
-        if (!source || !has_table(database, source->table)) {
+        if (!source || source->is_stopped || !has_table(database, source->table)) {
             return;
         }
         const std::int64_t schema = schema_cookie(database);

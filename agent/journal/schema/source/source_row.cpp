@@ -1,6 +1,7 @@
 #include "agent/journal/schema/source/source_row.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 
 #include "common/strings.hpp"
@@ -20,6 +21,10 @@ std::string listed_time(const std::string& values) {
 
 std::string listed_volume(const std::string& values) {
     return part_from_end(values, 1);
+}
+
+bool is_pour(const SentRow& sent) {
+    return !sent.pour_id.ends_with('-');
 }
 
 bool is_same_row(const SourceRowFacts& row, const std::string& values) {
@@ -44,15 +49,21 @@ std::optional<RowVerdict> find_in_ledger(const SourceRowFacts& row) {
     if (std::ranges::none_of(row.sent, is_same)) {
         return std::nullopt;
     }
+    // Otherwise only the list has the time in its present form, and any pour of the key may be it.
+    const bool time_tells = row.has_time && std::ranges::any_of(row.sent, [&](const SentRow& sent) {
+                                return is_pour(sent) && has_same_time(row, sent.values);
+                            });
     RowVerdict verdict{RowFate::sent};
     std::set<std::string> pours;
     for (const SentRow& sent : row.sent) {
-        if (has_same_time(row, sent.values) && !sent.pour_id.ends_with('-')) {
+        if (is_pour(sent) && (!time_tells || has_same_time(row, sent.values))) {
             pours.insert(sent.pour_id);
             verdict = sent.is_acked ? verdict : RowVerdict{RowFate::unacked, sent.pour_id};
         }
     }
-    return row.has_time || pours.size() <= 1 ? verdict : RowVerdict{RowFate::doubtful};
+    const bool is_sure =
+        time_tells || pours.size() <= 1 || (row.has_time && verdict.fate == RowFate::sent);
+    return is_sure ? verdict : RowVerdict{RowFate::doubtful};
 }
 
 /// Returns nullopt if the entry is that of an earlier pour with this key.
@@ -90,18 +101,24 @@ RowVerdict judge_row(const SourceRowFacts& row) {
         return has_same_time(row, sent.values) ||
                (row.is_list_stale && !is_later_pour(row, sent.values));
     });
-    const bool has_twin = row.has_time && row.equal_sent + row.equal_listed > 0;
+    const bool has_twin = row.has_time && (!row.equal_sent.empty() || row.equal_listed > 0);
     return {may_be_sent || has_twin ? RowFate::doubtful : RowFate::fresh};
 }
 
-bool resembles_sent_row(const SourceRowFacts& row) {
-    const bool has_moved = row.has_time && row.equal_sent > row.equal_present;
-    return has_moved || std::ranges::any_of(row.sent, [&row](const SentRow& sent) {
-               const std::string volume = listed_volume(sent.values);
-               const bool had_beer = !volume.empty() && volume != "0";
-               return is_same_row(row, sent.values) ||
-                      (row.has_time && had_beer && has_same_time(row, sent.values));
-           });
+RowVerdict judge_by_resemblance(const SourceRowFacts& row) {
+    const bool has_moved = std::ssize(row.equal_sent) > row.equal_present;
+    std::vector<SentRow> similar = has_moved ? row.equal_sent : std::vector<SentRow>();
+    std::ranges::copy_if(row.sent, std::back_inserter(similar), [&row](const SentRow& sent) {
+        const std::string volume = listed_volume(sent.values);
+        const bool had_beer = !volume.empty() && volume != "0";
+        return is_same_row(row, sent.values) ||
+               (row.has_time && had_beer && has_same_time(row, sent.values));
+    });
+    const auto unacked = std::ranges::find(similar, false, &SentRow::is_acked);
+    if (unacked != similar.end()) {
+        return {RowFate::unacked, unacked->pour_id};
+    }
+    return {similar.empty() ? RowFate::fresh : RowFate::sent};
 }
 
 }  // namespace tapline::journal

@@ -26,7 +26,7 @@ struct SourceRowFacts {
     bool is_list_stale = false;   ///< it was lost, or is older than the ledger
     std::vector<SentRow> sent{};  ///< with its key
     // The entries with its values, under any key.
-    std::int64_t equal_sent = 0;
+    std::vector<SentRow> equal_sent{};
     std::int64_t equal_listed = 0;
     std::int64_t equal_present = 0;
 };
@@ -46,7 +46,8 @@ struct RowVerdict {
 
 [[nodiscard]] RowVerdict judge_row(const SourceRowFacts& row);
 
-/// Whether a doubtful row is probably one that was sent, with another key or a corrected value.
-[[nodiscard]] bool resembles_sent_row(const SourceRowFacts& row);
+/// Judges a doubtful row that an answer has named only in general. It counts as sent if it
+/// resembles a pour that was, with another key or a corrected value.
+[[nodiscard]] RowVerdict judge_by_resemblance(const SourceRowFacts& row);
 
 }  // namespace tapline::journal

@@ -15,11 +15,15 @@ namespace {
 // No statement of a trigger may break a constraint, because the program's conflict clause replaces
 // ours. The numbers are those of RowState.
 
-// It also fires if the INSERT ends as an UPDATE, or is ignored.
+// It also fires if the INSERT ends as an UPDATE, or is ignored. So it only notes its second, as a
+// negative state, and the row counts as replaced if another trigger follows within that second.
 constexpr std::string_view before_insert_sql = R"sql(
-    UPDATE _tapline_source_row SET _tapline_is_absent = 2
-    WHERE _tapline_key = {new_key} AND _tapline_values IS NOT NULL AND _tapline_is_absent IN (0, 3);
+    UPDATE _tapline_source_row SET _tapline_is_absent = -1 - strftime('%s', 'now')
+    WHERE _tapline_key = {new_key} AND _tapline_values IS NOT NULL AND _tapline_is_absent NOT IN (1, 2);
 )sql";
+constexpr std::string_view finish_insert_sql = R"sql(
+    UPDATE _tapline_source_row SET _tapline_is_absent = CASE _tapline_is_absent WHEN -1 - strftime('%s', 'now') THEN 2 ELSE 0 END
+    WHERE _tapline_key = {} AND _tapline_is_absent < 0;)sql";
 
 // Without a time, nothing tells a replaced row from a new pour with its key.
 constexpr std::string_view after_insert_sql = R"sql(
@@ -204,10 +208,13 @@ std::map<std::string, std::string> SourceSql::triggers() const {
         triggers[name] = fmt::format("CREATE TRIGGER {} {} BEGIN{}END", name, event, body);
     };
     const std::string copy_row = in_trigger(copy_row_sql);
+    const std::string finish_new = fmt::format(finish_insert_sql, key_of("NEW"));
+    const std::string finish_old = fmt::format(finish_insert_sql, key_of("OLD"));
     add("reuse", "BEFORE INSERT ON " + table_, in_trigger(before_insert_sql));
-    add("insert", "AFTER INSERT ON " + table_, in_trigger(after_insert_sql) + copy_row);
-    add("update", "AFTER UPDATE ON " + table_, in_trigger(follow_key_sql) + copy_row);
-    add("delete", "AFTER DELETE ON " + table_, in_trigger(after_delete_sql));
+    add("insert", "AFTER INSERT ON " + table_, finish_new + in_trigger(after_insert_sql) + copy_row
+    );
+    add("update", "AFTER UPDATE ON " + table_, finish_old + in_trigger(follow_key_sql) + copy_row);
+    add("delete", "AFTER DELETE ON " + table_, finish_old + in_trigger(after_delete_sql));
     add("relay", "AFTER DELETE ON _tapline_source_pour", in_trigger(relay_sql));
     return triggers;
 }

@@ -17,7 +17,7 @@ inline constexpr std::string_view source_rows_table = "_tapline_source_row";
 inline constexpr std::string_view source_relay_table = "_tapline_source_pour";
 inline constexpr std::string_view source_trigger_prefix = "_tapline_source_on_";
 
-/// The list's column _tapline_is_absent.
+/// The list's column _tapline_is_absent. A negative number is left by an INSERT that was ignored.
 enum class RowState {
     present = 0,
     vanished = 1,  ///< while the triggers were missing, so a migration may bring it back

@@ -28,7 +28,7 @@ constexpr std::string_view sql_source_triggers =
     "1 "
     "AND tbl_name <> '_tapline_source_pour'";
 constexpr std::string_view sql_doubtful_keys = R"sql(
-SELECT _tapline_key, count(*) OVER () FROM _tapline_source_row WHERE _tapline_values IS NULL AND NOT _tapline_is_absent
+SELECT _tapline_key, count(*) OVER () FROM _tapline_source_row WHERE _tapline_values IS NULL
 ORDER BY length(_tapline_key), _tapline_key LIMIT ?1)sql";
 constexpr std::string_view sql_changed_keys = R"sql(
 SELECT _tapline_key, count(*) OVER () FROM _tapline_source_row WHERE _tapline_is_absent = 3
@@ -139,7 +139,10 @@ std::optional<SourceProblem> problem_of(
         return SourceProblem{
             fmt::format("the pours in the table {} may no longer be sent: {}", table, misfit),
             fmt::format(
-                "The program has changed its tables. Connect it again with what has changed, such "
+                "If pours has lost a column that your revisions add, run `journal upgrade --dir "
+                "DIR`. "
+                "If the program has changed its tables, connect it again with what has changed, "
+                "such "
                 "as --table NAME or --value volume_ml=EXPRESSION, and the missed rows are copied: "
                 "{}",
                 command
@@ -168,7 +171,8 @@ std::optional<SourceProblem> problem_of(
                 rows.first_keys
             ),
             fmt::format(
-                "If the program completes its rows later, add --when. Say which of them are new "
+                "If the program completes its rows later, add --when. A row that it has deleted "
+                "since can't be sent any more. Say which of them are new "
                 "pours, with none, an SQL condition, or all, which leaves out those that resemble "
                 "a sent pour: {} --unpaid CONDITION",
                 command
