@@ -115,7 +115,8 @@ class Breakages(WatchedBar):
         wait_until(lambda: self.stage.settled() > before, WAIT_S, "the pour arrives")
 
     def present_card(self):
-        return call(int(self.listen.rpartition(":")[2]), "POST", AUTHORISE, {"card_uid": self.card(), "tap_id": 1}).status
+        port = int(self.listen.rpartition(":")[2])
+        return call(port, "POST", AUTHORISE, {"card_uid": self.card(), "tap_id": 1}).status
 
     def prunable(self):
         return self.stage.cluster.one("SELECT max(prunable_through) FROM tapline.cursor")
@@ -605,7 +606,8 @@ def fill_wal_files(bar):
 def end_with_working_archive(bar):
     yield
     bar.set_postgres("archive_command", "true")
-    wait_until(lambda: not bar.sql("SELECT 1 FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'"), 90, "archiving")
+    wait_until(lambda: not bar.sql("SELECT 1 FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'"), 90,
+               "archiving")
     bar.assertEqual(bar.ask_central("status")["disk_loss"]["extent"], "since_if_kept", "no archive is known to restore")
 
 
@@ -636,7 +638,8 @@ def a_block_is_damaged(bar):
         bar.stage.cluster.start()
 
     bar.sql("CHECKPOINT")
-    file = Path(bar.stage.cluster.one("SELECT current_setting('data_directory') || '/' || pg_relation_filepath('beverages')"))
+    file = Path(bar.stage.cluster.one(
+        "SELECT current_setting('data_directory') || '/' || pg_relation_filepath('beverages')"))
     intact = file.read_bytes()
     replace_file(b"\xff" * len(intact))
     problem = yield

@@ -199,7 +199,7 @@ class UnfinishedPours(PageCase):
         self.let_staff_act()
         self.finish_evening()
 
-    @only_long("unfinished_pours.test_central_is_up")
+    @only_long("unfinished_pours.central_is_up")
     def test_central_is_away(self):
         self.central.stop()
         self.cut_power()
@@ -207,7 +207,7 @@ class UnfinishedPours(PageCase):
         self.central.start().wait_ready()
         self.finish_evening()
 
-    @only_long("unfinished_pours.test_central_is_up")
+    @only_long("unfinished_pours.central_is_up")
     def test_central_is_restored_from_a_backup_of_the_middle_of_the_pour(self):
         self.cut_power(lambda: self.run_central("backup take"))
         self.central.stop()

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/file_facts.hpp"
+#include "agent/journal/file/file_names.hpp"
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/file/integrity.hpp"
 #include "agent/journal/file/stable_copy.hpp"
@@ -16,7 +17,6 @@
 #include "agent/journal/schema/repair/altered_table.hpp"
 #include "agent/journal/schema/repair/damage_check.hpp"
 #include "agent/journal/schema/repair/own_objects.hpp"
-#include "agent/journal/schema/source/source_ledger.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/counted.hpp"
 #include "common/strings.hpp"
@@ -187,9 +187,10 @@ void check_wal(const fs::path& file, const StableCopy& copy) {
     std::int64_t lost = 0;
     try {
         Database whole = open_copy(copy.main(), file);
-        // A program may drop or restore the file of its connected table; the ledger makes up for
-        // it.
-        lost = SourceLedger(file).source() ? 0 : lost_with_wal(whole, alone);
+        // The ledger makes up for a program that restores the file of its connected table.
+        std::error_code missing;
+        lost =
+            std::filesystem::exists(ledger_path(file), missing) ? 0 : lost_with_wal(whole, alone);
     } catch (const Error& error) {
         if (error.kind() != ErrorKind::storage_corrupt) {
             throw;

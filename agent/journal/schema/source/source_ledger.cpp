@@ -4,6 +4,7 @@
 #include <map>
 #include <system_error>
 
+#include "agent/journal/file/file_names.hpp"
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/schema/adoption/inspect.hpp"
 #include "agent/journal/schema/step_tables.hpp"
@@ -34,10 +35,6 @@ constexpr std::string_view sql_find_sent =
 constexpr std::string_view sql_add_listed = R"sql(
 INSERT INTO pour SELECT ?1, ?2, 1 WHERE NOT EXISTS (
     SELECT 1 FROM pour WHERE vals = ?2 AND id >= ?1 AND id < substr(?1, 1, length(?1) - 1) || '.'))sql";
-
-std::filesystem::path ledger_path(const std::filesystem::path& real_journal) {
-    return real_journal.string() + ".tapline.source";
-}
 
 class LedgerUpdate {
   public:
