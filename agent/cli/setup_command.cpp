@@ -113,6 +113,8 @@ int run_setup(const SetupArguments& given) {
     nlohmann::json result{{"enroll", run_enroll(enrolment)}, {"adopt", nullptr}};
     test_stop_at("setup.enrolled");
     if (!user.empty()) {
+        std::error_code ignored;
+        adoption.is_new_file = !std::filesystem::exists(adoption.file, ignored);
         journal::create_new_file(adoption.file, user);
     }
     const auto agents = service::living_agents(settings.status_file, process_environment());

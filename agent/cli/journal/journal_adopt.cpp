@@ -121,7 +121,7 @@ json run_adopt(const AdoptArguments& arguments) {
     require_file(arguments);
     refuse_emptied(arguments);
     journal::MigrateOptions options;
-    options.progress = progress_printer(arguments.json);
+    options.progress = progress_printer(arguments.json || arguments.is_new_file);
     if (arguments.writer_stopped) {
         options.deadline.reset();
     }

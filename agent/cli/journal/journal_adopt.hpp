@@ -15,7 +15,8 @@ struct AdoptArguments {
     bool writer_stopped = false;
     bool in_steps = false;
     bool make_new = false;
-    bool keep_root = false;  ///< root becomes the journal's owner only for the adoption
+    bool keep_root = false;    ///< root becomes the journal's owner only for the adoption
+    bool is_new_file = false;  ///< its many instant steps are of no interest
     WriterSql writer_sql;
 };
 
