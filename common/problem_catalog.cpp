@@ -185,12 +185,12 @@ constexpr auto rows = std::to_array<ProblemType>({
      "To carry the pours to central by hand, use `journal export`."},
     {"quarantined",
      critical,
-     "Nobody is charged for these pours until central's operator reviews them:",
+     "These pours don't count until central's operator reviews them:",
      "tapline-central quarantine list"},
     {"tap_not_yours",
      critical,
      "First check TAP_ID in the tap's settings; without a valid one, it pours as tap 1. If it is "
-     "wrong, correct it, and charge these pours with `tapline-central quarantine resolve --tap N`. "
+     "wrong, correct it, and settle these pours with `tapline-central quarantine resolve --tap N`. "
      "If they came with an SD image, see docs/reference/forks.md. Only if the number is right, "
      "central's operator must run `tapline-central devices taps NAME --tap N`, then:",
      "tapline-central quarantine retry --all"},
@@ -270,17 +270,17 @@ constexpr auto rows = std::to_array<ProblemType>({
     // What central finds out about a device.
     {"silent",
      critical,
-     "Its pours stay on the device, and aren't charged until it is back. Check its power and "
+     "Its pours stay on the device, and don't count until it is back. Check its power and "
      "network, then run there:",
      "tapline-agent doctor"},
     {"unheard",
      critical,
-     "None of its pours is charged until it does. Check that tapline-agent runs there, then run on "
+     "None of its pours counts until it does. Check that tapline-agent runs there, then run on "
      "the device:",
      "tapline-agent doctor"},
     {"replaced_card",
      critical,
-     "They aren't charged. If you have the card, run `tapline-agent journal export` on its "
+     "They don't count. If you have the card, run `tapline-agent journal export` on its "
      "journal, "
      "and `tapline-central import` on the result. If it is lost, run on the server:"},
     {"report_overdue",
@@ -334,7 +334,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      "tapline-central change status"},
     {"flagged",
      notice,
-     "Check these charges, and mark them as seen. To list them, run on the server:",
+     "Check these pours, and mark them as seen. To list them, run on the server:",
      "tapline-central pours list --unseen"},
     {"gap",
      critical,
@@ -347,7 +347,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      "the database URL of the table's owner:"},
     {"value_misfit",
      warning,
-     "The pours are charged, and their values are kept. Correct the tap's program; a day later "
+     "The pours are settled, and their values are kept. Correct the tap's program; a day later "
      "this "
      "is only a notice. Or give the column a type or rule that takes them, in a revision, and run:",
      "tapline-central deploy"},
@@ -374,7 +374,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      "sudo systemctl restart tapline-central"},
     {"page_off",
      warning,
-     "Pours are still charged, and the page starts by itself once the cause is gone. To read "
+     "Pours are still settled, and the page starts by itself once the cause is gone. To read "
      "central's log:",
      "journalctl -u tapline-central"},
     {"rollout_failed",
@@ -541,7 +541,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      "PostgreSQL's pg_wal."},
     {"server_clock",
      warning,
-     "A pour's time decides its guest, keg and price. Check the time server on both machines:",
+     "A pour's time decides where it counts. Check the time server on both machines:",
      "timedatectl"},
 
     // What the checks of central's doctor find.
@@ -563,13 +563,18 @@ constexpr auto rows = std::to_array<ProblemType>({
      "and "
      "then run:",
      "sudo rm {}"},
+    {"utc_days",
+     notice,
+     "To keep UTC, add utc_days to alerts.ignore. Otherwise run this and restart central; past "
+     "days are then counted anew:",
+     "sudo tapline-central settings set page.zone {}"},
     {"database_host",
      warning,
      "Central can't fail over to this host. Check that PostgreSQL runs there, and that its "
      "pg_hba.conf admits this machine."},
     {"two_primaries",
      critical,
-     "Centrals may be charging in different databases. Stop the server that should not be primary, "
+     "Centrals may be settling in different databases. Stop the server that should not be primary, "
      "keep its files, and follow docs/runbooks/failover.md."},
     {"records_not_shared",
      warning,
@@ -590,7 +595,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      "A power cut can damage the database. Set full_page_writes = on, and reload PostgreSQL."},
     {"autovacuum_off",
      warning,
-     "Tables grow and charging slows down. Set autovacuum = on, and reload PostgreSQL."},
+     "Tables grow and settling slows down. Set autovacuum = on, and reload PostgreSQL."},
     {"collation",
      warning,
      "Indexes on text may miss rows. As the owner, run REINDEX DATABASE CONCURRENTLY NAME, and "

@@ -1,6 +1,8 @@
 #include "common/quantity.hpp"
 
+#include <algorithm>
 #include <charconv>
+#include <cstdlib>
 #include <span>
 
 #include <fmt/format.h>
@@ -22,6 +24,7 @@ struct QuantityKind {
     const char* code;
     const char* hint;
     std::span<const QuantityUnit> units;
+    bool rounds = false;
 };
 
 constexpr QuantityUnit duration_units[] = {
@@ -32,7 +35,21 @@ constexpr QuantityUnit duration_units[] = {
     {"ms", 1}};
 constexpr QuantityUnit volume_units[] = {{"l", 1'000}, {"cl", 10}, {"ml", 1}};
 constexpr QuantityKind duration_kind{"time", "write 90s, 30min, 2h or 7d", duration_units};
-constexpr QuantityKind volume_kind{"bad_number", "write 500ml or 0.5l", volume_units};
+constexpr QuantityKind volume_kind{
+    "bad_number", "write 500ml, 0.5l, '16 US fl oz' or '11 imp gal'", volume_units};
+// These are in microlitres.
+constexpr std::int64_t us_gallon_ul = 3'785'412;
+constexpr std::int64_t imperial_gallon_ul = 4'546'090;
+constexpr std::int64_t us_ounce_ul = 29'574;
+constexpr std::int64_t imperial_ounce_ul = 28'413;
+constexpr QuantityUnit customary_units[] = {
+    {"usgal usgallon usgallons", us_gallon_ul},
+    {"uspt uspint uspints", us_gallon_ul / 8},
+    {"usoz usfloz", us_ounce_ul},
+    {"impgal impgallon impgallons", imperial_gallon_ul},
+    {"imppt imppint imppints", imperial_gallon_ul / 8},
+    {"impoz impfloz", imperial_ounce_ul}};
+constexpr QuantityKind customary_kind{volume_kind.code, volume_kind.hint, customary_units, true};
 constexpr QuantityKind number_kind{"bad_number", "write only digits, such as 12", {}};
 
 bool has_only_digits(std::string_view text) {
@@ -79,12 +96,21 @@ std::int64_t parse_quantity(const QuantityKind& kind, std::string_view text) {
         refuse_quantity(kind, text, "is ambiguous: its mark may separate thousands or decimals");
     }
     const std::int64_t thousandths = std::stoll(fmt::format("{:0<3}", fraction)) * factor;
-    if (thousandths % 1'000 != 0) {
+    if (thousandths % 1'000 != 0 && !kind.rounds) {
         refuse_quantity(
             kind, text, fmt::format("isn't a whole number of {}", kind.units.back().names)
         );
     }
     return std::stoll(whole) * factor + thousandths / 1'000;
+}
+
+Measure measure_in(std::int64_t ml, std::int64_t unit_ul, std::size_t decimals, const char* unit) {
+    std::int64_t scaled_ul = std::abs(ml) * 1'000;
+    for (std::size_t i = 0; i < decimals; ++i) {
+        scaled_ul *= 10;
+    }
+    const auto value = ml == 0 ? 0 : std::max<std::int64_t>(1, (scaled_ul + unit_ul / 2) / unit_ul);
+    return {ml < 0 ? -value : value, decimals, unit};
 }
 
 /// The page prints amounts with spaces that don't break.
@@ -131,9 +157,50 @@ std::int64_t parse_whole_number(std::string_view text) {
     return *value;
 }
 
-std::int64_t parse_volume_ml(std::string_view text) {
-    const auto bare_ml = try_whole_number(text);
-    return bare_ml ? *bare_ml : parse_quantity(volume_kind, text);
+std::optional<Units> parse_units(std::string_view text) {
+    return text == "metric"     ? Units::metric
+           : text == "us"       ? Units::us
+           : text == "imperial" ? std::optional(Units::imperial)
+                                : std::nullopt;
+}
+
+std::int64_t parse_volume_ml(std::string_view text, Units units) {
+    if (const auto bare_ml = try_whole_number(text)) {
+        return *bare_ml;
+    }
+    const std::string plain = with_plain_spaces(trimmed(text));
+    const std::string number = plain.substr(0, plain.find_first_not_of("0123456789.,"));
+    std::string unit = plain.substr(number.size());
+    std::erase(unit, ' ');
+    if (unit_factor(customary_kind, "us" + unit) != 0) {
+        if (units == Units::metric) {
+            refuse_quantity(volume_kind, text, "may be a US or an imperial measure");
+        }
+        unit.insert(0, units == Units::us ? "us" : "imp");
+    }
+    return unit_factor(customary_kind, unit) == 0
+               ? parse_quantity(volume_kind, plain)
+               : (parse_quantity(customary_kind, number + unit) + 500) / 1'000;
+}
+
+std::string Measure::number() const {
+    std::string digits = fmt::format("{:0{}}", std::abs(value), decimals + 1);
+    digits.insert(digits.size() - decimals, decimals > 0 ? "." : "");
+    return (value < 0 ? "-" : "") + digits;
+}
+
+Measure serving_measure(std::int64_t ml, Units units) {
+    return units == Units::metric
+               ? Measure{ml, 0, "ml"}
+               : measure_in(ml, units == Units::us ? us_ounce_ul : imperial_ounce_ul, 1, "fl oz");
+}
+
+Measure bulk_measure(std::int64_t ml, Units units, std::size_t decimals) {
+    return units == Units::metric
+               ? measure_in(ml, 1'000'000, decimals, "l")
+               : measure_in(
+                     ml, units == Units::us ? us_gallon_ul : imperial_gallon_ul, decimals, "gal"
+                 );
 }
 
 std::int64_t parse_duration_in(std::chrono::milliseconds unit, std::string_view text) {

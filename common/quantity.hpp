@@ -15,8 +15,31 @@ namespace tapline {
 /// Throws Error{usage, "bad_number"}.
 [[nodiscard]] std::int64_t parse_whole_number(std::string_view text);
 
-/// Reads "500", "500ml", "50 cl" or "0,5l". Throws Error{usage, "bad_number"}.
-[[nodiscard]] std::int64_t parse_volume_ml(std::string_view text);
+/// In which people read volumes. What is stored or exported is always in millilitres.
+enum class Units { metric, us, imperial };
+
+/// Returns nullopt unless the text is one of those three words.
+[[nodiscard]] std::optional<Units> parse_units(std::string_view text);
+
+/// Reads "500", "500ml", "50 cl", "0,5l", "16 US fl oz" or "11 imp gal". Without "US" or "imp",
+/// `units` say which gallons, pints and ounces are meant. Throws Error{usage, "bad_number"}.
+[[nodiscard]] std::int64_t parse_volume_ml(std::string_view text, Units units = Units::metric);
+
+/// A volume as people read it.
+struct Measure {
+    std::int64_t value = 0;  ///< in units of the last decimal; 0 only for no volume at all
+    std::size_t decimals = 0;
+    std::string_view unit;  ///< "ml", "l", "fl oz" or "gal"
+
+    [[nodiscard]] std::string number() const;
+
+    [[nodiscard]] std::string text() const { return number() + " " + std::string(unit); }
+};
+
+/// For one pour: millilitres or fluid ounces.
+[[nodiscard]] Measure serving_measure(std::int64_t ml, Units units);
+/// For kegs and sums: litres or gallons.
+[[nodiscard]] Measure bulk_measure(std::int64_t ml, Units units, std::size_t decimals = 2);
 
 /// Reads "500ms", "90s", "20m", "20 min", "1.5h" or "7d", and returns it as a whole number of
 /// `unit`. A number without a unit is refused. Throws Error{usage, "time"}.

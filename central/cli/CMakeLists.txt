@@ -1,5 +1,5 @@
 tapline_library(tapline_central_cli SMALL
-    SOURCES alerts.cpp db/access.cpp db/environment.cpp db/rules.cpp doctor.cpp ingest/bars.cpp
+    SOURCES alerts.cpp db/access.cpp db/environment.cpp db/rules.cpp doctor.cpp ingest/bars.cpp ingest/kegs.cpp
         ingest/change_charges.cpp ingest/controllers.cpp ingest/controllers_forks.cpp ingest/fleet.cpp ingest/hold.cpp
         ingest/import_pours.cpp ingest/pours.cpp ingest/pours_json.cpp ingest/pours_text.cpp ingest/problems_output.cpp
         ingest/lost_entries.cpp

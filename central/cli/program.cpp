@@ -12,6 +12,7 @@
 #include "central/cli/alerts.hpp"
 #include "central/cli/doctor.hpp"
 #include "central/cli/ingest/bars.hpp"
+#include "central/cli/ingest/kegs.hpp"
 #include "central/cli/ingest/pours.hpp"
 #include "central/cli/ingest/retention.hpp"
 #include "central/cli/ingest/rollout.hpp"
@@ -59,6 +60,7 @@ Commands to run the bars:
   pours        find, explain, refund and correct charges
   quarantine   resolve the pours that wait for a decision
   takings      show each bar's takings
+  kegs         show and change what is on each tap
   reconcile    check balances and kegs against their history
   backup       take, verify and restore backups
   setup        add tapline to a database, and start central
@@ -91,7 +93,7 @@ struct VerbGroup {
 
 constexpr VerbGroup verb_groups[] = {
     {"Commands to receive and check pours",
-     " status serve settings doctor pours takings quarantine reconcile import people "},
+     " status serve settings doctor pours takings kegs quarantine reconcile import people "},
     {"Commands to remove old data", " period archive erase "},
     {"Commands to manage taps", " tls devices bars alerts rollout hold "},
     {"Commands to connect an existing database",
@@ -107,7 +109,7 @@ constexpr VerbGroup verb_groups[] = {
 /// These print prose and tables. Others may print SQL or files, which must stay as they are.
 constexpr std::string_view prose_commands =
     " status devices controllers fleet pours quarantine takings reconcile backup bars rollout "
-    "people "
+    "people kegs "
     "doctor hold tls ";
 
 /// Declaring all commands takes milliseconds, so this stops once it has the wanted one.
@@ -126,12 +128,12 @@ void add_commands(Command& app, Context& context, std::string_view wanted) {
         add_rules_commands,     add_access_verbs,
         add_hold_verbs,         add_tls_verbs,
         add_controllers_verbs,  add_bars_commands,
-        add_alerts_commands,    add_rollout_commands,
-        add_backup_verbs,       add_rebuild_command,
-        add_deploy_command,     add_change_verbs,
-        add_rekey_commands,     add_audit_verbs,
-        add_takings_command,    add_uninstall_command,
-        add_baseline_command,
+        add_kegs_commands,      add_alerts_commands,
+        add_rollout_commands,   add_backup_verbs,
+        add_rebuild_command,    add_deploy_command,
+        add_change_verbs,       add_rekey_commands,
+        add_audit_verbs,        add_takings_command,
+        add_uninstall_command,  add_baseline_command,
     };
     for (const auto add : families) {
         add(app, context);

@@ -14,9 +14,11 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
+#include "central/ingest/pours/store.hpp"
 #include "central/ops/backup/recovery_key.hpp"
 #include "central/ops/health/disk_loss.hpp"
 #include "central/ops/health/server_problems.hpp"
+#include "central/ops/setup/machine_zone.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
 #include "central/schema/revision/own_tables.hpp"
@@ -65,6 +67,13 @@ void keep_only_bar(page::DashboardData& data, const std::string& name) {
     std::erase_if(data.tap_volumes, [&](const auto& row) { return row.bar != name; });
     std::erase_if(data.today, [&](const auto& day) { return day.first != name; });
     std::erase_if(data.takings, [&](const auto& day) { return day.first != name; });
+}
+
+bool has_device_without_zone(pg::Session& session) {
+    constexpr std::string_view sql =
+        "SELECT FROM tapline.controller c LEFT JOIN tapline.bar b ON b.name = c.bar WHERE "
+        "b.time_zone IS NULL LIMIT 1";
+    return !pours::query_or_empty(session, sql).empty();
 }
 
 /// The applied revisions, and how many are pending. Throws if central can't serve the database.
@@ -145,6 +154,12 @@ StatusReport read_status(
         findings.alerts.push_back({"recovery_key_here", *key, {}, *key});
         ++findings.severities[ProblemSeverity::notice];
     }
+    const std::string zone = setup::machine_zone("/");
+    if (!zone.empty() && context.settings().page.zone == "UTC" &&
+        !has_item(data.policy.accepted, "utc_days") && has_device_without_zone(session)) {
+        findings.alerts.push_back({"utc_days", zone, {}, zone});
+        ++findings.severities[ProblemSeverity::notice];
+    }
     report.totals = page::totals_of(data, findings);
     return report;
 }
@@ -167,21 +182,17 @@ std::string status_problems_text(const StatusReport& report, std::size_t most) {
     return problems_text(shown, report.data.now) + (hidden > 0 ? more : "");
 }
 
-std::string litres_text(std::int64_t ml) {
-    return fmt::format("{}.{}", ml / 1'000, ml % 1'000 / 100);
-}
-
 std::string tap_volumes_text(const page::DashboardData& data) {
     constexpr std::size_t max_named_taps = 8;
     std::vector<std::string> parts;
     for (const page::TapVolume& row : data.tap_volumes) {
         if (row.is_today) {
             parts.push_back(fmt::format(
-                "{}{}tap {}: {} l",
+                "{}{}tap {}: {}",
                 row.bar,
                 row.bar.empty() ? "" : " ",
                 row.tap_id,
-                litres_text(row.volume_ml)
+                bulk_text(row.volume_ml)
             ));
         }
     }
@@ -216,13 +227,9 @@ std::string status_text(const StatusReport& report, const StatusOptions& options
         counted(quarantined, "pour waits", "pours wait") + " for a decision" +
             (options.bar ? " (all bars)" : ""));
     const auto sales = [&data](const page::Today& day) {
-        return (data.charges ? amount_text(day.cents) + " for " : "") + litres_text(day.volume_ml) +
-               " litres";
+        return (data.charges ? amount_text(day.cents) + " for " : "") + bulk_text(day.volume_ml);
     };
-    add("Today",
-        "yesterday",
-        sales(today) + (data.charges ? "" : ", recorded without charging") + "; yesterday " +
-            sales(yesterday));
+    add("Today", "yesterday", sales(today) + "; yesterday " + sales(yesterday));
     if (!data.charges) {
         add("By tap", "kegs", tap_volumes_text(data));
     }

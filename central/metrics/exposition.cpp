@@ -29,6 +29,17 @@ class Writer {
         all(name, help, MetricType::Gauge, label, values);
     }
 
+    void gauges(const Gauge& gauge) {
+        for (const auto& [key, value] : gauge.values) {
+            add(gauge.name, gauge.help, MetricType::Gauge, gauge.label, key, value);
+            if (gauge.second_values.contains(key)) {
+                families_.back().metric.back().label.push_back(
+                    {gauge.second_label, gauge.second_values.at(key)}
+                );
+            }
+        }
+    }
+
     template <typename Values>
     void counters(const char* name, const char* help, const char* label, const Values& values) {
         all(name, help, MetricType::Counter, label, values);
@@ -212,8 +223,8 @@ std::vector<MetricFamily> families_of(const Moment& moment) {
         );
     }
     write_fleet(to, moment.fleet);
-    for (const Gauge& gauge : moment.more) {
-        to.gauges(gauge.name, gauge.help, gauge.label, gauge.values);
+    for (const Gauge& gauge : moment.page.gauges) {
+        to.gauges(gauge);
     }
     return to.take();
 }

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 namespace tapline::metrics {
 
@@ -11,6 +12,14 @@ struct Gauge {
     const char* help;
     const char* label;                     ///< "": there is one value, with the key ""
     std::map<std::string, double> values;  ///< by the label's value
+    const char* second_label = "";
+    std::map<std::string, std::string> second_values{};  ///< by the first label's value
+};
+
+/// What the page has read last.
+struct PageFigures {
+    std::vector<Gauge> gauges;
+    std::string taps_json;  ///< empty before the first reading
 };
 
 }  // namespace tapline::metrics

@@ -21,6 +21,16 @@ gateway::ServerOptions options_for(std::string address, std::uint16_t port) {
     return options;
 }
 
+http::Response taps_response(std::string json) {
+    http::Response response(json.empty() ? 503 : 200);
+    response.headers.push_back(http::Header{"Content-Type", "application/json"});
+    response.body =
+        json.empty()
+            ? R"({"error":{"kind":"not_read","message":"the page is off, or couldn't read the kegs"}})"
+            : std::move(json);
+    return response;
+}
+
 }  // namespace
 
 Listener::Listener(
@@ -37,13 +47,16 @@ Listener::Listener(
       }) {}
 
 asio::awaitable<http::Response> Listener::handle(http::Request request) {
-    if (request.target != "/metrics") {
+    if (request.target != "/metrics" && request.target != "/taps.json") {
         co_return gateway::to_response(gateway::not_found(request.target));
     }
     if (request.method != "GET" && request.method != "HEAD") {
         auto refused = gateway::to_response(gateway::method_not_allowed("GET"));
         refused.headers.push_back(http::Header{"Allow", "GET"});
         co_return refused;
+    }
+    if (request.target == "/taps.json") {
+        co_return taps_response(look_ ? look_().page.taps_json : "");
     }
     FleetView fleet = co_await fleet_.get();
     Moment moment = look_ ? look_() : Moment{};

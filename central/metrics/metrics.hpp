@@ -25,7 +25,7 @@ struct Moment {
     std::size_t settle_queue = 0;    ///< batches waiting for their transaction
     std::size_t question_queue = 0;  ///< hellos, enrolments and the like waiting for a connection
     std::optional<std::int64_t> certificate_end_s;  ///< of the server, UTC since 1970
-    std::vector<Gauge> more;                        ///< of the page
+    PageFigures page;
 };
 
 class Metrics {

@@ -191,7 +191,7 @@ void GatewayRun::start_metrics() {
         moment.question_queue = parts_.backend.waiting();
         moment.certificate_end_s = certificate_end_s();
         if (page_) {
-            moment.more = page_->gauges();
+            moment.page = page_->gauges();
         }
         return moment;
     });

@@ -26,9 +26,9 @@ PageRun::PageRun(
     task_.emplace(std::chrono::seconds(5), [this] { maintain(false); });
 }
 
-std::vector<metrics::Gauge> PageRun::gauges() const {
+metrics::PageFigures PageRun::gauges() const {
     const std::lock_guard lock(mutex_);
-    return page_ ? page_->gauges() : std::vector<metrics::Gauge>();
+    return page_ ? page_->gauges() : metrics::PageFigures();
 }
 
 void PageRun::use_fleet(const trust::Material& fleet) {

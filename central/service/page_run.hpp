@@ -29,7 +29,7 @@ class PageRun {
     );
 
     // Any thread may call these two, and neither waits for the database.
-    [[nodiscard]] std::vector<metrics::Gauge> gauges() const;
+    [[nodiscard]] metrics::PageFigures gauges() const;
     void use_fleet(const trust::Material& fleet);
 
   private:

@@ -201,11 +201,8 @@ Page Pages::overview(View& view, pg::Session& session) {
     if (view.path == "/rollout") {
         return rollout_page(view, dashboard);
     }
-    if (view.path == "/kegs") {
+    if (view.path == "/kegs" || view.path == "/taps") {
         return kegs_page(view, dashboard);
-    }
-    if (view.path == "/taps") {
-        return dashboard.charges ? kegs_page(view, dashboard) : taps_page(view, dashboard);
     }
     if (view.path == "/devices") {
         const auto devices = selected_devices(view, dashboard);

@@ -247,7 +247,7 @@ class Service::Impl {
         }
     }
 
-    std::vector<metrics::Gauge> gauges() const {
+    metrics::PageFigures gauges() const {
         const std::lock_guard lock(mutex_);
         return gauges_;
     }
@@ -354,7 +354,7 @@ class Service::Impl {
         if (!context.view.admitted) {
             return answer_with(context, login_page(context.view, context.request.target, {}), 403);
         }
-        context.view.charges = shows_money(session);
+        context.view.translate.only_records = !shows_money(session);
         if (&worker == &reporter_) {
             return answer_takings(context, session);
         }
@@ -367,9 +367,10 @@ class Service::Impl {
     }
 
     void publish_gauges(const Snapshot& snapshot) {
-        auto fresh = gauges_of(snapshot.dashboard, snapshot.findings);
+        metrics::PageFigures fresh{
+            gauges_of(snapshot.dashboard, snapshot.findings), taps_json(snapshot.dashboard)};
         const std::lock_guard lock(mutex_);
-        gauges_.swap(fresh);
+        std::swap(gauges_, fresh);
     }
 
     http::Response act(RequestContext& context, std::optional<RefusedForm>& refused) {
@@ -428,7 +429,7 @@ class Service::Impl {
     Pages pages_{reader_.options, [this] { return second_session(); }};
     Actions actions_;
     mutable std::mutex mutex_;
-    std::vector<metrics::Gauge> gauges_;
+    metrics::PageFigures gauges_;
     std::atomic<bool> stopping_ = false;
     std::thread thread_;
 };
@@ -440,7 +441,7 @@ Service::Service(Options options) {
 
 Service::~Service() = default;
 
-std::vector<metrics::Gauge> Service::gauges() const {
+metrics::PageFigures Service::gauges() const {
     return impl_->gauges();
 }
 

@@ -30,7 +30,7 @@ class Service {
     Service& operator=(const Service&) = delete;
 
     // Any thread; none waits for the database.
-    [[nodiscard]] std::vector<metrics::Gauge> gauges() const;
+    [[nodiscard]] metrics::PageFigures gauges() const;
     /// Whenever the fleet's certificates were read.
     void use_fleet(const RowHash& root, const std::string& url, When certificate_ends);
     /// For new connections to a page with TLS. The caller has checked that the two fit.

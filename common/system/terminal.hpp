@@ -8,6 +8,8 @@
 #include <string>
 #include <string_view>
 
+#include "common/quantity.hpp"
+
 namespace tapline {
 
 inline constexpr std::size_t screen_columns = 80;
@@ -26,10 +28,12 @@ enum class Colour { red = 31, green = 32, yellow = 33 };
 /// Returns nullopt for a file or a pipe, and for a terminal that doesn't tell its size.
 [[nodiscard]] std::optional<std::size_t> terminal_columns(int descriptor = 1);
 
-/// How the people at this program's terminal read times and money.
+/// How the people at this program's terminal read times, money and volumes.
 struct LocalStyle {
     std::string zone;  ///< empty: this machine's
     std::string currency;
+    Units units = Units::metric;
+    bool only_records = false;  ///< the bar charges nobody
 };
 
 /// It is set once the settings are read, before any thread starts.

@@ -74,27 +74,29 @@ class NewBar(container.Case):
             self.assertEqual([problem for problem in problems if problem["severity"] != "notice"], [], name)
         self.nothing_failed()
 
-    def test_five_commands_lead_to_a_pour_on_the_page_and_more_to_a_new_column(self):
-        install_central, role, database, set_up_central, install_agent, set_up_agent, start, *column = COMMANDS
-        self.assertNotRegex("".join(COMMANDS[:7]), "[;&|]|psql|sqlite3", "each line is one command, and none is SQL")
+    def test_eight_commands_lead_to_a_pour_on_the_page_and_more_to_a_new_column(self):
+        install_central, role, database, set_up_central, install_agent, set_up_agent, start, keg, *column = COMMANDS
+        self.assertNotRegex("".join(COMMANDS[:8]), "[;&|]|psql|sqlite3", "each line is one command, and none is SQL")
         self.at_terminal(install_central)
         self.at_terminal(role, *ANSWERS[:2])
         self.at_terminal(database)
         shown = self.at_terminal(set_up_central, *ANSWERS[2:])
-        assert_shows(OUTPUTS[0], shown)
+        assert_shows(OUTPUTS[0].replace("Europe/Berlin", "..."), shown)
         self.at_terminal(install_agent)
         shown = self.at_terminal(set_up_agent, ("Token", re.findall(r"TAP1-\S+", shown)[0]))
         assert_shows(OUTPUTS[1], shown)
         self.assertNotRegex(shown, r"\b(warn|fail)\b")
         self.at_terminal(start)
+        assert_shows(OUTPUTS[2], self.at_terminal(keg))
         self.pour(1)
         page = self.machine.run("python3", "-c", READ_PAGE)
         self.assertRegex(page, r"(?s)<section id='taps'.*>0\.3\d*\W+[lL]\b")
+        self.assertIn("Pilsner", page)
         self.expect_no_warning()
 
         install_git, _become_root, *deploy, edit, restart = column
         self.at_terminal(install_git)
-        assert_shows(OUTPUTS[2], self.at_terminal("; ".join(deploy), EXISTING_BAR_ANSWERS[-1]))
+        assert_shows(OUTPUTS[3], self.at_terminal("; ".join(deploy), EXISTING_BAR_ANSWERS[-1]))
         self.at_terminal(edit)
         self.at_terminal(restart)
         self.pour(2)

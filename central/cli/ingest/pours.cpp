@@ -96,6 +96,7 @@ void list_settled_pours(const Context& context, const PourListOptions& options) 
     filter.max_cents =
         parse_amount(context, options.amount.empty() ? options.max_amount : options.amount);
     pg::Session session = connect_in_zone(context, options.zone);
+    use_bar_wording(session);
     if (options.bar || !options.day.empty() || !options.from.empty() || !options.until.empty()) {
         const pours::TypedPeriod period{
             options.day, options.from, options.until, options.zone.empty()};
@@ -111,6 +112,7 @@ void list_settled_pours(const Context& context, const PourListOptions& options) 
 
 void show_settled_pour(const Context& context, const PourShowOptions& options) {
     pg::Session session = connect_in_zone(context, options.zone);
+    use_bar_wording(session);
     const pours::Explanation explanation = pours::explain(pours::Store(session), options.id);
     print(
         context,
@@ -124,6 +126,7 @@ void correct_settled_pour(const Context& context, const PourCorrectionOptions& o
     request.amount_cents = parse_amount(context, options.amount);
     request.who = operator_name();
     pg::Session session = connect_in_zone(context, options.zone);
+    use_bar_wording(session);
     const pours::Store store(session);
     pours::Effect effect = pours::preview_correction(store, request);
     if (!context.json) {
@@ -271,7 +274,7 @@ void add_pours_void(Command& family, Context& context) {
         family,
         context,
         "void",
-        "refund a pour and put its volume back into the keg",
+        "strike a pour: refund it, and put its volume back into the keg",
         "Example:\n  tapline-central pours void ID --reason 'the meter counted gas'\n"
         "To refund beer that did leave the keg, use `pours amend --amount 0`."
     );

@@ -57,23 +57,23 @@ std::string card_text(const pours::SettledPour& pour) {
 
 std::string headline(pg::Session& session, const pours::SettledPour& pour) {
     return fmt::format(
-        "Pour {} at tap {} with card {}, {}\n",
+        "Pour {} at tap {}{}, {}\n",
         printable(pour.pour_id),
         tap_text(pour),
-        card_text(pour),
+        pour.card_uid.empty() && local_style().only_records ? "" : " with card " + card_text(pour),
         local_time(session, pour.shown_time_us())
     );
 }
 
 std::string charge_text(const pours::ChargeValues& charge, const Explanation& explanation) {
     if (charge.guest_id.empty()) {
-        return fmt::format("nothing for {} ml", charge.volume_ml);
+        return (local_style().only_records ? "" : "nothing for ") + serving_text(charge.volume_ml);
     }
     return fmt::format(
-        "{} to guest {} for {} ml from keg {}",
+        "{} to guest {} for {} from keg {}",
         amount_text(charge.amount_cents),
         label(charge.guest_id, explanation.guest_names),
-        charge.volume_ml,
+        serving_text(charge.volume_ml),
         label(charge.keg_id, explanation.beer_names)
     );
 }
@@ -111,7 +111,7 @@ std::string time_sentences(pg::Session& session, const Explanation& explanation)
 }
 
 std::string basis_sentence(const Explanation& explanation) {
-    const page::Translations& words = english_view().translate;
+    const page::Translations words = english_view().translate;
     const std::string key = "basis." + explanation.basis;
     return words(words.has(key) ? key : "basis.none").plain_text();
 }
@@ -125,7 +125,8 @@ std::string first_charge_sentence(pg::Session& session, const Explanation& expla
         return fmt::format("The backend charged {}.", charge);
     }
     return fmt::format(
-        "Central charged {}{}.",
+        "Central {} {}{}.",
+        local_style().only_records ? "recorded" : "charged",
         charge,
         explanation.settled_us ? " on " + local_time(session, *explanation.settled_us) : ""
     );
@@ -148,9 +149,9 @@ std::string price_sentence(const Explanation& explanation) {
     const std::int64_t price = explanation.first_price_cents_per_liter;
     const std::int64_t computed = settle::amount_cents(first.volume_ml, price);
     return fmt::format(
-        "At {} a litre, {} ml cost {}{}.\n",
+        "At {} a litre, {} cost {}{}.\n",
         amount_text(price),
-        first.volume_ml,
+        serving_text(first.volume_ml),
         amount_text(computed),
         computed == first.amount_cents ? "" : "; the tap or a person set the amount instead"
     );
@@ -192,7 +193,8 @@ std::string history_sentences(pg::Session& session, const Explanation& explanati
             printable(correction.who),
             correction.kind == "void"
                 ? "voided it"
-                : "made the charge " + charge_text(correction.after, explanation),
+                : (local_style().only_records ? "made it " : "made the charge ") +
+                      charge_text(correction.after, explanation),
             printable(correction.reason, pours::max_reason_bytes)
         );
     }
@@ -222,14 +224,18 @@ std::string page_text(pg::Session& session, const pours::SearchPage& page) {
     }
     const auto width = terminal_columns();
     const bool is_utc = local_time(session, 0).ends_with("UTC");
+    const bool charges = !local_style().only_records;
+    const bool has_cards = charges || std::ranges::any_of(page.pours, [](const auto& pour) {
+                               return !pour.card_uid.empty();
+                           });
     TextTable table(
         {{"ID", std::max<std::size_t>(page.pours.front().pour_id.size(), 2), TextTable::left, 2},
          {width && is_utc ? "TIME (UTC)" : "TIME", 28},
          {"TAP", 3, TextTable::right, 2},
-         {.title = "CARD", .width = 14, .drop_order = 1},
-         {"ML", 5, TextTable::right},
-         {"AMOUNT", 8, TextTable::right, 2},
-         {"GUEST"}}
+         {.title = has_cards ? "CARD" : "", .width = has_cards ? 14U : 0U, .drop_order = 1},
+         {local_style().units == Units::metric ? "ML" : "FL OZ", 5, TextTable::right},
+         {charges ? "AMOUNT" : "", charges ? 8U : 0U, TextTable::right, 2},
+         {charges ? "GUEST" : ""}}
     );
     for (const pours::SettledPour& pour : page.pours) {
         const std::string guest = pour.guest_name.empty()
@@ -240,9 +246,9 @@ std::string page_text(pg::Session& session, const pours::SearchPage& page) {
             printable(width ? pours::short_key(pour.pour_id) : pour.pour_id),
             width ? time.substr(weekday_chars, minute_chars) : time,
             tap_text(pour),
-            card_text(pour),
-            pour.charge.volume_ml,
-            amount_text(pour.charge.amount_cents),
+            charges ? card_text(pour) : printable(pour.card_uid, 50),
+            serving_measure(pour.charge.volume_ml, local_style().units).number(),
+            charges ? amount_text(pour.charge.amount_cents) : "",
             guest + remarks(pour)
         );
     }
@@ -257,9 +263,14 @@ std::string explanation_text(pg::Session& session, const Explanation& explanatio
     const pours::SettledPour& pour = explanation.pour;
     std::string text = headline(session, pour);
     if (pour.voided) {
-        text += "It is void, so nobody pays for it.\n";
+        text += local_style().only_records ? "It is struck from the figures.\n"
+                                           : "It is void, so nobody pays for it.\n";
     } else if (pour.corrections > 0) {
-        text += fmt::format("The charge is now {}.\n", charge_text(pour.charge, explanation));
+        text += fmt::format(
+            "The {} is now {}.\n",
+            local_style().only_records ? "volume" : "charge",
+            charge_text(pour.charge, explanation)
+        );
     }
     text += fmt::format(
         "\nThe device {} {} it{} (receipt {}).\n",
@@ -290,14 +301,12 @@ std::string effect_text(pg::Session& session, const pours::Effect& effect) {
     if (!effect.changed) {
         return text;
     }
-    const pours::ChargeValues& before = effect.pour.charge;
-    text += fmt::format(
-        "  Before: {} ml for {}. After: {} ml for {}.\n",
-        before.volume_ml,
-        amount_text(before.amount_cents),
-        effect.after.volume_ml,
-        amount_text(effect.after.amount_cents)
-    );
+    const auto values = [](const pours::ChargeValues& charge) {
+        return serving_text(charge.volume_ml) +
+               (local_style().only_records ? "" : " for " + amount_text(charge.amount_cents));
+    };
+    text +=
+        fmt::format("  Before: {}. After: {}.\n", values(effect.pour.charge), values(effect.after));
     for (const pours::BalanceEffect& guest : effect.balances) {
         text += fmt::format(
             "  Guest {} {} {}{}.\n",
@@ -312,11 +321,14 @@ std::string effect_text(pg::Session& session, const pours::Effect& effect) {
             continue;
         }
         text += fmt::format(
-            "  Keg {} {} {} ml{}.{}\n",
+            "  Keg {} {} {}{}.{}\n",
             label(keg.keg_id, keg.name),
             keg.change_ml > 0 ? "gets back" : "loses",
-            std::abs(keg.change_ml),
-            keg.left_ml ? fmt::format(" and then holds {} ml", *keg.left_ml) : "",
+            serving_text(std::abs(keg.change_ml)),
+            keg.left_ml ? " and then holds " + (local_style().units == Units::metric
+                                                    ? serving_text
+                                                    : bulk_text)(*keg.left_ml)
+                        : "",
             keg.marked_empty ? " It is marked as empty; staff must reopen it if it isn't." : ""
         );
     }

@@ -86,7 +86,7 @@ auto empty_if_unreadable(const auto& read) -> decltype(read()) {
 
 std::optional<std::string> estimated_amount_text(const settle::ChargeEstimate& estimate) {
     const auto& cents = estimate.amounts_cents;
-    if (cents.empty()) {
+    if (cents.empty() || local_style().only_records) {
         return std::nullopt;
     }
     return (cents.size() > 1 ? settle::money_text(cents.front()) + "-" : "") +
@@ -204,19 +204,29 @@ std::string QuarantinePrinter::outcome_text(const settle::MoveResult& result, bo
     }
     if (result.outcome == "duplicate") {
         return fmt::format(
-            "{}: {}, so nobody was charged\n",
+            "{}: {}{}\n",
             result.id,
             result.pour_id.empty()
                 ? "this pour is accounted for already"
-                : fmt::format("the table pours already has this pour ({})", result.pour_id)
+                : fmt::format("the table pours already has this pour ({})", result.pour_id),
+            local_style().only_records ? "" : ", so nobody was charged"
+        );
+    }
+    if (local_style().only_records && result.outcome != "dismissed") {
+        return fmt::format(
+            "{}: {}{}\n",
+            result.id,
+            is_preview ? "would be " : "",
+            result.outcome == "settled" ? "recorded with " + serving_text(result.volume_ml)
+                                        : "written off"
         );
     }
     if (result.outcome == "settled") {
         const std::string charge = fmt::format(
-            "{} to {} for {} ml of {}",
+            "{} to {} for {} of {}",
             amount_text(result.amount_cents),
             guest_text(result.guest_id),
-            result.volume_ml,
+            serving_text(result.volume_ml),
             keg_text(result.keg_id)
         );
         if (is_preview) {
@@ -233,11 +243,12 @@ std::string QuarantinePrinter::outcome_text(const settle::MoveResult& result, bo
             "{}: {}written off; nobody pays, and {}\n",
             result.id,
             is_preview ? "would be " : "",
-            result.keg_id.empty()
-                ? "no keg is changed"
-                : fmt::format(
-                      "{} ml are deducted from {}", result.volume_ml, keg_text(result.keg_id)
-                  )
+            result.keg_id.empty() ? "no keg is changed"
+                                  : fmt::format(
+                                        "{} are deducted from {}",
+                                        serving_text(result.volume_ml),
+                                        keg_text(result.keg_id)
+                                    )
         );
     }
     return fmt::format("{}: {}{}\n", result.id, is_preview ? "would be " : "", result.outcome);
@@ -245,13 +256,14 @@ std::string QuarantinePrinter::outcome_text(const settle::MoveResult& result, bo
 
 std::string QuarantinePrinter::list_text(const std::vector<settle::QuarantineItem>& items) const {
     const auto width = terminal_columns();
+    const auto& [zone, currency, units, only_records] = local_style();
     TextTable table(
         {{"ID", 8, TextTable::right, 2},
          {.title = "CODE", .width = 26, .drop_order = TextTable::only_in_pipes},
          {.title = "DEVICE", .width = 16, .drop_order = 2},
          {"ARRIVED", 12},
-         {"ML", 6, TextTable::right},
-         {"AMOUNT", 11, TextTable::right, 2},
+         {units == Units::metric ? "ML" : "FL OZ", 6, TextTable::right},
+         {only_records ? "" : "AMOUNT", only_records ? 0U : 11U, TextTable::right, 2},
          {width ? "CAUSE" : "DETAIL"}}
     );
     const std::int64_t now_ms = system_clock().now_utc().time_since_epoch().count();
@@ -265,8 +277,8 @@ std::string QuarantinePrinter::list_text(const std::vector<settle::QuarantineIte
             item.code,
             item.controller,
             arrived_us ? age_text((now_ms - *arrived_us / 1'000) / 1'000) : "-",
-            charge.volume_ml ? std::to_string(*charge.volume_ml) : "-",
-            estimated_amount_text(charge).value_or("-"),
+            charge.volume_ml ? serving_measure(*charge.volume_ml, units).number() : "-",
+            only_records ? "" : estimated_amount_text(charge).value_or("-"),
             (names_guest ? guest_text(charge.candidates.front().guest_id) + ": " : "") +
                 (width ? page::code_text(english_view(), "why", item.code).plain_text()
                        : printable(item.detail, 100))

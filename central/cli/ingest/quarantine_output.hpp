@@ -8,6 +8,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "central/cli/support/page_words.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/ingest/settle/quarantine/lost_entries.hpp"
 #include "central/ingest/settle/quarantine/quarantine.hpp"
@@ -22,7 +23,9 @@ namespace tapline::cli {
 class QuarantinePrinter {
   public:
     QuarantinePrinter(pg::Session& session, settle::OperatorWord word)
-        : session_(session), word_(std::move(word)) {}
+        : session_(session), word_(std::move(word)) {
+        use_bar_wording(session);
+    }
 
     [[nodiscard]] std::string list_text(const std::vector<settle::QuarantineItem>& items) const;
     [[nodiscard]] nlohmann::ordered_json details_json(const settle::QuarantineItem& item) const;

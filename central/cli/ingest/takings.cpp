@@ -13,6 +13,7 @@
 #include "common/counted.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
+#include "common/system/terminal.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::cli {
@@ -77,7 +78,7 @@ std::string takings_text(const pours::TakingsReport& report, const std::string& 
     const TextTable table(
         {{by, 10},
          {"pours", 9, TextTable::right},
-         {"litres", 12, TextTable::right},
+         {local_style().units == Units::metric ? "litres" : "gallons", 12, TextTable::right},
          {charges ? "amount" : "", charges ? 12U : 0U, TextTable::right, 2},
          {"bar"}}
     );
@@ -85,7 +86,7 @@ std::string takings_text(const pours::TakingsReport& report, const std::string& 
         return table.row(
             day,
             row.sum.pours,
-            fmt::format("{:.3f}", static_cast<double>(row.sum.charged_ml) / 1'000),
+            bulk_measure(row.sum.charged_ml, local_style().units, 3).number(),
             charges ? amount_text(row.sum.charged_cents) : "",
             (row.bar.empty() ? "(no bar)" : printable(row.bar)) +
                 (row.is_complete ? "" : "  (incomplete)")

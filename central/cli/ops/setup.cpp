@@ -22,6 +22,7 @@
 #include "central/ops/change/apply.hpp"
 #include "central/ops/health/read.hpp"
 #include "central/ops/setup/database.hpp"
+#include "central/ops/setup/machine_zone.hpp"
 #include "central/ops/setup/new_database.hpp"
 #include "central/ops/setup/systemd.hpp"
 #include "central/schema/catalog/exclusion_checks.hpp"
@@ -147,10 +148,15 @@ class SetupCommand {
             create_tables();
         }
         describe_database();
+        const std::string& zone = context_.settings().page.zone;
+        text_ += fmt::format(
+            "Times and days are in the time zone {}; the setting page.zone changes that.\n", zone
+        );
         json_ = {
             {"database", database_.name},
             {"rules", database_.rules},
             {"charges", database_.charges.value_or(true)},
+            {"zone", zone},
             {"change", nullptr},
             {"url", central_url()}};
         if (database_.change) {
@@ -225,6 +231,8 @@ class SetupCommand {
         });
         setup::merge_stored_answers(files_, answers_, problems);
         check_mode(problems);
+        answers_.zone = database_.has_devices ? "" : setup::machine_zone(options_.root);
+        answers_.currency = answers_.currency.empty() ? settings.page.currency : answers_.currency;
         ask_open_questions(answers_, problems);
         // Whoever gives --confirm wants no questions.
         if (problems.empty() && !database_.has_devices && options_.change.confirm.empty()) {
@@ -298,7 +306,7 @@ class SetupCommand {
             context_.connect_options(), context_.settings().change.directory, "", problems
         );
         text_ += charges ? "Pours wait in quarantine until your own programs have entered guests, "
-                           "cards, kegs and taps.\n"
+                           "cards, kegs and taps (docs/reference/charging.md).\n"
                          : "Pours are recorded in the table pour_log, and nobody is charged.\n";
     }
 

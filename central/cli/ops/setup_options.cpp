@@ -2,6 +2,7 @@
 
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/support/typed_word.hpp"
+#include "common/quantity.hpp"
 
 namespace tapline::cli {
 
@@ -15,6 +16,13 @@ void add_new_bar_options(Command& command, SetupOptions& options) {
     command
         .add_flag("--record-only", options.only_records, "in an empty database: only record pours")
         ->excludes("--charge");
+    command.add_option("--currency", answers.currency, "is shown after each amount, such as EUR")
+        ->type_name("TEXT");
+    command.add_option("--units", answers.units, "of displayed volumes: metric, us or imperial")
+        ->type_name("UNITS")
+        ->check([](const std::string& value) {
+            return parse_units(value) ? "" : "must be metric, us or imperial";
+        });
     command.add_option("--account", answers.account, "turn the page on, with this first account")
         ->type_name("NAME");
     command.add_flag(

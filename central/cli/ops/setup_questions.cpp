@@ -100,7 +100,8 @@ void ask_open_questions(setup::Answers& answers, setup::Problems& problems) {
 void ask_whether_to_charge(setup::Answers& answers, setup::Problems& problems) {
     if (!answers.charges) {
         answers.charges = prompt_either(
-            "The database is empty. Charge guests by their cards, or only record pours? "
+            "The database is empty. Charging needs a program of your own for guests and top-ups.\n"
+            "Charge guests by their cards, or only record pours? "
             "[charge/record]: ",
             "charge",
             "record"
@@ -111,7 +112,7 @@ void ask_whether_to_charge(setup::Answers& answers, setup::Problems& problems) {
             problems,
             "no_mode",
             "the database is empty, and it isn't known whether guests are to be charged",
-            "give --charge or --record-only"
+            "give --record-only, or --charge if a program of your own enters guests and top-ups"
         );
     }
 }
@@ -119,6 +120,9 @@ void ask_whether_to_charge(setup::Answers& answers, setup::Problems& problems) {
 void offer_page_and_backups(setup::Answers& answers, bool has_timer) {
     if (!is_interactive()) {
         return;
+    }
+    if (answers.charges.value_or(true) && answers.currency.empty()) {
+        answers.currency = prompt("Currency, such as EUR (empty for none): ");
     }
     if (answers.account.empty()) {
         answers.account = prompt("Your name for the web page's first account (empty for none): ");

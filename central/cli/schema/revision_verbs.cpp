@@ -339,7 +339,7 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
         return step.id == "t0014_periods" || step.id == "t0017_pour_values" ||
                step.id == "t0018_fleet" || step.id == "t0019_server" ||
                step.id == "t0021_bar_days" || step.id == "t0023_checks" ||
-               step.id == "t0024_values";
+               step.id == "t0024_values" || step.id == "t0025_kegs";
     };
     if (direction == Direction::upgrade && std::ranges::any_of(report.steps, needs_grants)) {
         warn_of_outdated_roles(job->session());

@@ -16,7 +16,8 @@ const Settings& Context::settings() const {
     if (!kept_settings) {
         kept_settings = config_path.empty() ? read_settings(default_config_path, false)
                                             : read_settings(config_path, true);
-        local_style() = {kept_settings->page.zone, kept_settings->page.currency};
+        const page::Settings& page = kept_settings->page;
+        local_style() = {page.zone, page.currency, page.units, local_style().only_records};
     }
     return *kept_settings;
 }

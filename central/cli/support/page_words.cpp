@@ -1,14 +1,21 @@
 #include "central/cli/support/page_words.hpp"
 
 #include "central/ingest/settle/core/decide.hpp"
+#include "central/web/data/read.hpp"
 #include "common/strings.hpp"
 #include "common/system/terminal.hpp"
 
 namespace tapline::cli {
 
-const page::View& english_view() {
-    static const page::View view{page::translations_for("en")};
+page::View english_view() {
+    page::View view{page::translations_for("en")};
+    view.translate.units = local_style().units;
+    view.translate.only_records = local_style().only_records;
     return view;
+}
+
+void use_bar_wording(pg::Session& session) {
+    local_style().only_records = !page::shows_money(session);
 }
 
 std::string page_word(const std::string& prefix, const std::string& code) {
@@ -16,7 +23,7 @@ std::string page_word(const std::string& prefix, const std::string& code) {
 }
 
 std::string code_of_word(const std::string& prefix, const std::string& word) {
-    for (const auto& [key, text] : english_view().translate.texts()) {
+    for (const auto& [key, text] : page::translations_for("en").texts()) {
         if (key.starts_with(prefix) && lower_case(text) == lower_case(word)) {
             return key.substr(prefix.size());
         }
@@ -32,6 +39,14 @@ std::string amount_text(std::int64_t cents) {
     const std::string& currency = local_style().currency;
     return settle::money_text(cents) +
            (currency.empty() || !terminal_columns() ? "" : " " + currency);
+}
+
+std::string serving_text(std::int64_t ml) {
+    return serving_measure(ml, local_style().units).text();
+}
+
+std::string bulk_text(std::int64_t ml) {
+    return bulk_measure(ml, local_style().units).text();
 }
 
 }  // namespace tapline::cli

@@ -4,13 +4,17 @@
 #include <cstdint>
 #include <string>
 
+#include "central/db/pg/session.hpp"
 #include "central/ingest/rollout/state.hpp"
 #include "central/web/views/view.hpp"
 
 namespace tapline::cli {
 
 /// The page in English, for its sentences.
-[[nodiscard]] const page::View& english_view();
+[[nodiscard]] page::View english_view();
+
+/// From now on, texts say nothing of money or guests if this database only records pours.
+void use_bar_wording(pg::Session& session);
 
 /// Returns the page's text for `prefix` and `code` at a terminal, and otherwise the code.
 [[nodiscard]] std::string page_word(const std::string& prefix, const std::string& code);
@@ -22,5 +26,10 @@ namespace tapline::cli {
 
 /// At a terminal, it has the currency of the settings.
 [[nodiscard]] std::string amount_text(std::int64_t cents);
+
+/// One pour's volume in the units of the settings, such as "473 ml".
+[[nodiscard]] std::string serving_text(std::int64_t ml);
+/// The same for a keg or a sum, such as "18.50 l".
+[[nodiscard]] std::string bulk_text(std::int64_t ml);
 
 }  // namespace tapline::cli

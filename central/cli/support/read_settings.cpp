@@ -241,6 +241,14 @@ void load_page(ConfigFile& file, page::Settings& page) {
     );
     page.zone = pg::unambiguous_zone(page.zone);
     file.load({"page.currency", "Is shown after each amount."}, page.currency);
+    std::string units = "metric";
+    file.load(
+        {"page.units", "Volumes on the page and at the terminal: metric, us or imperial."}, units
+    );
+    if (!parse_units(units)) {
+        file.refuse("page.units isn't metric, us or imperial", "write one of these three words");
+    }
+    page.units = parse_units(units).value_or(Units::metric);
     file.load(
         {"page.mask_cards",
          "The role `see` gets only the end of a card's number. New setups turn this on."},

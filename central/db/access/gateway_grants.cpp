@@ -35,6 +35,7 @@ constexpr const char* since_t0019 = "tapline.central";
 constexpr const char* since_t0021 = "tapline.former_bar";
 constexpr const char* since_t0023 = "tapline.check_result";
 constexpr const char* since_t0024 = "tapline.value_problem";
+constexpr const char* since_t0025 = "tapline.keg";
 
 constexpr Right rights[] = {
     {"tapline.alembic_version", "SELECT"},
@@ -91,6 +92,7 @@ constexpr Right rights[] = {
     {"tapline.history_watch", "SELECT, INSERT, UPDATE", since_t0023},
     {"tapline.controller_tap", "DELETE", since_t0023},
     {"tapline.value_problem", "SELECT, INSERT, UPDATE", since_t0024},
+    {"tapline.keg", "SELECT", since_t0025},
 };
 
 /// What the page reads, and what the verbs behind its forms write. It can't create an account, or
@@ -136,6 +138,7 @@ constexpr Right page_rights[] = {
     {"tapline.check_result", "SELECT", since_t0023},
     {"tapline.history_watch, tapline.rollout_event", "SELECT", since_t0023},
     {"tapline.value_problem", "SELECT, INSERT, UPDATE", since_t0024},
+    {"tapline.keg", "SELECT, INSERT, UPDATE", since_t0025},
 };
 
 constexpr std::string_view columns_read_sql = R"sql(

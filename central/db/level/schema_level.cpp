@@ -37,6 +37,7 @@ constexpr Marker markers[] = {
     {Feature::bookings, "t0022_bookings", "receipt_outage_idx"},
     {Feature::stored_checks, "t0023_checks", "check_result"},
     {Feature::value_problems, "t0024_values", "value_problem"},
+    {Feature::kegs, "t0025_kegs", "keg"},
     {Feature::stored_rules, "t0008_rules", "settling_rules"},
     {Feature::pour_values, "t0017_pour_values", "pour_value"},
     {Feature::revision_log, "", "revision_log"},

@@ -30,6 +30,7 @@ enum class Feature {
     bookings,
     stored_checks,
     value_problems,
+    kegs,
     // The runner creates these when it needs them, so they may come before their revision.
     stored_rules,
     pour_values,

@@ -60,6 +60,7 @@ constexpr TablePolicy all_table_policies[] = {
     // A restore changes nothing on the devices and servers.
     {"tapline.setting", OnRestore::replace, "t.key = 'announced_address' OR t.key LIKE 'backup.%'"},
     {"tapline.bar", OnRestore::merge},
+    {"tapline.keg", OnRestore::replace},
     {.table = "tapline.controller",
      .action = OnRestore::merge,
      .columns = "status status_reason status_by status_at bar"},

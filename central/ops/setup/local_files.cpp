@@ -84,6 +84,15 @@ std::string config_text(std::string text, const LocalFiles& files, const Answers
     if (!before.has("listen")) {
         add("page.mask_cards", true);
     }
+    for (const auto& [key, value] :
+         {std::pair{"page.zone", answers.zone},
+          {"page.currency", answers.currency},
+          {"page.units", answers.units}}) {
+        // A bar that was set up earlier keeps its days.
+        if (!value.empty() && (value != answers.zone || !before.has("listen"))) {
+            add(key, value);
+        }
+    }
     if (!answers.copy_command.empty()) {
         add("backup.copy_command", answers.copy_command);
     }

@@ -24,6 +24,10 @@ struct Answers {
     std::string copy_command;
     bool accepts_no_copy = false;
     std::string page_listen;  ///< isn't asked for; it follows from `listen` if there is an account
+    // These are written only if the file lacks them.
+    std::string zone;
+    std::string currency;
+    std::string units;
 };
 
 struct LocalFiles {

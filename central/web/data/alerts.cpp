@@ -30,10 +30,11 @@ std::int64_t severity_rank(const Problem& problem) {
 
 void add_beer_problems(const DashboardData& dashboard, std::vector<Problem>& problems) {
     for (const Keg& keg : dashboard.kegs) {
+        const std::string tap = keg.tap == keg.tap_id ? "#" + keg.tap : keg.tap;
         if (keg.left_ml <= 0) {
-            problems.push_back({"keg_empty", keg.id, keg.last_pour, keg.tap, keg.beer, keg.bar});
+            problems.push_back({"keg_empty", keg.id, keg.last_pour, tap, keg.beer, keg.bar});
         } else if (keg.is_low) {
-            problems.push_back({"keg_low", keg.id, {}, keg.tap, keg.beer, keg.bar});
+            problems.push_back({"keg_low", keg.id, {}, tap, keg.beer, keg.bar});
             problems.back().margin = keg.lasts_s().value_or(0);
         }
     }

@@ -1,8 +1,15 @@
 #include "central/web/data/exports.hpp"
 
+#include <algorithm>
+#include <iterator>
+
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include "central/ingest/pours/takings_csv.hpp"
+#include "central/web/data/read.hpp"
+#include "common/json_mapping.hpp"
+#include "common/json_text.hpp"
 
 namespace tapline::page {
 
@@ -31,7 +38,74 @@ metrics::Gauge problem_gauge(
     return gauge;
 }
 
+/// Only a bar that records has them.
+std::map<std::string, std::int64_t> poured_today_ml(const DashboardData& dashboard) {
+    std::map<std::string, std::int64_t> by_tap;
+    for (const Keg& keg : dashboard.keeps_kegs ? dashboard.kegs : std::vector<Keg>()) {
+        by_tap[keg.tap_id] = 0;
+    }
+    for (const TapVolume& row : dashboard.tap_volumes) {
+        const std::string tap = std::to_string(row.tap_id);
+        if (by_tap.contains(tap) || std::ssize(by_tap) < max_kegs) {
+            by_tap[tap] += row.is_today ? row.volume_ml : 0;
+        }
+    }
+    return by_tap;
+}
+
+std::vector<metrics::Gauge> keg_gauges(const DashboardData& dashboard) {
+    metrics::Gauge lasts{"tapline_keg_lasts_seconds", "Time until the keg is empty.", "tap", {}};
+    metrics::Gauge left{
+        "tapline_keg_left_litres", "What the keg on the tap holds.", "tap", {}, "beer"};
+    metrics::Gauge size{"tapline_keg_size_litres", "What it held when full.", "tap", {}};
+    metrics::Gauge drawn{"tapline_keg_poured_litres", "Poured from it in 24 hours.", "tap", {}};
+    metrics::Gauge today{
+        "tapline_tap_today_litres", "Poured today, in a bar that records.", "tap", {}};
+    for (const Keg& keg : dashboard.kegs) {
+        if (!left.second_values.emplace(keg.tap, keg.beer).second) {
+            continue;
+        }
+        if (const auto seconds = keg.lasts_s()) {
+            add_value(lasts, keg.tap, *seconds);
+        }
+        if (keg.size_ml > 0) {
+            add_value(size, keg.tap, keg.size_ml, 1'000);
+        }
+        add_value(left, keg.tap, keg.left_ml, 1'000);
+        add_value(drawn, keg.tap, keg.day_ml, 1'000);
+    }
+    for (const auto& [tap, ml] : poured_today_ml(dashboard)) {
+        add_value(today, tap, ml, 1'000);
+    }
+    return {lasts, left, size, drawn, today};
+}
+
 }  // namespace
+
+nlohmann::ordered_json keg_json(const Keg& keg) {
+    return {
+        {"tap", keg.tap_id},
+        {"beer", keg.beer},
+        {"size_ml", keg.size_ml > 0 ? std::optional(keg.size_ml) : std::nullopt},
+        {"left_ml", keg.left_ml},
+        {"poured_24h_ml", keg.day_ml},
+        {"lasts_s", keg.lasts_s()}};
+}
+
+std::string taps_json(const DashboardData& dashboard) {
+    if (dashboard.unread.contains("kegs")) {
+        return {};
+    }
+    auto taps = nlohmann::ordered_json::object();
+    for (const Keg& keg : dashboard.kegs) {
+        taps[keg.tap_id] = keg_json(keg);
+    }
+    for (const auto& [tap, ml] : poured_today_ml(dashboard)) {
+        taps[tap]["tap"] = tap;
+        taps[tap]["poured_today_ml"] = ml;
+    }
+    return json_text(nlohmann::ordered_json{{"as_of", dashboard.now.iso_utc()}, {"taps", taps}});
+}
 
 std::string takings_csv(const DashboardData& dashboard) {
     // Without the byte order mark, Excel reads Russian names in the machine's code page.
@@ -68,12 +142,6 @@ std::vector<metrics::Gauge> gauges_of(const DashboardData& dashboard, const Find
     for (const BarState& state : findings.bars) {
         add_value(troubled, state.name, std::ssize(state.troubled));
     }
-    metrics::Gauge kegs{"tapline_keg_lasts_seconds", "Time until the keg is empty.", "tap", {}};
-    for (const Keg& keg : dashboard.kegs) {
-        if (const auto seconds = keg.lasts_s()) {
-            kegs.values.emplace(keg.tap, static_cast<double>(*seconds));
-        }
-    }
     metrics::Gauge poured{"tapline_yesterday_poured_litres", "Poured yesterday.", "bar", {}};
     metrics::Gauge money{"tapline_yesterday_charged_money", "Charged for yesterday.", "bar", {}};
     metrics::Gauge open{
@@ -103,10 +171,9 @@ std::vector<metrics::Gauge> gauges_of(const DashboardData& dashboard, const Find
         backup.values.clear();
         window.values.clear();
     }
-    return {
+    std::vector<metrics::Gauge> gauges{
         alerts,
         troubled,
-        kegs,
         poured,
         money,
         open,
@@ -126,6 +193,8 @@ std::vector<metrics::Gauge> gauges_of(const DashboardData& dashboard, const Find
          "Checks without a fresh result.",
          "",
          {{"", static_cast<double>(findings.unchecked.size())}}}};
+    std::ranges::move(keg_gauges(dashboard), std::back_inserter(gauges));
+    return gauges;
 }
 
 }  // namespace tapline::page

@@ -1,6 +1,8 @@
 // The morning's figures for spreadsheets and for Prometheus. Pure.
 #pragma once
 
+#include <nlohmann/json_fwd.hpp>
+
 #include "central/metrics/gauge.hpp"
 #include "central/web/data/alerts.hpp"
 
@@ -15,5 +17,10 @@ inline constexpr std::size_t max_labelled_bars = 1'000;
 [[nodiscard]] std::vector<metrics::Gauge> gauges_of(
     const DashboardData& dashboard, const Findings& findings
 );
+
+[[nodiscard]] nlohmann::ordered_json keg_json(const Keg& keg);
+
+/// The document /taps.json, which has no money, cards or guests. Empty if the kegs weren't read.
+[[nodiscard]] std::string taps_json(const DashboardData& dashboard);
 
 }  // namespace tapline::page

@@ -171,6 +171,7 @@ struct DashboardData : health::State {
     DeviceVersions versions;
     std::optional<std::int64_t> kegs_on_tap;  ///< nullopt: the rules don't tell
     std::vector<Keg> kegs;                    ///< those that are empty soonest
+    bool keeps_kegs = false;                  ///< instead of a program of the bar
     std::int64_t empty_kegs = 0;              ///< of all kegs on tap, also those not listed
     std::int64_t low_kegs = 0;                ///< the same for those that are low
     std::map<std::string, Takings> takings;   ///< by bar

@@ -28,6 +28,7 @@ struct Keg {
     std::optional<std::int64_t> estimate_s{};
     bool is_low = false;       ///< false if it is empty
     std::int64_t size_ml = 0;  ///< 0: not known
+    std::string tap_id{};
 
     [[nodiscard]] std::optional<std::int64_t> lasts_s() const {
         return left_ml <= 0 ? 0 : estimate_s;

@@ -58,6 +58,9 @@ void read_devices_behind(pg::Session& session, DashboardData& dashboard);
     health::IdleTapFinder& idle_taps
 );
 
+/// Fills only what read_kegs() does.
+[[nodiscard]] DashboardData read_kegs_on_tap(pg::Session& session);
+
 /// False where the rules only record pours. Only a lost connection throws.
 [[nodiscard]] bool shows_money(pg::Session& session);
 

@@ -61,15 +61,20 @@ class DashboardReader {
         static_cast<health::State&>(dashboard_) = health::read_state(session_, idle_taps);
         part("safety", [&] { read_window(); });
         part("kegs", [&] {
-            read_kegs(source(), dashboard_);
             dashboard_.charges = source().rules == nullptr || source().rules->charges();
             if (!dashboard_.charges) {
                 read_tap_volumes(source(), dashboard_);
             }
+            read_kegs(source(), dashboard_);
         });
         part("changes", [&] {
             dashboard_.changes = read_changes(session_, changes_directory, recent_changes);
         });
+        return std::move(dashboard_);
+    }
+
+    DashboardData read_only_kegs() {
+        read_kegs(source(), dashboard_);
         return std::move(dashboard_);
     }
 
@@ -157,6 +162,11 @@ bool shows_money(pg::Session& session) {
         }
         return true;  // The start page reports what is wrong with the rules.
     }
+}
+
+DashboardData read_kegs_on_tap(pg::Session& session) {
+    std::optional<Source> source;
+    return DashboardReader(session, session.run(calendar_sql), source).read_only_kegs();
 }
 
 DashboardData read_dashboard(

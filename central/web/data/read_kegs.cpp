@@ -1,8 +1,10 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/settings.hpp"
+#include "central/ingest/pours/kegs.hpp"
 #include "central/ops/health/columns.hpp"
 #include "central/web/data/read.hpp"
 
@@ -10,8 +12,9 @@ namespace tapline::page {
 
 namespace {
 
-// {0} the rules' `on tap`, {1} the type of keys, {2} the receipts; $1 now, $2 limit, $3
-// keg_warning_s, $4 keg_rush_warning_s, $5 keg_rush_horizon_s. A keg is in the bar that pours it.
+// {0} the rules' `on tap`, {1} the type of keys, {2} the receipts, {3} the changes of kegs; $1 now,
+// $2 limit, $3 keg_warning_s, $4 keg_rush_warning_s, $5 keg_rush_horizon_s. A keg is in the bar
+// that pours it.
 //
 // The shorter of two estimates counts. by_day_s uses the last day, or the time since tapping but at
 // least an hour. by_hour_s uses the last hour from its first pour on, but at least half an hour. It
@@ -26,7 +29,7 @@ WITH drawn AS (
     AND coalesce(corrected_at, recorded_at, settled_at) >= $1::timestamptz - interval '24 hours' GROUP BY keg_id
 ), tapped AS (
     SELECT new_keg_id, greatest(3600, date_part('epoch', $1::timestamptz - min(changed_at)))::bigint AS age_s
-    FROM tapline.tap_keg_history WHERE changed_at > $1::timestamptz - interval '24 hours' GROUP BY new_keg_id
+    FROM {3} h WHERE changed_at > $1::timestamptz - interval '24 hours' GROUP BY new_keg_id
 ), paced AS (
     SELECT t.tap, t.name, t.keg, t.beer, t.ml, r.day_ml, r.last_pour, r.journal,
         t.ml::float8 * coalesce(h.age_s, 86400) / nullif(r.day_ml, 0) AS by_day_s,
@@ -59,9 +62,30 @@ AND attname IN ('keg_id', 'initial_volume_ml', 'current_volume_ml') AND has_colu
 constexpr std::string_view keg_sizes_sql =
     "SELECT keg_id, coalesce(initial_volume_ml::int, 0) FROM public.kegs WHERE keg_id = ANY ($1)";
 
+constexpr std::string_view recorded_keg_sizes_sql =
+    "SELECT keg_id, size_ml FROM tapline.keg WHERE keg_id = ANY ($1)";
+
+/// The same for the kegs that tapline keeps itself.
+std::string recorded_kegs_sql(const bar::Rules& rules) {
+    constexpr std::string_view on_tap = "k.removed_at IS NULL";
+    return fmt::format(
+        kegs_sql,
+        fmt::format(
+            "SELECT tap_id, NULL, keg_id, beer, left_ml FROM ({}) k",
+            pours::keg_levels_sql(rules, on_tap)
+        ),
+        "bigint",
+        fmt::format(
+            "(SELECT *, poured_at AS corrected_at, poured_at AS recorded_at, created_at AS "
+            "settled_at FROM ({}) d)",
+            pours::keg_pours_sql(rules, on_tap)
+        ),
+        "(SELECT keg_id AS new_keg_id, tapped_at AS changed_at FROM tapline.keg)"
+    );
+}
+
 struct KegRow {
     Keg keg;
-    std::string tap_id;
     // These count all kegs, also those beyond the limit.
     std::int64_t on_tap = 0;
     std::int64_t empty = 0;
@@ -89,15 +113,13 @@ void localize_last_pours(pg::Session& session, std::vector<Keg>& kegs) {
 
 /// A keg without a pour in the last day gets the bar of the device that is enrolled for its
 /// tap.
-void place_idle_kegs(
-    pg::Session& session, const std::vector<KegRow>& rows, std::vector<Keg>& kegs
-) {
+void place_idle_kegs(pg::Session& session, std::vector<Keg>& kegs) {
     std::multimap<std::string_view, Keg*> by_tap;
     pg::ArrayBuilder taps;
-    for (std::size_t i = 0; i < rows.size(); ++i) {
-        if (Keg& keg = kegs[i]; !keg.last_pour.known()) {
-            by_tap.emplace(rows[i].tap_id, &keg);
-            taps.text(rows[i].tap_id);
+    for (Keg& keg : kegs) {
+        if (!keg.last_pour.known()) {
+            by_tap.emplace(keg.tap_id, &keg);
+            taps.text(keg.tap_id);
         }
     }
     if (taps.empty()) {
@@ -110,8 +132,8 @@ void place_idle_kegs(
     }
 }
 
-void read_keg_sizes(pg::Session& session, std::vector<Keg>& kegs) {
-    if (!session.run(has_keg_sizes_sql)[0].boolean(0)) {
+void read_keg_sizes(pg::Session& session, bool is_recorded, std::vector<Keg>& kegs) {
+    if (!is_recorded && !session.run(has_keg_sizes_sql)[0].boolean(0)) {
         return;
     }
     pg::ArrayBuilder ids;
@@ -119,7 +141,8 @@ void read_keg_sizes(pg::Session& session, std::vector<Keg>& kegs) {
         keg.id.empty() ? ids.null() : ids.text(keg.id);
     }
     std::map<std::string, std::int64_t> sizes_ml;
-    for (const pg::Row row : session.query(keg_sizes_sql, ids)) {
+    for (const pg::Row row :
+         session.query(is_recorded ? recorded_keg_sizes_sql : keg_sizes_sql, ids)) {
         sizes_ml.emplace(row.text(0), row.integer(1));
     }
     for (Keg& keg : kegs) {
@@ -130,13 +153,22 @@ void read_keg_sizes(pg::Session& session, std::vector<Keg>& kegs) {
 }  // namespace
 
 void read_kegs(const Source& source, DashboardData& dashboard) {
-    if (source.rules == nullptr || source.rules->on_tap.empty()) {
+    const bool is_recorded = source.rules != nullptr && pours::keeps_kegs(*source.rules) &&
+                             level::has(source.session, level::Feature::kegs);
+    if (source.rules == nullptr || (source.rules->on_tap.empty() && !is_recorded)) {
         return;
     }
     const auto rows = pg::decode_all<KegRow>(bar::query(
         source.session,
         *source.rules,
-        fmt::format(kegs_sql, source.rules->on_tap.sql, source.key_type, source.receipts_sql()),
+        is_recorded ? recorded_kegs_sql(*source.rules)
+                    : fmt::format(
+                          kegs_sql,
+                          source.rules->on_tap.sql,
+                          source.key_type,
+                          source.receipts_sql(),
+                          "tapline.tap_keg_history"
+                      ),
         source.now,
         max_kegs,
         keg_warning_s,
@@ -144,14 +176,15 @@ void read_kegs(const Source& source, DashboardData& dashboard) {
         keg_rush_horizon_s
     ));
     dashboard.kegs_on_tap = rows.empty() ? 0 : rows[0].on_tap;
+    dashboard.keeps_kegs = is_recorded;
     dashboard.empty_kegs = rows.empty() ? 0 : rows[0].empty;
     dashboard.low_kegs = rows.empty() ? 0 : rows[0].low;
     for (const KegRow& row : rows) {
         dashboard.kegs.push_back(row.keg);
     }
     localize_last_pours(source.session, dashboard.kegs);
-    place_idle_kegs(source.session, rows, dashboard.kegs);
-    read_keg_sizes(source.session, dashboard.kegs);
+    place_idle_kegs(source.session, dashboard.kegs);
+    read_keg_sizes(source.session, is_recorded, dashboard.kegs);
 }
 
 }  // namespace tapline::page

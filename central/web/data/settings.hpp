@@ -4,13 +4,16 @@
 #include <cstdint>
 #include <string>
 
+#include "common/quantity.hpp"
+
 namespace tapline::page {
 
 struct Settings {
     std::string listen;        ///< "HOST:PORT"; empty: no page
     std::string database_url;  ///< empty: that of `serve`
     std::string zone = "UTC";
-    std::string currency;      ///< follows each amount
+    std::string currency;  ///< follows each amount
+    Units units = Units::metric;
     bool masks_cards = false;  ///< for the role `see`
     std::string url;           ///< the address that browsers see, if a proxy stands in front
     std::string certificate;

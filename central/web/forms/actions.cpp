@@ -7,6 +7,7 @@
 #include "central/web/forms/change_actions.hpp"
 #include "central/web/forms/charge_actions.hpp"
 #include "central/web/forms/fleet_actions.hpp"
+#include "central/web/forms/keg_action.hpp"
 #include "central/web/forms/quarantine_actions.hpp"
 #include "central/web/views/views.hpp"
 #include "common/log.hpp"
@@ -63,6 +64,7 @@ constexpr Route routes[] = {
     {"/charge/amend", Role::settle, amend_charge},
     {"/charge/seen", Role::settle, mark_charge_seen},
     {"/pours/seen", Role::settle, mark_listed_pours_seen},
+    {"/keg", Role::settle, change_keg},
     {"/gap/seen", Role::settle, mark_gap_seen},
     {"/device/clock-seen", Role::settle, mark_clock_seen},
     {"/change/approve", Role::approve, approve_change},
@@ -80,23 +82,9 @@ constexpr Route routes[] = {
 std::string recorded_fields(const Fields& fields) {
     std::vector<std::string> parts;
     for (const std::string name :
-         {"id",
-          "code",
-          "after",
-          "through",
-          "as",
-          "name",
-          "taps",
-          "bar",
-          "card",
-          "tap",
-          "keg",
-          "volume",
-          "price",
-          "amount",
-          "flag",
-          "comment",
-          "reason"}) {
+         {"id",     "code",  "after",  "through", "as",      "name",  "taps",
+          "bar",    "card",  "tap",    "keg",     "beer",    "size",  "left",
+          "volume", "price", "amount", "flag",    "comment", "reason"}) {
         if (const std::string value = fields.text(name); !value.empty()) {
             parts.push_back(joined({name, value}, ": "));
         }
@@ -115,6 +103,9 @@ std::string page_of_form(const std::string& target, const Fields& fields) {
     }
     if (path == "/charge" || path == "/change" || path == "/device") {
         return path + query(path == "/device" ? "name" : "id");
+    }
+    if (path == "/keg") {
+        return "/kegs";
     }
     return path == "/enrol" || path == "/rollout" || path == "/approve" ? path : "";
 }
@@ -188,6 +179,7 @@ Actions::Answer Actions::answer(RequestContext& context, pg::Session& session) {
         }
         entry.detail = context.view.account ? recorded_fields(fields) : "";
         check_form(context, fields, route->role);
+        context.view.translate.only_records = !shows_money(session);
         // First the record, so that a kill leaves no action without its line.
         entry.outcome = "begun";
         entry.id = record_audit_entry(session, entry);

@@ -86,6 +86,7 @@ RequestContext::RequestContext(const Options& of_page, const http::Request& aske
       cookie(cookie_in(http::find(asked.headers, "Cookie"), session_cookie_name(of_page))) {
     view.zone = options.settings.zone;
     view.masks_cards = options.settings.masks_cards;
+    view.translate.units = options.settings.units;
     view.currency = options.settings.currency;
 }
 

@@ -58,7 +58,8 @@ std::optional<std::int64_t> volume_field_ml(const Action& action) {
     if (typed.empty()) {
         return std::nullopt;
     }
-    return whole_number("volume", std::to_string(parse_volume_ml(typed)), 0, max_volume_ml);
+    const std::int64_t ml = parse_volume_ml(typed, action.context.view.translate.units);
+    return whole_number("volume", std::to_string(ml), 0, max_volume_ml);
 }
 
 Html repeated_form(const Action& action, Html fields, const Html& button) {

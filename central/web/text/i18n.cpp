@@ -1,7 +1,6 @@
 #include "central/web/text/i18n.hpp"
 
 #include <algorithm>
-#include <cstdlib>
 
 #include "central/ops/health/kinds.hpp"
 #include "central/ops/health/when.hpp"
@@ -18,7 +17,7 @@ Translations::Translations(std::string_view language, std::string_view file) : l
     while (!file.empty()) {
         std::string_view line = take_until(file, '\n');
         if (const std::string_view key = take_until(line, '='); !key.empty()) {
-            texts_[std::string(key)] = take_until(line, '\n');
+            (*texts_)[std::string(key)] = take_until(line, '\n');
         }
     }
     if (language == "en") {
@@ -31,20 +30,21 @@ Translations::Translations(std::string_view language, std::string_view file) : l
 void Translations::add_problem_texts() {
     for (const health::Kind& kind : health::all_kinds()) {
         const std::string name(kind.name);
-        texts_.emplace("need." + name, kind.summary);
+        texts_->emplace("need." + name, kind.summary);
         if (const ProblemType* type = find_problem_type(kind.code);
             type != nullptr && name != "quarantine") {
-            texts_.emplace("help." + name, type->advice);
+            texts_->emplace("help." + name, type->advice);
         }
     }
     for (const std::string code : {"unread_busy", "unread_denied", "database_damaged"}) {
-        texts_.emplace("help." + code, find_problem_type(code)->advice);
+        texts_->emplace("help." + code, find_problem_type(code)->advice);
     }
 }
 
 Html Translations::operator()(std::string_view key, std::initializer_list<Html> parts) const {
-    const auto found = texts_.find(key);
-    if (found == texts_.end()) {
+    auto found = only_records ? texts_->find("recorded." + std::string(key)) : texts_->end();
+    found = found == texts_->end() ? texts_->find(key) : found;
+    if (found == texts_->end()) {
         throw Error(
             ErrorKind::bug, "page_text", "there is no text " + std::string(key), "report it"
         );
@@ -61,7 +61,7 @@ Html Translations::number(std::int64_t value, std::size_t decimals) const {
     digits.insert(0, std::max(digits.size(), decimals + 1) - digits.size(), '0');
     std::size_t whole = digits.size() - decimals;
     if (decimals > 0) {
-        digits.insert(whole, texts_.at("decimal_mark"));
+        digits.insert(whole, texts_->at("decimal_mark"));
     }
     while (whole > 3) {
         whole -= 3;
@@ -70,9 +70,8 @@ Html Translations::number(std::int64_t value, std::size_t decimals) const {
     return value < 0 ? "−" + digits : digits;
 }
 
-Html Translations::litres(std::int64_t ml) const {
-    const std::int64_t cl = ml == 0 ? 0 : std::max<std::int64_t>(1, (std::abs(ml) + 5) / 10);
-    return (*this)("unit.litres", {number(ml < 0 ? -cl : cl, 2)});
+Html Translations::measure(const Measure& shown) const {
+    return (*this)("unit." + std::string(shown.unit), {number(shown.value, shown.decimals)});
 }
 
 Html Translations::duration(std::int64_t seconds) const {

@@ -15,12 +15,12 @@ std::vector<Html> decision_remarks(
         remarks.push_back(translate("remark.may_hold"));
     }
     if (result.decided_ml > 0) {
-        remarks.push_back(translate("remark.rest", {translate.number(result.decided_ml)}));
+        remarks.push_back(translate("remark.rest", {translate.serving(result.decided_ml)}));
     }
     if (booking) {
         remarks.push_back(translate(
             "remark.booking",
-            {translate.number(booking->volume_ml), view.money(booking->amount_cents)}
+            {translate.serving(booking->volume_ml), view.money(booking->amount_cents)}
         ));
     }
     if (booking && booking->is_replaced) {

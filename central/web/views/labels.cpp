@@ -71,6 +71,12 @@ Html keg_suggestions(const Labels& labels) {
     return html("<datalist id='kegs-on-tap'>{}</datalist>", {options});
 }
 
+Html volume_input(const View& view) {
+    constexpr std::int64_t example_ml = 355;
+    const std::string example = serving_measure(example_ml, view.translate.units).text();
+    return input(view.translate("decide.volume", {example}), "volume", "autocomplete='off'");
+}
+
 Html reason_input(const View& view) {
     return input(view.translate("column.reason"), "reason", "required maxlength='300'");
 }

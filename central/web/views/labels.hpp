@@ -40,6 +40,7 @@ struct Labels {
 /// A page with this field must contain keg_suggestions() once.
 [[nodiscard]] Html keg_input(const View& view);
 [[nodiscard]] Html keg_suggestions(const Labels& labels);
+[[nodiscard]] Html volume_input(const View& view);
 [[nodiscard]] Html reason_input(const View& view);
 [[nodiscard]] Html radio_button(const char* name, const std::string& value, const Html& label);
 

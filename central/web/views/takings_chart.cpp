@@ -21,7 +21,7 @@ using ColumnCents = std::array<std::int64_t, chart_series>;
 
 /// Where pours are only recorded, hundredths of a litre stand in for cents.
 std::int64_t plotted_cents(const View& view, const pours::TakingsRow& row) {
-    return view.charges ? row.sum.charged_cents : row.sum.charged_ml / 10;
+    return view.charges() ? row.sum.charged_cents : row.sum.charged_ml / 10;
 }
 
 /// Keeps the order of the names where it can, so that a bar has one colour in every period.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/parse_integer.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::page {
@@ -14,7 +15,7 @@ Html navigation(const View& view) {
          {"morning",
           "takings",
           "search",
-          view.charges ? "kegs" : "taps",
+          "kegs",
           "devices",
           "quarantine",
           "rollout",
@@ -26,7 +27,7 @@ Html navigation(const View& view) {
         if (name != "record" || view.may(Role::approve)) {
             links += html(
                 "<a href='{}' aria-current='{}'>{}</a>",
-                {path, current ? "page" : "false", view.wording("part." + name)}
+                {path, current ? "page" : "false", view.translate("part." + name)}
             );
         }
     }
@@ -90,10 +91,10 @@ std::string document(const View& view, const Page& page) {
 
 Table::Table(const View& view, std::initializer_list<std::string_view> headings) : view_(view) {
     for (std::string_view key : headings) {
-        is_shown_.push_back(!take_prefix(key, "$") || view.charges);
+        is_shown_.push_back(!take_prefix(key, "$") || view.charges());
         const bool numbers = take_prefix(key, "#");
         if (is_shown_.back()) {
-            columns_.emplace_back(view.wording(key), numbers ? html(" class='number'") : Html());
+            columns_.emplace_back(view.translate(key), numbers ? html(" class='number'") : Html());
         }
     }
 }
@@ -114,13 +115,18 @@ void Table::add(std::initializer_list<Html> cells) {
 
 Html Table::whole(std::string_view strip_error_detail) const {
     if (rows_.empty()) {
-        return paragraph(view_.wording(strip_error_detail));
+        return paragraph(view_.translate(strip_error_detail));
     }
     Html head;
     for (const auto& [heading, kind] : columns_) {
         head += html("<th scope='col'{}>{}</th>", {kind, heading});
     }
     return html("<table><thead><tr>{}</tr></thead><tbody>{}</tbody></table>", {head, rows_});
+}
+
+Html written_volume(const View& view, const std::string& volume_ml) {
+    const auto ml = parse_integer<std::int32_t>(volume_ml);
+    return ml ? view.translate.serving(*ml) : Html(volume_ml);
 }
 
 Html paragraph(const Html& text) {
@@ -145,7 +151,7 @@ Html device_link(const std::string& name) {
 
 Html section(const View& view, const std::string& name, const Html& body) {
     return html(
-        "<section id='{}'><h2>{}</h2>{}</section>", {name, view.wording("part." + name), body}
+        "<section id='{}'><h2>{}</h2>{}</section>", {name, view.translate("part." + name), body}
     );
 }
 

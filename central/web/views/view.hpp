@@ -22,7 +22,7 @@ struct RefusedForm {
 
 /// Who looks at which address, and in which language.
 struct View {
-    const Translations& translate;
+    Translations translate;
     std::string path = "/";
     Fields query{};
     std::string zone{};
@@ -32,7 +32,6 @@ struct View {
     bool by_proxy = false;
     std::string form_token{};
     std::string currency{};
-    bool charges = true;  ///< false: the bar only records pours, so no money is shown
     bool masks_cards = false;
     /// form() takes it. If the page has no such form any more, the error stands above it.
     mutable std::optional<RefusedForm> refused{};
@@ -41,15 +40,11 @@ struct View {
         return translate.number(cents, 2) + (currency.empty() ? "" : "\u00A0" + currency);
     }
 
+    [[nodiscard]] bool charges() const { return !translate.only_records; }
+
     /// The takings, or the volume where pours are only recorded.
     [[nodiscard]] Html sales(std::int64_t cents, std::int64_t ml) const {
-        return charges ? money(cents) : translate.litres(ml);
-    }
-
-    /// The text with this key, or else with "recorded." before it where pours are only recorded.
-    [[nodiscard]] Html wording(std::string_view key) const {
-        const std::string other = "recorded." + std::string(key);
-        return !charges && translate.has(other) ? translate(other) : translate(key);
+        return charges() ? money(cents) : translate.volume(ml);
     }
 
     [[nodiscard]] bool may(Role role) const { return account && account->role >= role; }
@@ -110,6 +105,8 @@ class Table {
 /// What the commands say, which is English in every language.
 [[nodiscard]] Html verbatim(const std::string& text);
 
+/// A volume as a tap has written it, which may be no number.
+[[nodiscard]] Html written_volume(const View& view, const std::string& volume_ml);
 [[nodiscard]] Html bar_name(const View& view, const std::string& name);
 [[nodiscard]] Html time_of(When when);
 /// With its age; "never" if it isn't known.

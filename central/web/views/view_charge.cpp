@@ -27,10 +27,13 @@ Html compared_charges(
         const bool same = old.markup() == now.markup();
         return fact(translate(key), same ? now : html("{} → <b>{}</b>", {old, now}));
     };
+    const Html volume =
+        line("column.ml", translate.serving(before.volume_ml), translate.serving(after.volume_ml));
+    if (!view.charges()) {
+        return volume;
+    }
     return line("preview.amount", view.money(before.amount_cents), view.money(after.amount_cents)) +
-           line(
-               "column.ml", translate.number(before.volume_ml), translate.number(after.volume_ml)
-           ) +
+           volume +
            line("column.guest", payer_of(view, labels, before), payer_of(view, labels, after)) +
            line("column.keg", keg_of(labels, before), keg_of(labels, after));
 }
@@ -38,7 +41,9 @@ Html compared_charges(
 Html pour_facts(const View& view, const pours::SettledPour& pour, const Labels& labels) {
     const auto& translate = view.translate;
     const bool known = pour.time_quality == "exact" || pour.time_quality == "corrected";
-    return fact(translate("column.card"), pour.card_uid.empty() ? "–" : view.card(pour.card_uid)) +
+    const Html card =
+        fact(translate("column.card"), pour.card_uid.empty() ? "–" : view.card(pour.card_uid));
+    return (pour.card_uid.empty() && !view.charges() ? Html() : card) +
            fact(translate("column.tap"), pour.tap_id ? Html(*pour.tap_id) : Html("–")) +
            fact(
                translate("column.poured_at"),
@@ -117,7 +122,7 @@ Html explanation_section(const View& view, const pours::Explanation& story, cons
     text += paragraph(translate(
         "explain.price",
         {view.money(story.first_price_cents_per_liter),
-         translate.number(first.volume_ml),
+         translate.serving(first.volume_ml),
          view.money(first.amount_cents)}
     ));
     return section(view, "explanation", text);
@@ -173,9 +178,11 @@ Html correction_forms(const View& view, const pours::SettledPour& pour, const La
                 form(view, "/charge/void", id + reason_input(view), translate("correct.void"));
     }
     const Html values =
-        guest_input(view, labels) + input(translate("correct.card"), "card", "autocomplete='off'") +
-        keg_input(view) + input(translate("decide.volume"), "volume", "inputmode='numeric'") +
-        input(translate("correct.amount"), "amount", "inputmode='decimal'");
+        !view.charges() ? volume_input(view)
+                        : guest_input(view, labels) +
+                              input(translate("correct.card"), "card", "autocomplete='off'") +
+                              keg_input(view) + volume_input(view) +
+                              input(translate("correct.amount"), "amount", "inputmode='decimal'");
     forms += html(
         "<details id='amend'{}><summary>{}</summary>{}{}</details>",
         {open_if_refused(view, "/charge/amend"),
@@ -218,10 +225,10 @@ Html keg_sentences(const View& view, const pours::KegEffect& keg) {
     const auto& translate = view.translate;
     Html text = translate(
         keg.change_ml < 0 ? "effect.drawn" : "effect.returned",
-        {keg_label(keg.keg_id, keg.name), translate.number(std::abs(keg.change_ml))}
+        {keg_label(keg.keg_id, keg.name), translate.serving(std::abs(keg.change_ml))}
     );
     if (keg.left_ml) {
-        text += " " + translate("effect.left", {translate.litres(*keg.left_ml)});
+        text += " " + translate("effect.left", {translate.volume(*keg.left_ml)});
     }
     return paragraph(keg.marked_empty ? text + " " + translate("effect.empty") : text);
 }

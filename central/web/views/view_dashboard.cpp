@@ -114,7 +114,7 @@ void add_takings(const View& view, Table& table, const Html& name, const Takings
     const Takings& one = line.takings;
     Html why;
     if (one.quarantined_ml > 0) {
-        why += translate("yesterday.quarantined", {translate.litres(one.quarantined_ml)}) + " ";
+        why += translate("yesterday.quarantined", {translate.volume(one.quarantined_ml)}) + " ";
     }
     if (one.altered > 0) {
         why += translate("yesterday.altered", {translate.number(one.altered)}) + " ";
@@ -127,18 +127,18 @@ void add_takings(const View& view, Table& table, const Html& name, const Takings
                " ";
     }
     if (one.written_off_ml > 0) {
-        why += translate("yesterday.written_off", {translate.litres(one.written_off_ml)}) + " ";
+        why += translate("yesterday.written_off", {translate.volume(one.written_off_ml)}) + " ";
     }
     if (line.behind > 0) {
         why += translate("yesterday.behind", {translate.number(line.behind)});
     }
-    const Html difference = translate.litres(one.difference_ml());
+    const Html difference = translate.volume(one.difference_ml());
     table.add(
         {name,
-         translate.litres(one.poured_ml()),
-         translate.litres(one.charged_ml),
+         translate.volume(one.poured_ml()),
+         translate.volume(one.charged_ml),
          view.money(one.charged_cents),
-         translate.litres(one.drawn_ml),
+         translate.volume(one.drawn_ml),
          one.difference_ml() == 0 ? difference : warning(difference),
          why}
     );
@@ -298,8 +298,8 @@ Page dashboard_page(const View& view, const DashboardData& dashboard, const Find
         {headline_figures(view, dashboard, findings),
          section(view, "needs", problem_summary(view, findings)),
          part_of(view, dashboard, "bars", bar_figures(view, dashboard, findings)),
-         dashboard.charges ? part_of(view, dashboard, "kegs", keg_summary(view, dashboard))
-                           : tap_summary(view, dashboard),
+         part_of(view, dashboard, "kegs", keg_summary(view, dashboard)) +
+             (dashboard.charges ? Html() : tap_summary(view, dashboard)),
          folded}
     );
     return {view.translate("part.morning"), body, true};

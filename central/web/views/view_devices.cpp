@@ -135,7 +135,7 @@ Html last_pours(const View& view, const DeviceDetails& details) {
         pours.add(
             {time_of(pour.poured),
              time_of(pour.arrived),
-             pour.volume_ml,
+             written_volume(view, pour.volume_ml),
              view.money(pour.cents),
              pour.receipt.empty() ? Html(pour.id) : link_to(charge_address(pour.receipt), pour.id)}
         );

@@ -39,7 +39,7 @@ Page gap_page(
         "gap.resent", {translate.number(gap.missing_rows), translate.number(gap.outstanding_rows)}
     );
     Html text = html("<p><b>{}</b></p>", {period}) +
-                paragraph(translate(view.charges ? "help.gap" : "help.gap_recording")) +
+                paragraph(translate(view.charges() ? "help.gap" : "help.gap_recording")) +
                 paragraph(resent);
     if (gap.seen_at) {
         text +=

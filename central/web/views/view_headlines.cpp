@@ -22,7 +22,7 @@ Html headline_tile(const View& view, const Headline& headline, bool unread) {
         {headline.is_bad || unread ? " bad" : "",
          headline.name,
          headline.address,
-         view.wording("headline." + headline.name),
+         view.translate("headline." + headline.name),
          unread ? Html("?") : headline.value,
          unread ? view.translate("frame.unread") : headline.remark}
     );
@@ -59,8 +59,8 @@ Html today_tiles(const View& view, const DashboardData& dashboard) {
     const Headline volume{
         "volume",
         "/pours?day=today",
-        translate.litres(today.volume_ml),
-        translate("headline.yesterday", {translate.litres(yesterday.volume_ml)})};
+        translate.volume(today.volume_ml),
+        translate("headline.yesterday", {translate.volume(yesterday.volume_ml)})};
     const Headline money{
         "money",
         "/takings",
@@ -68,7 +68,7 @@ Html today_tiles(const View& view, const DashboardData& dashboard) {
         translate("headline.yesterday", {view.money(yesterday.cents)})};
     const bool unread = dashboard.unread.contains("yesterday");
     return headline_tile(view, volume, unread) +
-           (view.charges ? headline_tile(view, money, unread) : Html());
+           (view.charges() ? headline_tile(view, money, unread) : Html());
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "central/web/views/labels.hpp"
+#include "central/web/views/view_taps.hpp"
 #include "central/web/views/views.hpp"
 
 namespace tapline::page {
@@ -17,7 +18,7 @@ Html keg_gauge(const View& view, const Keg& keg) {
     return html(
         "<span class='gauge'><svg aria-hidden='true'><rect width='{}%' "
         "height='100%'/></svg><span>{}</span></span>",
-        {percent, view.translate.litres(keg.left_ml)}
+        {percent, view.translate.volume(keg.left_ml)}
     );
 }
 
@@ -30,6 +31,29 @@ Html keg_estimate(const View& view, const Keg& keg) {
     const Html text =
         lasts_s ? translate("kegs.in", {translate.duration(*lasts_s)}) : translate("kegs.idle");
     return keg.is_low ? html("<span class='badge notice'>{}</span>", {text}) : text;
+}
+
+Html keg_form(const View& view) {
+    const auto& translate = view.translate;
+    if (!view.may(Role::settle)) {
+        return needs_role(view, Role::settle);
+    }
+    const std::string example = bulk_measure(19'000, translate.units, 0).text();
+    Html choices;
+    for (const std::string what : {"tap", "correct", "remove"}) {
+        choices += radio_button("as", what, translate("keg." + what));
+    }
+    const Html fields = html(
+        "<fieldset><legend>{}</legend>{}</fieldset><div class='fields'>{}</div>{}",
+        {translate("column.action"),
+         choices,
+         input(translate("search.tap"), "tap", "inputmode='numeric' required") +
+             input(translate("column.beer"), "beer", "maxlength='100'") +
+             input(translate("keg.size", {example}), "size", "autocomplete='off'") +
+             input(translate("keg.left"), "left", "autocomplete='off'"),
+         note(translate("keg.about"))}
+    );
+    return form(view, "/keg", fields, translate("keg.save"));
 }
 
 Html kegs_table(const View& view, const DashboardData& dashboard) {
@@ -46,7 +70,7 @@ Html kegs_table(const View& view, const DashboardData& dashboard) {
          "column.left",
          "column.empty",
          "#column.last_day",
-         "column.keg"}
+         "$column.keg"}
     );
     for (std::size_t i = slice.begin; i < slice.end; ++i) {
         const Keg& keg = dashboard.kegs[i];
@@ -56,7 +80,7 @@ Html kegs_table(const View& view, const DashboardData& dashboard) {
              keg.bar,
              keg_gauge(view, keg),
              keg_estimate(view, keg),
-             translate.litres(keg.day_ml),
+             translate.volume(keg.day_ml),
              html("<code>{}</code>", {abbreviated_key(keg.id)})}
         );
     }
@@ -77,7 +101,9 @@ Html keg_summary(const View& view, const DashboardData& dashboard) {
     }
     return html(
         "<a class='all' href='/kegs'>{}</a>{}",
-        {view.translate("list.all", {view.translate.number(*dashboard.kegs_on_tap)}),
+        {dashboard.keeps_kegs
+             ? view.translate("part.change_keg")
+             : view.translate("list.all", {view.translate.number(*dashboard.kegs_on_tap)}),
          table.whole("kegs.none")}
     );
 }
@@ -85,7 +111,16 @@ Html keg_summary(const View& view, const DashboardData& dashboard) {
 Page kegs_page(const View& view, const DashboardData& dashboard) {
     const Html body = dashboard.unread.contains("kegs") ? warning(view.translate("frame.unread"))
                                                         : kegs_table(view, dashboard);
-    return {view.translate("part.kegs"), html("<section id='kegs'>{}</section>", {body}), true};
+    const Html kegs = html("<section id='kegs'>{}</section>", {body});
+    if (dashboard.charges) {
+        return {view.translate("part.kegs"), kegs, true};
+    }
+    const Html changes =
+        dashboard.keeps_kegs ? section(view, "change_keg", keg_form(view)) : Html();
+    return {
+        view.translate("part.kegs"),
+        kegs + changes + tap_volumes_section(view, dashboard),
+        !view.may(Role::settle)};
 }
 
 }  // namespace tapline::page

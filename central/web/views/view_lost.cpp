@@ -39,7 +39,7 @@ Html lost_table(
              precise_time(labels.times, entry.from_us) + " – " +
                  precise_time(labels.times, entry.until_us),
              translate.number(std::ssize(entry.ids)),
-             translate.number(entry.volume_ml),
+             translate.serving(entry.volume_ml),
              view.money(entry.amount_cents),
              entry.named_key.empty() ? current : translate("lost.decided", {current})}
         );

@@ -44,7 +44,7 @@ std::pair<Html, Html> detail_and_help(const View& view, const Problem& alert) {
     if (alert.kind == "pending" && view.may(Role::approve)) {
         return {Html(), translate("approve.about")};
     }
-    if (alert.kind == "gap" && !view.charges) {
+    if (alert.kind == "gap" && !view.charges()) {
         return {Html(alert.detail), translate("help.gap_recording")};
     }
     Html help = translate(

@@ -38,9 +38,11 @@ Html decision_fields(
     const View& view, const std::string& command, const std::string& code, const Labels& labels
 ) {
     const auto& translate = view.translate;
-    const Html beer = input(translate("decide.tap"), "tap", "inputmode='numeric'") +
-                      keg_input(view) +
-                      input(translate("decide.volume"), "volume", "inputmode='numeric'");
+    const Html tap = input(translate("decide.tap"), "tap", "inputmode='numeric'");
+    if (!view.charges()) {
+        return command == "resolve" ? tap + volume_input(view) : Html();
+    }
+    const Html beer = tap + keg_input(view) + volume_input(view);
     if (command != "resolve") {
         return command == "write-off" ? beer : Html();
     }
@@ -149,12 +151,12 @@ Html write_off_effect(const View& view, const settle::MoveResult& result, const 
                : view.translate(
                      "effect.drawn",
                      {keg_label(result.keg_id, name_of(labels.beers, result.keg_id)),
-                      view.translate.number(result.volume_ml)}
+                      view.translate.serving(result.volume_ml)}
                  );
 }
 
 Html amount_fact(const View& view, const std::vector<std::int64_t>& cents) {
-    if (cents.empty() || !view.charges) {
+    if (cents.empty() || !view.charges()) {
         return {};
     }
     const Html least = cents.size() > 1 ? view.money(cents.front()) + " – " : Html();
@@ -199,7 +201,7 @@ Html waiting_table(const View& view, const std::vector<PourLine>& pours) {
              device_link(pour.device),
              pour.tap,
              view.card(pour.card),
-             pour.volume_ml,
+             written_volume(view, pour.volume_ml),
              code_text(view, "why", pour.code)}
         );
     }
@@ -266,9 +268,12 @@ Page pour_page(const View& view, const PourStory& story, bool production) {
         std::ranges::any_of(decisions, is_write_off) ? "written_off" : item.state;
     Html facts = fact(translate("column.state"), translate.term("outcome.", state));
     for (const auto& [id, charge] : charges) {
-        facts += fact(translate("charged.guest"), name_and_id(labels, view.card(charge.guest))) +
-                 fact(translate("charged.ml"), translate.number(charge.volume_ml)) +
-                 fact(translate("charged.money"), view.money(charge.cents));
+        const Html volume = fact(translate("charged.ml"), translate.serving(charge.volume_ml));
+        facts +=
+            !view.charges()
+                ? volume
+                : fact(translate("charged.guest"), name_and_id(labels, view.card(charge.guest))) +
+                      volume + fact(translate("charged.money"), view.money(charge.cents));
         if (!charge.receipt.empty()) {
             facts += fact(
                 translate("part.corrections"),
@@ -294,13 +299,13 @@ Page pour_page(const View& view, const PourStory& story, bool production) {
     facts += fact(translate("column.device"), device_link(item.controller));
     const bool by_word =
         item.state == "settled" && !decisions.empty() && decisions.back().action == "resolve";
-    const auto written = [&translate, by_word](std::string_view key, const std::string& value) {
+    const auto written = [&translate, by_word](std::string_view key, const Html& value) {
         return fact(
             by_word ? translate("quarantine.written", {translate(key)}) : translate(key), value
         );
     };
     facts += written("column.tap", line.tap) + written("column.card", view.card(line.card)) +
-             written("column.ml", line.volume_ml);
+             written("column.ml", written_volume(view, line.volume_ml));
     // The row and the cause's detail may have the card in any spelling.
     const Html raw = view.hides_cards() ? Html()
                                         : html(
@@ -357,9 +362,9 @@ Page preview_page(
         view,
         {"column.pour",
          "column.card",
-         "preview.guest",
+         "$preview.guest",
          "#column.ml",
-         "#preview.amount",
+         "$#preview.amount",
          "column.remark"}
     );
     std::int64_t charged = 0;
@@ -375,7 +380,7 @@ Page preview_page(
                 {link,
                  one.card_uid,
                  name_and_id(labels, one.guest_id),
-                 translate.number(one.volume_ml),
+                 translate.serving(one.volume_ml),
                  amount,
                  keg_label(result.keg_id, name_of(labels.beers, result.keg_id)) +
                      remarks_on(view, result, true)}
@@ -409,8 +414,9 @@ Page preview_page(
         html(
             "<section><p><b>{}</b></p>{}{}{}{}</section>",
             {translate("preview.not_yet"),
-             paragraph(sum) +
-                 (charged == 0 || labels.shows_names ? Html() : note(translate("preview.names"))),
+             paragraph(sum) + (charged == 0 || labels.shows_names || !view.charges()
+                                   ? Html()
+                                   : note(translate("preview.names"))),
              table.whole("quarantine.none"),
              next,
              paragraph(link_to("/quarantine", translate("quarantine.back")))}
@@ -433,7 +439,7 @@ Page decided_page(
             const Charge& charge = found->second;
             remark = translate(
                 "charged.line",
-                {charge.card, translate.number(charge.volume_ml), view.money(charge.cents)}
+                {charge.card, translate.serving(charge.volume_ml), view.money(charge.cents)}
             );
         }
         if (result.outcome == "written_off") {

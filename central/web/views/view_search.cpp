@@ -48,23 +48,29 @@ Html day_suggestions(const View& view) {
 
 Html search_form(const View& view, const Labels& labels) {
     const Html main_fields =
-        (view.hides_cards() ? Html()
-                            : search_field(
-                                  view,
-                                  labels.shows_names ? "search.who" : "column.card",
-                                  "card",
-                                  "spellcheck='false'"
-                              )) +
+        (view.hides_cards()
+             ? Html()
+             : search_field(
+                   view,
+                   labels.shows_names && view.charges() ? "search.who" : "column.card",
+                   "card",
+                   "spellcheck='false'"
+               )) +
         search_field(view, "search.day", "day", "list='days'");
     const Html more_fields =
-        search_field(view, labels.shows_names ? "search.guest" : "preview.guest", "guest", "") +
+        (view.charges()
+             ? search_field(
+                   view, labels.shows_names ? "search.guest" : "preview.guest", "guest", ""
+               )
+             : Html()) +
         search_field(view, "search.id", "id", "autocapitalize='none'") +
         search_field(view, "search.start", "start", "type='time'") +
         search_field(view, "search.end", "end", "type='time'") +
         search_field(view, "column.bar", "bar", "") +
         search_field(view, "search.tap", "tap", "inputmode='numeric'") +
-        search_field(view, "search.amount", "amount", "") +
-        search_menu(view, "flag", pours::flag_names(INT32_MAX)) +
+        (view.charges() ? search_field(view, "search.amount", "amount", "") +
+                              search_menu(view, "flag", pours::flag_names(INT32_MAX))
+                        : Html()) +
         search_menu(view, "show", {"unseen", "corrected"});
     // The title names the flag, so a link from the start page needn't unfold the fields.
     const bool unfolded = std::ranges::any_of(
@@ -121,7 +127,7 @@ Html found_pours_table(const View& view, const SearchResult& result) {
              view.card(pour.card_uid),
              guest_link(view, pour.charge.guest_id, pour.guest_name),
              pour.beer_name.empty() ? tap : tap + " · " + pour.beer_name,
-             view.translate.number(pour.charge.volume_ml),
+             view.translate.serving(pour.charge.volume_ml),
              view.money(pour.charge.amount_cents),
              result.places.at(i).bar,
              pour_remarks(view, pour)}

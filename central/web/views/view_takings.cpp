@@ -127,7 +127,7 @@ void add_sum_row(const View& view, Table& table, const Html& label, const pours:
     table.add(
         {label,
          translate.number(sum.pours),
-         translate.litres(sum.charged_ml),
+         translate.volume(sum.charged_ml),
          view.money(sum.charged_cents)}
     );
 }
@@ -218,9 +218,9 @@ Page takings_page(const View& view, const pours::TakingsReport& report) {
         {translate("takings.period", {report.from, report.until}),
          view.sales(report.total.charged_cents, report.total.charged_ml),
          takings_warnings(view, report),
-         report.rows.empty() ? paragraph(view.wording("takings.none"))
+         report.rows.empty() ? paragraph(view.translate("takings.none"))
                              : takings_chart(view, report),
-         note(view.wording("takings.about") + " " + download)}
+         note(view.translate("takings.about") + " " + download)}
     );
     if (!report.rows.empty()) {
         body += html(
@@ -229,7 +229,7 @@ Page takings_page(const View& view, const pours::TakingsReport& report) {
         );
     }
     body += differences_section(view, report);
-    Html title = view.wording("part.takings");
+    Html title = view.translate("part.takings");
     if (const auto only = selected_bar(view.query)) {
         title += ": " + takings_bar_label(view, *only);
     }
@@ -242,7 +242,7 @@ Page takings_error_page(
     const Fields& query = view.query;
     const TakingsPeriod typed{query.text("from"), query.text("until"), selected_interval(query)};
     return {
-        view.wording("part.takings"),
+        view.translate("part.takings"),
         html("<section>{}</section>", {problem}) + period_form(view, typed, bars)};
 }
 

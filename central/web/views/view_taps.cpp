@@ -19,7 +19,7 @@ Html tap_table(const View& view, const DashboardData& dashboard, const Slice& sl
             {html("<time>{}</time>", {row.day}),
              (row.bar.empty() ? "" : row.bar + " · ") + std::to_string(row.tap_id),
              view.translate.number(row.pours),
-             view.translate.litres(row.volume_ml)}
+             view.translate.volume(row.volume_ml)}
         );
     }
     return html("<div class='plain sums'>{}</div>{}", {table.whole("pours.none"), slice.links});
@@ -37,12 +37,9 @@ Html tap_summary(const View& view, const DashboardData& dashboard) {
     );
 }
 
-Page taps_page(const View& view, const DashboardData& dashboard) {
+Html tap_volumes_section(const View& view, const DashboardData& dashboard) {
     const Html table = tap_table(view, dashboard, slice_of(view, dashboard.tap_volumes.size()));
-    return {
-        view.translate("part.taps"),
-        html("<section id='taps'>{}{}</section>", {note(view.translate("taps.about")), table}),
-        true};
+    return section(view, "taps", note(view.translate("taps.about")) + table);
 }
 
 }  // namespace tapline::page

@@ -9,6 +9,6 @@ namespace tapline::page {
 /// The newest rows, for the start page.
 [[nodiscard]] Html tap_summary(const View& view, const DashboardData& dashboard);
 
-[[nodiscard]] Page taps_page(const View& view, const DashboardData& dashboard);
+[[nodiscard]] Html tap_volumes_section(const View& view, const DashboardData& dashboard);
 
 }  // namespace tapline::page

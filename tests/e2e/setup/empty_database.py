@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import unittest
@@ -10,14 +11,18 @@ import uuid
 from lab import must, run_command, sql, wait_until
 from lab.chain import Sender
 from lab.existing_bar import CONFIRM, ExistingBar
-from lab.page_case import PASSWORD, Visitor
+from lab.manual_page import read_page
+from lab.page_case import NASTY, PASSWORD, Visitor
 from lab.programs import Agent, Central, adopt, clean_environment, program
 from lab.waiting import free_port
 
-INSERT = "INSERT INTO pours (client_tx_id, card_uid, tap_id, volume_ml, duration_ms) VALUES (?, ?, ?, ?, 4000)"
+INSERT = "INSERT INTO pours (client_tx_id, card_uid, tap_id, volume_ml, duration_ms) VALUES (?, ?, ?, ?, 0)"
+MONEY_WORDS = r"guest|charg|refund|amount|money|price|\bpa(?:y|id)|takings|\bbalance\b|\b0\.00\b(?!\s[Ll])"
 
 
 class EmptyDatabase(ExistingBar):
+    maxDiff = None
+
     def command(self, *options):
         return ("setup", "--name", "127.0.0.1", "--listen", f"127.0.0.1:{self.port}", "--contact", "on call",
                 "--one-person", *options)
@@ -52,6 +57,22 @@ class EmptyDatabase(ExistingBar):
         wait_until(lambda: not sql(self.journal, "SELECT 1 FROM pours WHERE status IN ('new', 'held')"), 60,
                    "it is sent")
 
+    def assert_no_money(self, visitor):
+        texts = {target: page.text() for target, page in visitor.crawl()}
+        self.assertTrue(any(target.startswith("/charge?") for target in texts), list(texts))
+        pour = self.cluster.one("SELECT client_tx_id FROM pour_log WHERE volume_ml = 500 LIMIT 1")
+        for action, target in (("/charge/void", f"/charge?id={pour}"), ("/quarantine/write-off", "/pour?id=2")):
+            texts[action] = visitor.submit(target, action, reason="foam").text()
+        texts["resolve"] = visitor.submit("/pour?id=2", "/quarantine/resolve", volume="5", reason="foam").text()
+        for command in ("status", "devices", "devices show bar-1", "kegs", "takings", "pours list",
+                        f"pours show {pour}", f"pours void {pour} --dry-run", "quarantine list", "quarantine show 1",
+                        f"pours amend {pour} --volume 5 --dry-run", "quarantine show 2",
+                        "quarantine resolve 2 --volume 5 --dry-run", "quarantine write-off 2 --dry-run",
+                        "pours list --unseen", "reconcile --journal all"):
+            texts[command] = self.shell(f"central {command} || true")
+        found = {name: re.findall(rf".{{0,30}}(?:{MONEY_WORDS}).{{0,30}}", text, re.I) for name, text in texts.items()}
+        self.assertEqual({name: lines for name, lines in found.items() if lines}, {})
+
     def test_it_needs_the_mode_and_a_word_on_the_copy_and_never_changes_the_mode(self):
         self.assertEqual(self.problems("--nightly-backup"), ["no_mode", "no_copy"])
         result = self.central(*self.command("--charge"))
@@ -60,6 +81,46 @@ class EmptyDatabase(ExistingBar):
         self.serve_with_a_tap(result)
         self.pour(None, 1, 300)
         self.assertEqual(self.cluster.rows("SELECT code FROM tapline.quarantine"), [("card_missing",)])
+
+    def test_the_manuals_rows_are_enough_to_charge_and_leave_the_books_clean(self):
+        self.serve_with_a_tap(self.central(*self.command("--charge")))
+        *rows, new_keg = re.findall(r"```sql\n(.*?)```", read_page("reference/charging.md"), re.S)
+        for block in (*rows, new_keg):
+            self.cluster.rows(block)
+        self.pour("8c5efc0c", 1, 500)
+        self.pour("8c5efc0c", 1, 300)
+        self.cluster.rows(new_keg)
+        self.assertEqual(self.cluster.rows("SELECT code, detail FROM tapline.quarantine"), [])
+        self.assertEqual(self.cluster.rows("SELECT (balance * 100)::int FROM guests"), [(5000 - 450 - 270,)])
+        self.assertEqual([pour["flags"] for pour in self.central("pours", "list")["pours"]], [[], []])
+        self.assertEqual([keg["left_ml"] for keg in self.central("kegs")["kegs"]], [50_000])
+        self.assertEqual(self.refusal("kegs", "remove", "1"), "kegs_elsewhere")
+        self.assertTrue(self.central("reconcile", "--journal", "all")["balanced"])
+
+    def test_a_keg_refuses_odd_values_and_never_holds_a_pour(self):
+        self.serve_with_a_tap(self.central(*self.command("--record-only")))
+        self.pour(None, 1, 300)
+        for options in ("--volume 19l", "--beer Ale", "--beer Ale --volume 999", "--beer Ale --volume 10001l",
+                        "--beer Ale --volume 5l --left 6l", "--beer Ale --volume 19l --left 12",
+                        f"--beer {'x' * 101} --volume 19l"):
+            refused = self.central("kegs", "tap", "1", *options.split(), code=2)
+            self.assertEqual(refused["error"]["kind"], "bad_keg", options)
+        self.assertEqual(self.central("kegs", "correct", "1", "--left", "1l", code=2)["error"]["kind"], "no_keg")
+
+        def left_ml(*command):
+            return [keg["left_ml"] for keg in self.central("kegs", *command)["kegs"]]
+
+        self.assertEqual(left_ml("tap", "1", "--beer", "x" * 100, "--volume", "1l"), [1000])
+        earlier = self.cluster.one("SELECT client_tx_id FROM pour_log")
+        self.central("pours", "void", earlier, "--reason", "ghost", "--yes")
+        self.assertEqual(left_ml(), [1000])
+        self.pour(None, 1, 1200)
+        self.assertEqual(left_ml(), [0])
+        self.assertEqual(left_ml("correct", "1", "--volume", "5l"), [3800])
+        self.assertEqual(left_ml("correct", "1", "--left", "2l"), [2000])
+        self.assertEqual(left_ml("tap", "1"), [5000])
+        self.assertEqual(left_ml("remove", "1"), [])
+        self.assertEqual([pour["flags"] for pour in self.central("pours", "list")["pours"]], [[], []])
 
     def test_it_continues_after_a_kill_while_it_creates_the_tables(self):
         for mode, phase in (("--record-only", "setup.own_schema"), ("--record-only", "revision.statement"),
@@ -99,20 +160,21 @@ class EmptyDatabase(ExistingBar):
         self.central("quarantine", "resolve", "1", "--volume", "250", "--reason", "by the jug")
 
         self.central("backup", "take")
+        (self.home / "recovery.key").unlink()
         status = self.central("status")
         self.assertEqual((status["problems"], status["charges"]), ([], False))
         self.assertEqual([(row["tap"], row["pours"], row["volume_ml"]) for row in status["taps"]],
                          [(0, 2, 1000), (2, 2, 500)])
-        self.assertNotIn("0.00", self.shell("central status; central takings; central reconcile --journal all"))
         self.assertIn("1500", self.shell("central takings --csv").replace(".", ""))
         visitor = Visitor(page_port)
         visitor.log_in("anna")
-        self.assertEqual(len(visitor.get("/taps").rows()), 2)
-        for target in ("/", "/takings", "/pours", "/bars", "/devices", "/quarantine", "/changes"):
-            page = visitor.get(target)
-            self.assertEqual(page.status, 200, target)
-            self.assertNotRegex(page.text("found") if target == "/pours" else page.text(),
-                                r"(?i)\bkegs?\b|\b0\.00\b(?! L)|\btakings\b", target)
+        self.assertEqual(len(visitor.get("/taps").rows("taps")), 2)
+        keg = {"as": "tap", "tap": "2", "beer": NASTY.split()[0], "size": "19 l"}
+        self.assertEqual(visitor.submit("/kegs", "/keg", **keg).status, 303)
+        self.assertEqual(visitor.get("/kegs").rows("kegs")[0]["Beer"], keg["beer"])
+        self.pour(None, 2, -5)
+        self.assert_no_money(visitor)
+        self.central("quarantine", "write-off", "2", "--reason", "a ghost", "--yes")
 
         self.shell("""git init -q .; central init migrations; central revision --add-column glass:text
             git add migrations; git -c user.name=owner -c user.email=owner@example.org commit -qm glass

@@ -1,10 +1,12 @@
 """A bar whose central serves the page as a role of its own, and a visitor without a browser."""
 
 import calendar
+import collections
 import datetime
 import html.parser
 import http.client
 import pathlib
+import re
 import shutil
 import time
 import urllib.parse
@@ -120,6 +122,25 @@ class Visitor:
     def confirm(self, preview, action="/quarantine/resolve"):
         """Presses the button of a preview of charges."""
         return self.post(action, preview.form(action))
+
+    def crawl(self, most=150):
+        """Yields each page that links lead to, with its address. Of addresses that differ only in values, it takes
+        three."""
+        waiting, seen, kinds = ["/"], {"/"}, collections.Counter()
+        while waiting:
+            assert len(seen) <= most, seen
+            page = self.get(target := waiting.pop(0))
+            assert page.status == 200, (target, page.status)
+            if page.headers.get_content_type() != "text/html":
+                continue
+            yield target, page
+            for link in page.tree.iter("a"):
+                address = link.get("href").partition("#")[0]
+                kind = re.sub(r"=[^&]*", "", address)
+                if address.startswith("/") and address not in seen and "lang=" not in address and kinds[kind] < 3:
+                    kinds[kind] += 1
+                    seen.add(address)
+                    waiting.append(address)
 
     def log_in(self, name, password=PASSWORD):
         return self.post("/login", {"name": name, "password": password})

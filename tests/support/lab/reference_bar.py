@@ -34,10 +34,11 @@ LOCALE = "de_DE.UTF-8"
 RCLONE_CONF = "[offsite]\ntype = webdav\nurl = http://spare.example:8080\n"
 SETUP_ANSWERS = answers_of(read_page("guides/new-bar.md"))
 DATABASE_URL, PAGE_PASSWORD = dict(SETUP_ANSWERS)["Database URL"], dict(SETUP_ANSWERS)["Password"]
+ACCOUNT_QUESTION = "Your name for the web page's first account"
 # What Debian's installer leaves. The questions stay English, as the manual has them.
 INSTALL_DEBIAN = f"""
 hostname $1
-ln -sf /usr/share/zoneinfo/Europe/Berlin /etc/localtime && echo Europe/Berlin >/etc/timezone
+ln -sf /usr/share/zoneinfo/$2 /etc/localtime && echo $2 >/etc/timezone
 printf 'LANG={LOCALE}\\nLANGUAGE=en\\n' >/etc/default/locale
 [ $1 != central ] || localedef -i de_DE -f UTF-8 {LOCALE}
 [ $1 = central ] || echo LANG=C.UTF-8 >/etc/default/locale
@@ -57,6 +58,8 @@ MAY_REPORT = re.compile(r"tapline-central (status|quarantine)")
 class ReferenceBar(unittest.TestCase):
     """The quick form. tests/packages/recovery.py boots the same bar with the packages."""
 
+    zone, setup_options = "Europe/Berlin", ""
+
     def setUp(self) -> None:
         if not possible():
             self.skipTest("needs root and namespaces")
@@ -68,7 +71,7 @@ class ReferenceBar(unittest.TestCase):
         machine = self.start_machine()
         machine.write("/etc/hosts", "127.0.0.1 localhost\n" + "".join(
             f"{address} {host} {host.split('.')[0]}\n" for host, address in ADDRESSES.items()))
-        machine.run("sh", "-ec", INSTALL_DEBIAN, "sh", name)
+        machine.run("sh", "-ec", INSTALL_DEBIAN, "sh", name, self.zone)
         for file in ("/etc/profile.d/prompt.sh", f"{HOME}/.bashrc", "/root/.bashrc"):
             machine.write(file, PROMPT_SETTING)
         machine.bring_packages(HOME)
@@ -129,10 +132,16 @@ class ReferenceBar(unittest.TestCase):
         self.add_server()
         self.till = Till(self.server, DATABASE_URL, self.bar)
         self.addCleanup(self.till.stop)
-        on_server, on_pi, add_column, _write_column = steps_of(read_page("guides/new-bar.md"))
+        on_server, on_pi, tap_keg, add_column, _write_column = steps_of(read_page("guides/new-bar.md"))
         answers = with_answer(SETUP_ANSWERS, "Charge guests", "charge" if charges else "record")
         shown = on_server.shown.partition("\n")[2] if charges else on_server.shown
-        printed = self.take_step(Step(on_server.title, on_server.commands, shown), answers=answers)
+        if charges:
+            answers.insert([question for question, _ in answers].index(ACCOUNT_QUESTION), ("Currency", "EUR"))
+        commands = [*on_server.commands[:-1], f"{on_server.commands[-1]} {self.setup_options}"]
+        printed = self.take_step(Step(on_server.title, commands, shown.replace("Europe/Berlin", self.zone)),
+                                 answers=answers)
+        if not charges:
+            self.take_step(tap_keg)
         if charges:
             with closing(connect(self.server, DATABASE_URL)) as connection:
                 self.bar.seed(connection)

@@ -22,7 +22,25 @@ TEST_CASE("Quantity: a volume has many spellings, and an unclear one is refused 
     CHECK_THROWS_WITH(parse_volume_ml("0.5"), Catch::Contains("needs a unit"));
     CHECK_THROWS_WITH(parse_volume_ml("1.000ml"), Catch::Contains("ambiguous"));
     CHECK_THROWS_WITH(parse_volume_ml("400.5ml"), Catch::Contains("whole number of ml"));
-    CHECK_THROWS_WITH(parse_volume_ml("1 pint"), Catch::Contains("unknown unit"));
+    CHECK_THROWS_WITH(parse_volume_ml("1 cup"), Catch::Contains("unknown unit"));
+}
+
+TEST_CASE("Quantity: gallons, pints and ounces need their system, by name or by the setting") {
+    CHECK_THROWS_WITH(parse_volume_ml("1 pint"), Catch::Contains("US or an imperial"));
+    CHECK(parse_volume_ml("1 pint", Units::us) == 473);
+    CHECK(parse_volume_ml("1 pint", Units::imperial) == 568);
+    CHECK(parse_volume_ml("15.5 US gal", Units::imperial) == 58'674);
+    CHECK(parse_volume_ml("11 imp gal") == 50'007);
+    CHECK(parse_volume_ml("19l", Units::us) == 19'000);
+    CHECK(parse_volume_ml("500", Units::us) == 500);
+}
+
+TEST_CASE("Quantity: a volume is shown rounded, but never as none") {
+    CHECK(serving_measure(473, Units::us).text() == "16.0 fl oz");
+    CHECK(serving_measure(568, Units::imperial).text() == "20.0 fl oz");
+    CHECK(bulk_measure(473, Units::metric).text() == "0.47 l");
+    CHECK(bulk_measure(-58'674, Units::us).text() == "-15.50 gal");
+    CHECK(bulk_measure(1, Units::imperial).text() == "0.01 gal");
 }
 
 TEST_CASE("Quantity: a duration is never rounded, and never overflows") {

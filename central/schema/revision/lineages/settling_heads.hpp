@@ -10,7 +10,7 @@
 namespace tapline::revision {
 
 /// Settling needs only the first of these. Whatever needs a later one checks for it itself.
-inline constexpr std::array<std::string_view, 17> settling_revisions{
+inline constexpr std::array<std::string_view, 18> settling_revisions{
     "t0008_rules",
     "t0009_page",
     "t0010_triggers",
@@ -27,7 +27,8 @@ inline constexpr std::array<std::string_view, 17> settling_revisions{
     "t0021_bar_days",
     "t0022_bookings",
     "t0023_checks",
-    "t0024_values"};
+    "t0024_values",
+    "t0025_kegs"};
 
 /// heads: of the lineage's files.
 [[nodiscard]] inline bool suffices_for_settling(

@@ -88,8 +88,8 @@ TEST_CASE("Words.NameEveryStateAndReasonOfARollout") {
 
 TEST_CASE("Words.NeverShowADifferenceAsZero") {
     CHECK(translations_for("de").number(-123456789, 2).markup() == "−1\u202F234\u202F567,89");
-    CHECK(translations_for("en").litres(1).markup() == "0.01\u00A0L");
-    CHECK(translations_for("en").litres(0).markup() == "0.00\u00A0L");
+    CHECK(translations_for("en").volume(1).markup() == "0.01\u00A0L");
+    CHECK(translations_for("en").volume(0).markup() == "0.00\u00A0L");
 }
 
 TEST_CASE("Needs.HaveTextsForEveryKindInEveryLanguage") {
