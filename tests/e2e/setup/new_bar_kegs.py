@@ -66,7 +66,7 @@ class Kegerator(ReferenceBar):
         self.assertEqual(list(json.loads(self.dashboard("/taps.json"))["taps"]["10"]), list(example["taps"]["1"]))
 
         self.type("sudo -i")
-        self.type("cd bar && tapline-central deploy --undo --taps-updated")
+        self.type("cd bar && tapline-central deploy --undo --taps-updated --widen --timeout 1min")
         self.type("exit")
         self.assertEqual(self.rows("SELECT FROM information_schema.columns WHERE column_name = 'pulses'"), [])
         self.assertEqual(self.kegs()["kegs"][1]["left_ml"], left_ml)
