@@ -312,6 +312,17 @@ TEST_CASE("A pour without an ack survives another time expression or a correctio
     CHECK(own.one("SELECT group_concat(client_tx_id) FROM pours") == first_id);
 }
 
+TEST_CASE("The key can't change while a pour waits") {
+    OwnTable own;
+    own.exec("CREATE UNIQUE INDEX by_time ON dispenses (done)");
+    REQUIRE(own.connect() == "ok");
+    own.dispense(100);
+    own.request.source.key = "done";
+    CHECK(own.connect("1") == "pours_waiting");
+    own.send(true);
+    CHECK(own.connect("1") == "ok");
+}
+
 TEST_CASE("An INSERT that was ignored doesn't make a later correction of the time a new pour") {
     OwnTable own;
     own.connect_with_time();

@@ -75,6 +75,19 @@ std::string next_source_id(
                : before->id;
 }
 
+/// The ledger knows a waiting pour by its row's key, so it would lose track of it.
+void refuse_while_pours_wait(Database& database) {
+    if (database.integer("SELECT count(*) FROM pours, tapline_journal WHERE seq > acked_through") >
+        0) {
+        throw Error(
+            ErrorKind::refused,
+            "pours_waiting",
+            "the key can't change while pours wait to be sent",
+            "Nothing was changed. Repeat this once `tapline-agent status` shows no waiting pours."
+        );
+    }
+}
+
 /// The columns of SourceSql::select_open_rows.
 struct OpenRow {
     Value key;
@@ -276,6 +289,10 @@ ConnectReport catch_up(
     request.source.catch_ups = before ? before->catch_ups + 1 : 0;
     request.source.is_stopped = false;
     const Source earlier = before.value_or(Source());
+    if (earlier.id == request.source.id &&
+        lower_case(earlier.key) != lower_case(request.source.key)) {
+        refuse_while_pours_wait(database);
+    }
     ConnectReport report = CatchUp(database, request, earlier).run();
     test_stop_at("source.caught_up");
     return report;
