@@ -12,7 +12,7 @@ tapline_library(tapline_common
         system/child.cpp system/clock.cpp system/notify.cpp system/output.cpp system/secret_file.cpp system/shell.cpp
         system/files.cpp text_table.cpp wire/export_file.cpp wire/user_revisions.cpp wire/wire_answer.cpp
         wire/wire_batch.cpp wire/wire_enroll.cpp wire/wire_epoch.cpp wire/wire_findings.cpp wire/wire_hello.cpp
-        wire/wire_json.cpp wire/wire_parts.cpp wire/wire_value.cpp wire/batch_parser.cpp quantity.cpp
+        wire/wire_json.cpp wire/wire_parts.cpp wire/wire_value.cpp wire/batch_parser.cpp plurals.cpp quantity.cpp
         system/fitted_stream.cpp system/terminal.cpp text_layout.cpp time_value.cpp
     ALONE json_text.cpp net/http_stream.cpp net/net_impl.cpp net/net_tls_impl.cpp row_hash.cpp sha256.cpp
         wire/batch_parser.cpp

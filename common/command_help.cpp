@@ -70,10 +70,9 @@ std::string example_lines(std::string line) {
 Lines examples_of(const Command& command) {
     Lines examples;
     for (const Command* at = &command; at != nullptr && examples.empty(); at = at->parent()) {
-        for (const std::string& line : split_at(at->info().footer, '\n')) {
-            if (line.starts_with("  ") &&
-                (at == &command || (line + ' ').find(command.info().path + ' ') != std::string::npos
-                )) {
+        for (const std::string& line : at->info().footer.examples) {
+            if (at == &command ||
+                (line + ' ').find(command.info().path + ' ') != std::string::npos) {
                 examples.push_back(line);
             }
         }
@@ -83,7 +82,7 @@ Lines examples_of(const Command& command) {
     }
     const auto is_required = [](const Option& option) { return option.info().is_required; };
     if (!command.info().needs_subcommand && std::ranges::none_of(command.options(), is_required)) {
-        return {"  " + command.info().path};
+        return {command.info().path};
     }
     for (const Command& below : command.subcommands()) {
         if (const Lines own = examples_of(below); !own.empty() && examples.size() < 3) {
@@ -97,28 +96,31 @@ std::string footer_text(const Command& command) {
     const Lines examples = examples_of(command);
     std::string text = examples.size() == 1 ? "\nExample:\n" : "\nExamples:\n";
     for (const std::string& line : examples) {
-        text += example_lines(line);
+        text += example_lines("  " + line);
     }
-    std::string notes;
-    for (const std::string& line : split_at(command.info().footer, '\n')) {
-        if (!line.empty() && !line.starts_with("  ") && !line.starts_with("Example")) {
-            notes += (line.starts_with("Exit code") ? '\n' : ' ') + line;
-        }
-    }
-    for (const std::string& paragraph : split_at(notes, '\n')) {
+    for (const std::string& paragraph : split_at(command.info().footer.notes, '\n')) {
         text += paragraph.empty() ? "" : '\n' + wrapped(paragraph);
     }
     return text;
 }
 
 std::string subcommand_tables(const Command& command) {
-    std::map<std::string, std::string> rows;
+    std::vector<const Command*> commands;
     for (const Command& below : command.subcommands()) {
-        rows[below.info().heading] += help_row(below.name(), below.info().about);
+        commands.push_back(&below);
+    }
+    std::ranges::stable_sort(commands, {}, [](const Command* below) {
+        return below->info().place;
+    });
+    std::map<std::string, std::string> rows;
+    for (const Command* below : commands) {
+        const CommandInfo& info = below->info();
+        rows[info.heading] +=
+            help_row(below->name(), info.about + (info.mark.empty() ? "" : " [" + info.mark + "]"));
     }
     std::string text;
-    for (const Command& below : command.subcommands()) {
-        if (const auto table = rows.extract(below.info().heading)) {
+    for (const Command* below : commands) {
+        if (const auto table = rows.extract(below->info().heading)) {
             text += fmt::format("\n{}:\n{}", table.key(), table.mapped());
         }
     }
@@ -132,7 +134,9 @@ void find_similar(
     for (const Command& command : group.subcommands()) {
         const CommandInfo& info = command.info();
         const auto resembles = [&word](const std::string& name) { return is_similar(word, name); };
-        if (depth == 0 && lower_case(info.about).starts_with(word + ' ')) {
+        if (has_item(info.synonyms, word)) {
+            by_rank[-1].push_back('`' + info.path + '`');
+        } else if (depth == 0 && lower_case(info.about).starts_with(word + ' ')) {
             by_rank[0].push_back('`' + info.path + '`');
         } else if (resembles(command.name())) {
             by_rank[command.name() == word ? 0 : 1 + 2 * depth].push_back('`' + info.path + '`');
@@ -182,7 +186,7 @@ std::string help_text(const Command& command) {
     }
     return fmt::format(
         "{}Usage: {}\n{}{}\nOptions:\n{}{}{}",
-        wrapped(info.about),
+        wrapped(info.about) + (info.pointer.empty() ? "" : wrapped(info.pointer)),
         usage,
         subcommand_tables(command),
         positionals.empty() ? "" : "\nPositionals:\n" + positionals,

@@ -68,8 +68,8 @@ Option* Option::money() {
     });
 }
 
-Option* Option::volume() {
-    is_volume_ = true;
+Option* Option::volume(std::function<Units()> units) {
+    volume_units_ = std::move(units);
     return type_name("VOLUME");
 }
 
@@ -78,7 +78,10 @@ std::string Option::read_number(std::string& text) const {
         if (unit_ && !try_whole_number(text)) {
             text = std::to_string(parse_duration_in(*unit_, text));
         } else {
-            text = std::to_string(is_volume_ ? parse_volume_ml(text) : parse_whole_number(text));
+            text = std::to_string(
+                volume_units_ && !try_whole_number(text) ? parse_volume_ml(text, volume_units_())
+                                                         : parse_whole_number(text)
+            );
         }
         return "";
     } catch (const Error& error) {
@@ -88,7 +91,7 @@ std::string Option::read_number(std::string& text) const {
 
 std::string Option::number_text(std::int64_t value) const {
     return unit_ ? duration_text(*unit_ * value)
-                 : fmt::format("{}{}", value, is_volume_ ? "ml" : "");
+                 : fmt::format("{}{}", value, volume_units_ ? "ml" : "");
 }
 
 Option* Option::in_range(std::int64_t lowest, std::int64_t highest) {
@@ -231,20 +234,18 @@ void Command::require_option(const std::string& name) {
     std::ranges::find(options_, app_->get_option(name), &Option::option_)->required();
 }
 
-Command* Command::footer(const std::string& text) {
-    info_.footer = text;
+Command* Command::footer(HelpFooter footer) {
+    info_.footer = std::move(footer);
     return this;
 }
 
-void Command::group(const std::string& heading) {
-    info_.heading = heading;
+std::vector<std::string> Command::given_values(const std::string& name) const {
+    const CLI::Option* option = app_->get_option_no_throw(name);
+    return option == nullptr ? std::vector<std::string>() : option->results();
 }
 
 void Command::callback(std::function<void()> work) {
-    app_->callback([run = std::move(work)] {
-        test_stop_at("command.parsed");
-        run();
-    });
+    app_->callback(std::move(work));
 }
 
 const std::string& Command::name() const {
@@ -266,9 +267,17 @@ CommandLine::CommandLine(const std::string& name, const std::string& about)
     : app_(std::make_unique<CLI::App>(about, name)), program_(app_.get(), {name, about}) {
     app_->set_version_flag("--version", std::string(version));
     program_.require_subcommand();
+    before_command([](const Command&) {});
 }
 
 CommandLine::~CommandLine() = default;
+
+void CommandLine::before_command(std::function<void(const Command&)> hook) {
+    app_->parse_complete_callback([this, call = std::move(hook)] {
+        test_stop_at("command.parsed");
+        call(parsed_command());
+    });
+}
 
 bool CommandLine::run(int argc, char** argv) {
     std::vector<std::string> words(argv + std::min(argc, 1), argv + argc);

@@ -18,6 +18,8 @@ class Option;
 
 namespace tapline {
 
+enum class Units;
+
 /// What the help says about an option.
 struct OptionInfo {
     std::vector<std::string> names;  ///< A second long name is an older one.
@@ -31,14 +33,24 @@ struct OptionInfo {
     [[nodiscard]] bool is_positional() const { return !names.front().starts_with('-'); }
 };
 
+/// The end of a command's help.
+struct HelpFooter {
+    std::vector<std::string> examples{};  ///< whole command lines
+    std::string notes{};                  ///< a line break begins another paragraph
+};
+
 /// What the help says about a command.
 struct CommandInfo {
     std::string path;  ///< "tapline-central pours list"
     std::string about;
-    std::string footer{};
+    HelpFooter footer{};
     std::string heading = "Subcommands";
     std::vector<std::string> aliases{};
     bool needs_subcommand = false;
+    std::string pointer{};  ///< a sentence that names the command which most people want instead
+    std::string mark{};     ///< follows `about` in its parent's list, such as "rare"
+    int place = 0;          ///< in that list; equal places keep the order of declaration
+    std::vector<std::string> synonyms{};  ///< a person who types one is told of this command
 };
 
 /// An option, a flag or a positional argument. It lives as long as its CommandLine. Each function
@@ -58,8 +70,10 @@ class Option {
     /// For a text, which the command reads itself. A wrong one is refused before any work starts.
     Option* duration();
     Option* money();
-    /// For a whole number of millilitres: it also takes "50cl" or "0,5l".
-    Option* volume();
+    /// For a whole number of millilitres: it also takes "50cl" or "0,5l". `units` says which
+    /// gallons are meant, and is called only after the options that were declared earlier have been
+    /// read.
+    Option* volume(std::function<Units()> units);
     /// Both ends are allowed.
     Option* in_range(std::int64_t lowest, std::int64_t highest);
     Option* one_of(const std::vector<std::string>& words);
@@ -98,7 +112,7 @@ class Option {
     CLI::Option* option_;
     OptionInfo info_;
     std::optional<std::chrono::milliseconds> unit_;
-    bool is_volume_ = false;
+    std::function<Units()> volume_units_;
     std::function<std::string()> fallback_;
 };
 
@@ -133,10 +147,8 @@ class Command {
     /// Makes an option required that was declared as optional.
     void require_option(const std::string& name);
 
-    /// The end of the help. Indented lines are examples, which subcommands without a footer share.
-    Command* footer(const std::string& text);
-    /// The heading under which the parent command's help lists this one.
-    void group(const std::string& heading);
+    /// A subcommand without examples of its own shows those of these that name it.
+    Command* footer(HelpFooter footer);
     /// The work runs after the whole line has been parsed, also when a subcommand of this command
     /// is called.
     void callback(std::function<void()> work);
@@ -153,6 +165,11 @@ class Command {
     [[nodiscard]] const std::list<Option>& options() const noexcept { return options_; }
 
     [[nodiscard]] const CommandInfo& info() const noexcept { return info_; }
+
+    [[nodiscard]] CommandInfo& info() noexcept { return info_; }
+
+    /// What was typed for this option or positional argument; empty if it wasn't given.
+    [[nodiscard]] std::vector<std::string> given_values(const std::string& name) const;
 
     [[nodiscard]] const Command* parent() const noexcept { return parent_; }
 
@@ -182,6 +199,9 @@ class CommandLine {
 
     /// Makes the text of `help settings`.
     void settings_help(std::string (*text)()) { settings_help_ = text; }
+
+    /// Called once the arguments are valid, with the command that is about to run.
+    void before_command(std::function<void(const Command&)> hook);
 
     /// Runs the command that the arguments name, or prints the help or the version. Returns false
     /// if they name none, after listing the commands. Throws Error{usage, "usage"} for wrong

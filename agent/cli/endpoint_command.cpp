@@ -30,13 +30,14 @@ void add_endpoint_command(Command& app, int& exit_code) {
         "Never give a pour to the backend, also while central is away"
     );
     command->footer(
-        "Example:\n"
-        "  tapline-agent endpoint --backend http://hub:8000 --journal /var/lib/tap/journal.db\n"
-        "Point the tap's SERVER_URL here; `journal handover` does that and starts the service.\n"
-        "The endpoint answers the tap's sync calls itself, subtracts uncharged pours from a\n"
-        "guest's credit, and passes all other calls to the backend. A pour that central doesn't\n"
-        "acknowledge within 2 s goes to the backend too, which charges it and frees the visit.\n"
-        "Exit codes: 0 stopped, 2 usage or settings, 5 internal error."
+        {.examples =
+             {"tapline-agent endpoint --backend http://hub:8000 --journal /var/lib/tap/journal.db"},
+         .notes =
+             "Point the tap's SERVER_URL here; `journal handover` does that and starts the "
+             "service. The endpoint answers the tap's sync calls itself, subtracts uncharged pours "
+             "from a guest's credit, and passes all other calls to the backend. A pour that "
+             "central doesn't acknowledge within 2 s goes to the backend too, which charges it and "
+             "frees the visit.\nExit codes: 0 stopped, 2 usage or settings, 5 internal error."}
     );
     command->callback([flags, &exit_code] {
         exit_code = run_verb(false, [&]() -> int {

@@ -301,14 +301,13 @@ void add_enroll_verb(Command& app, int& exit_code) {
         ->needs(unattended);
     verb->add_flag("--json", arguments->json, "Print JSON");
     verb->footer(
-        "Asks for the token that `tapline-central devices enroll NAME` printed, or reads it\n"
-        "from stdin. The token can't be an argument, because every user of this machine could read "
-        "it.\n"
-        "If the command is interrupted, run it again with the same token.\n"
-        "tapline-enroll.service runs it with --unattended at boot (docs/guides/images.md).\n"
-        "Example:\n"
-        "  tapline-agent enroll https://central.example:8443\n"
-        "Exit codes: 0 enrolled, 2 usage, 3 refused by central, 4 unreachable or not trusted."
+        {.examples = {"tapline-agent enroll https://central.example:8443"},
+         .notes = "Asks for the token that `tapline-central devices enroll NAME` printed, or reads "
+                  "it from stdin. The token can't be an argument, because every user of this "
+                  "machine could read it. If the command is interrupted, run it again with the "
+                  "same token. tapline-enroll.service runs it with --unattended at boot "
+                  "(docs/guides/images.md).\nExit codes: 0 enrolled, 2 usage, 3 refused by "
+                  "central, 4 unreachable or not trusted."}
     );
     verb->callback(verb_callback(arguments, exit_code, enroll));
 }

@@ -93,22 +93,18 @@ void add_run_verb(Command& app, int& exit_code) {
         "Keep the tap open despite invalid settings or no identity (the default once enrolled)"
     );
     verb->footer(
-        "Example:\n"
-        "  tapline-agent run --journal /var/lib/tap/journal.db --central "
-        "https://central.example:8443\n"
-        "Over https the controller's name comes from its certificate; get one with `tapline-agent "
-        "enroll`.\n"
-        "Settings can also come from agent.toml or the environment (TAPLINE_JOURNAL, "
-        "TAPLINE_CENTRAL, ...);\n"
-        "flags override variables, and variables override the file.\n"
-        "On SIGTERM the agent exits with 0 within 5 s, after finishing the current batch if "
-        "possible.\n"
-        "SIGHUP reloads the settings; invalid ones are refused and reported in the log and in "
-        "`status`.\n"
-        "If central is unreachable, or a journal isn't adopted, is missing or is somebody else's,\n"
-        "the agent reports the problem and keeps trying; see `status`.\n"
-        "Exit codes: 0 stopped, 2 usage or settings, 3 not enrolled, 5 damaged identity or "
-        "internal error."
+        {.examples = {"tapline-agent run --journal /var/lib/tap/journal.db --central "
+                      "https://central.example:8443"},
+         .notes =
+             "Over https the controller's name comes from its certificate; get one with "
+             "`tapline-agent enroll`. Settings can also come from agent.toml or the environment "
+             "(TAPLINE_JOURNAL, TAPLINE_CENTRAL, ...); flags override variables, and variables "
+             "override the file. On SIGTERM the agent exits with 0 within 5 s, after finishing the "
+             "current batch if possible. SIGHUP reloads the settings; invalid ones are refused and "
+             "reported in the log and in `status`. If central is unreachable, or a journal isn't "
+             "adopted, is missing or is somebody else's, the agent reports the problem and keeps "
+             "trying; see `status`.\nExit codes: 0 stopped, 2 usage or settings, 3 not enrolled, 5 "
+             "damaged identity or internal error."}
     );
     verb->callback([flags, &exit_code] { exit_code = run_agent(*flags); });
 }

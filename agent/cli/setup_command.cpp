@@ -175,15 +175,15 @@ void add_setup_command(Command& app, int& exit_code) {
         ->type_name("FILE");
     command->add_flag("--json", arguments->json, "Print one line of JSON");
     command->footer(
-        "Run it as root while the tap's program runs. It asks for the token that central printed,\n"
-        "or reads it from stdin. It restarts the tap's program between two pours\n"
-        "(docs/reference/handover.md). If it fails or is interrupted, run it again.\n"
-        "Examples:\n"
-        "  sudo tapline-agent setup https://central.example:8443\n"
-        "  sudo tapline-agent setup https://central.example:8443 --user pi\n"
-        "  sudo tapline-agent setup https://central.example:8443 --json <token.txt\n"
-        "Exit codes: 0 set up, 1 a person has to act, 2 usage, 3 refused, 4 central can't be\n"
-        "reached, 5 the journal or the disk needs attention."
+        {.examples =
+             {"sudo tapline-agent setup https://central.example:8443",
+              "sudo tapline-agent setup https://central.example:8443 --user pi",
+              "sudo tapline-agent setup https://central.example:8443 --json <token.txt"},
+         .notes = "Run it as root while the tap's program runs. It asks for the token that central "
+                  "printed, or reads it from stdin. It restarts the tap's program between two "
+                  "pours (docs/reference/handover.md). If it fails or is interrupted, run it "
+                  "again.\nExit codes: 0 set up, 1 a person has to act, 2 usage, 3 refused, 4 "
+                  "central can't be reached, 5 the journal or the disk needs attention."}
     );
     command->callback(verb_callback(arguments, exit_code, run_setup));
 }

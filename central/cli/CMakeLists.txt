@@ -9,7 +9,8 @@ tapline_library(tapline_central_cli SMALL
         ops/backup_remove.cpp schema/baseline.cpp ingest/device_details.cpp status.cpp support/project.cpp
         ops/backup_work.cpp ops/change_apply.cpp ops/change_common.cpp ops/change_looks.cpp ops/change_plan.cpp
         ops/change_recover.cpp ops/change_rehearse.cpp ops/change_run.cpp ops/change_sync.cpp ops/change_transfer.cpp
-        ops/rebuild.cpp ops/setup.cpp ops/setup_questions.cpp program.cpp schema/accepted.cpp schema/draft_report.cpp
+        ops/rebuild.cpp ops/setup.cpp ops/setup_questions.cpp audit_policy.cpp command_audit.cpp jobs.cpp program.cpp
+        schema/accepted.cpp schema/draft_report.cpp
         schema/catalog_verbs.cpp schema/import_alembic.cpp schema/import_report.cpp schema/lint.cpp schema/recognise.cpp
         schema/rekey_in_place.cpp schema/rekey_output.cpp schema/rekey_commands.cpp schema/revision_entries.cpp
         schema/revision_export.cpp schema/revision_init.cpp schema/revision_list.cpp schema/revision_new.cpp

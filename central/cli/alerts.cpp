@@ -157,7 +157,7 @@ void run_alerts_status(Context& context) {
 void add_alerts_commands(Command& app, Context& context) {
     Command* family = app.add_subcommand("alerts", "check the webhooks that are told of problems");
     family->require_subcommand();
-    family->footer("Examples:\n  tapline-central alerts test\n  tapline-central alerts status");
+    family->footer({.examples = {"tapline-central alerts test", "tapline-central alerts status"}});
     add_verb(
         *family,
         context,

@@ -118,11 +118,11 @@ void add_doctor_command(Command& app, Context& context) {
     forget->callback([&context, name] { run_doctor_forget(context, *name); });
 
     command->footer(
-        "Checks database, replication, rules, certificates, backups, disks and clock.\n"
-        "Without --full it writes nothing. It also works while the database is down.\n"
-        "Example:\n"
-        "  sudo tapline-central doctor\n  tapline-central doctor forget old-server:8443\n"
-        "Exit codes: 0 healthy, 1 a warning, 2 usage, 5 something has failed."
+        {.examples =
+             {"sudo tapline-central doctor", "tapline-central doctor forget old-server:8443"},
+         .notes = "Checks database, replication, rules, certificates, backups, disks and clock. "
+                  "Without --full it writes nothing. It also works while the database is "
+                  "down.\nExit codes: 0 healthy, 1 a warning, 2 usage, 5 something has failed."}
     );
     command->callback([&context, command, tls, is_full] {
         if (!command->got_subcommand()) {

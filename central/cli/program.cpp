@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/alerts.hpp"
+#include "central/cli/command_audit.hpp"
 #include "central/cli/doctor.hpp"
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/kegs.hpp"
@@ -17,6 +18,7 @@
 #include "central/cli/ingest/retention.hpp"
 #include "central/cli/ingest/rollout.hpp"
 #include "central/cli/ingest/takings.hpp"
+#include "central/cli/jobs.hpp"
 #include "central/cli/ops/deploy.hpp"
 #include "central/cli/ops/rebuild.hpp"
 #include "central/cli/ops/setup.hpp"
@@ -50,110 +52,11 @@ class TerminalReporter final : public change::Reporter {
 
 constexpr const char* about =
     "Receives the pours of all taps, settles them in PostgreSQL, and migrates its schema.";
-constexpr const char* daily_help =
-    R"(Settles the pours of all taps in PostgreSQL, and migrates its schema.
-Usage: tapline-central COMMAND [OPTIONS]
-
-Commands to run the bars:
-  status       show what is wrong, and what to do about it
-  devices      list, add and manage the Pis
-  pours        find, explain, refund and correct charges
-  quarantine   resolve the pours that wait for a decision
-  takings      show each bar's takings
-  kegs         show and change what is on each tap
-  reconcile    check balances and kegs against their history
-  backup       take, verify and restore backups
-  setup        add tapline to a database, and start central
-
-Commands to change the schema:
-  init         create a directory for your revisions, and remember it
-  revision     write a new revision
-  current      show the applied and the pending revisions
-  upgrade      apply revisions to a development database
-  downgrade    revert them; `downgrade -1` reverts your last one
-  deploy       take PostgreSQL and the Pis to your newest revisions
-  change       review, approve and undo the migrations of production
-
-`help --all` lists every command. See also `help COMMAND` and `settings`.
-)";
-
-constexpr const char* examples =
-    "Examples:\n"
-    "  tapline-central setup\n"
-    "  tapline-central status\n"
-    "Exit codes: 0 ok, 1 negative finding, 2 usage, 3 refused by a gate, 4 unreachable,\n"
-    "5 data needs attention. DATABASE_URL overrides the database that `setup` stored, and "
-    "TAPLINE_CENTRAL_CONFIG is\n"
-    "the default of --config.";
-
-struct VerbGroup {
-    std::string_view heading;
-    std::string_view verbs;  ///< each between two spaces
-};
-
-constexpr VerbGroup verb_groups[] = {
-    {"Commands to receive and check pours",
-     " status serve settings doctor pours takings kegs quarantine reconcile import people "},
-    {"Commands to remove old data", " period archive erase "},
-    {"Commands to manage taps", " tls devices bars alerts rollout hold "},
-    {"Commands to connect an existing database",
-     " setup baseline recognise stamp accepted rules environment maintainers grants import-alembic "
-     "export-alembic "
-     "ensure-version sql-settings uninstall "},
-    {"Commands to write revisions", " init revision merge edit lint snapshot verify-migrations "},
-    {"Commands to inspect the schema", " current history heads bases branches show check diff "},
-    {"Commands to migrate and back up",
-     " deploy upgrade downgrade change rekey backup rebuild audit "},
-};
-
 /// These print prose and tables. Others may print SQL or files, which must stay as they are.
 constexpr std::string_view prose_commands =
     " status devices controllers fleet pours quarantine takings reconcile backup bars rollout "
     "people kegs "
-    "doctor hold tls ";
-
-/// Declaring all commands takes milliseconds, so this stops once it has the wanted one.
-void add_commands(Command& app, Context& context, std::string_view wanted) {
-    constexpr std::array families{
-        add_status_command,     add_setup_command,
-        add_serve_verb,         add_doctor_command,
-        add_settings_commands,  add_revision_verbs,
-        add_catalog_verbs,      add_pours_commands,
-        add_quarantine_verbs,   add_reconcile_verb,
-        add_retention_commands, add_lint_verb,
-        add_verify_verb,        add_import_verb,
-        add_import_pours_verb,  add_people_verbs,
-        add_recognise_verb,     add_accepted_verb,
-        add_environment_verb,   add_sql_settings_commands,
-        add_rules_commands,     add_access_verbs,
-        add_hold_verbs,         add_tls_verbs,
-        add_controllers_verbs,  add_bars_commands,
-        add_kegs_commands,      add_alerts_commands,
-        add_rollout_commands,   add_backup_verbs,
-        add_rebuild_command,    add_deploy_command,
-        add_change_verbs,       add_rekey_commands,
-        add_audit_verbs,        add_takings_command,
-        add_uninstall_command,  add_baseline_command,
-    };
-    for (const auto add : families) {
-        add(app, context);
-        if (app.find_subcommand(std::string(wanted)) != nullptr) {
-            return;
-        }
-    }
-}
-
-/// A verb that no group names stays under "Subcommands", which tests/e2e/commands/manual.py
-/// reports.
-void group_verbs(Command& app) {
-    for (Command& verb : app.subcommands()) {
-        for (const VerbGroup& group : verb_groups) {
-            if (group.verbs.find(' ' + verb.name() + ' ') != std::string_view::npos) {
-                verb.group(std::string(group.heading));
-            }
-        }
-    }
-}
+    "doctor hold tls erase deploy history change ";
 
 /// A role that may not do it is a gate that says no, wherever it stands.
 int exit_code_of(const Error& error) {
@@ -199,6 +102,36 @@ int report_error(const Context& context, const Error& error) {
 
 }  // namespace
 
+void add_commands(Command& app, Context& context, std::string_view wanted) {
+    constexpr std::array families{
+        add_status_command,     add_setup_command,
+        add_serve_verb,         add_doctor_command,
+        add_settings_commands,  add_revision_verbs,
+        add_catalog_verbs,      add_pours_commands,
+        add_quarantine_verbs,   add_reconcile_verb,
+        add_retention_commands, add_lint_verb,
+        add_verify_verb,        add_import_verb,
+        add_import_pours_verb,  add_people_verbs,
+        add_recognise_verb,     add_accepted_verb,
+        add_environment_verb,   add_sql_settings_commands,
+        add_rules_commands,     add_access_verbs,
+        add_hold_verbs,         add_tls_verbs,
+        add_controllers_verbs,  add_bars_commands,
+        add_kegs_commands,      add_alerts_commands,
+        add_rollout_commands,   add_backup_verbs,
+        add_rebuild_command,    add_deploy_command,
+        add_change_verbs,       add_rekey_commands,
+        add_audit_verbs,        add_takings_command,
+        add_uninstall_command,  add_baseline_command,
+    };
+    for (const auto add : families) {
+        add(app, context);
+        if (app.find_subcommand(std::string(wanted)) != nullptr) {
+            return;
+        }
+    }
+}
+
 void add_database_options(Command& verb, Context& context) {
     verb.add_option("--config", context.config_path, "configuration file")
         ->type_name("FILE")
@@ -234,10 +167,11 @@ int run_program(int argc, char** argv) {
     CommandLine line(program_name, about);
     Command& app = line.program();
     add_commands(app, context, context.typed_command);
-    group_verbs(app);
-    app.footer(examples);
-    line.overview(daily_help);
+    arrange_by_job(app);
+    line.overview(first_help);
     line.settings_help(settings_help);
+    CommandAudit audit;
+    line.before_command([&](const Command& command) { audit.begin(context, command); });
     try {
         const std::vector<std::string_view> arguments(argv, argv + argc);
         context.json = has_item(arguments, "--json");
@@ -248,8 +182,11 @@ int run_program(int argc, char** argv) {
             output.emplace(std::cout, STDOUT_FILENO);
             errors.emplace(std::cerr, STDERR_FILENO);
         }
-        return line.run(argc, argv) ? context.exit_code : exit_code(ErrorKind::usage);
+        const bool has_run = line.run(argc, argv);
+        audit.finish(context, context.exit_code == 0 ? "done" : "unfinished");
+        return has_run ? context.exit_code : exit_code(ErrorKind::usage);
     } catch (const Error& error) {
+        audit.finish(context, error.code());
         // With --current no database is asked.
         if (line.given_option("--current").empty()) {
             if (const auto hint = production_hint(context, line.given_option("--dir"), error)) {

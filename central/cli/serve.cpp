@@ -212,9 +212,10 @@ void add_serve_verb(Command& app, Context& context) {
     )
         ->excludes("--embedded");
     verb->footer(
-        "Examples:\n  DATABASE_URL=postgresql://bar@db/bar tapline-central serve\n"
-        "  tapline-central serve --embedded /var/lib/tapline/central\n"
-        "  tapline-central serve --listen 0.0.0.0:8443 --tls /etc/tapline/tls"
+        {.examples =
+             {"DATABASE_URL=postgresql://bar@db/bar tapline-central serve",
+              "tapline-central serve --embedded /var/lib/tapline/central",
+              "tapline-central serve --listen 0.0.0.0:8443 --tls /etc/tapline/tls"}}
     );
     verb->callback([&context, flags] {
         (flags->check ? run_serve_check : run_serve)(context, *flags);

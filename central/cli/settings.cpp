@@ -196,6 +196,12 @@ void change_settings(Context& context, const SettingChanges& changes) {
     setup::edit_config_file(file, [&](const std::string& before) {
         return apply_setting_changes(context, before, changes, result);
     });
+    // A value may be a secret, and so may an unknown key.
+    for (const std::string& key : result.changed) {
+        if (std::ranges::count(known_settings(), key, &Setting::key) > 0) {
+            context.audit_result += (context.audit_result.empty() ? "" : ", ") + key;
+        }
+    }
     // The mode stays, because the commands of ordinary users read the file too.
     if (result.has_secret_url &&
         (fs::status(file).permissions() & fs::perms::others_read) != fs::perms::none) {
@@ -302,16 +308,17 @@ void add_settings_commands(Command& app, Context& context) {
         app.add_subcommand("settings", "show and change the settings in central.toml");
     family->require_subcommand();
     family->footer(
-        "`tapline-central help settings` explains each key. A change is checked before it is "
-        "written. Exit code 1 means that it was written, but the file has another mistake.\n"
-        "Examples:\n"
-        "  tapline-central settings get\n"
-        "  tapline-central settings get page.zone\n"
-        "  sudo tapline-central settings set page.zone Europe/Berlin\n"
-        "  sudo tapline-central settings set page.currency=EUR page.mask_cards=true\n"
-        "  sudo tapline-central settings set change.contacts 'on call' 'the owner'\n"
-        "  sudo tapline-central settings set alerts.ntfy_webhooks -\n"
-        "  sudo tapline-central settings unset alerts.ignore"
+        {.examples =
+             {"tapline-central settings get",
+              "tapline-central settings get page.zone",
+              "sudo tapline-central settings set page.zone Europe/Berlin",
+              "sudo tapline-central settings set page.currency=EUR page.mask_cards=true",
+              "sudo tapline-central settings set change.contacts 'on call' 'the owner'",
+              "sudo tapline-central settings set alerts.ntfy_webhooks -",
+              "sudo tapline-central settings unset alerts.ignore"},
+         .notes =
+             "`tapline-central help settings` explains each key. A change is checked before it is "
+             "written. Exit code 1 means that it was written, but the file has another mistake."}
     );
     const auto add = [&](const char* name, const char* help) {
         Command* command = family->add_subcommand(name, help);

@@ -25,6 +25,7 @@
 #include "central/service/start_checks.hpp"
 #include "central/web/data/alerts.hpp"
 #include "central/web/data/read.hpp"
+#include "central/web/views/views.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/revision/title.hpp"
@@ -240,12 +241,16 @@ std::string status_text(const StatusReport& report, const StatusOptions& options
     add("Last backup", "safety", time_with_age(data.backup, data.now));
     add("Lost disk", "", "would cost " + disk_loss_text(health::disk_loss_of(data), data.now));
     if (const auto& unchecked = report.findings.unchecked; !unchecked.empty()) {
-        std::string names = joined(unchecked);
-        std::ranges::replace(names, '_', terminal_columns() ? ' ' : '_');
+        const std::string names = terminal_columns()
+                                      ? page::unchecked_text(english_view(), unchecked).plain_text()
+                                      : joined(unchecked);
         add("Not checked", "", names + "; `tapline-central doctor` says why");
     }
     if (const auto& accepted = report.findings.accepted; !accepted.empty()) {
-        add("Accepted", "", joined(accepted));
+        add("Accepted",
+            "",
+            terminal_columns() ? page::accepted_text(english_view(), accepted).plain_text()
+                               : joined(accepted));
     }
     const auto lines = static_cast<std::size_t>(std::ranges::count(text, '\n'));
     const std::size_t max_problem_lines = max_status_lines - std::min(lines, max_status_lines - 4);
@@ -342,10 +347,10 @@ void add_status_command(Command& app, Context& context) {
         context,
         "status",
         "show what is wrong, and what to do about it",
-        "Examples:\n  tapline-central status\n  tapline-central status --bar Harbour --watch\n"
-        "It reads only the database, where `serve` and `backup take` store what they check.\n"
-        "Exit codes: 0 all is well, 1 a warning, 4 the database is unreachable, 5 a critical "
-        "problem."
+        {.examples = {"tapline-central status", "tapline-central status --bar Harbour --watch"},
+         .notes = "It reads only the database, where `serve` and `backup take` store what they "
+                  "check.\nExit codes: 0 all is well, 1 a warning, 4 the database is unreachable, "
+                  "5 a critical problem."}
     );
     add_bar_filter(command, options->bar);
     add_dir_option(command, options->directory, Revisions::postgres)->fallback([] {

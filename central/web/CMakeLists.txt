@@ -3,7 +3,7 @@ tapline_library(tapline_page SMALL
         data/people.cpp data/read_dashboard.cpp data/read_devices.cpp data/read_kegs.cpp data/read_quarantine.cpp
         data/read_two_days.cpp forms/actions.cpp forms/auth_middleware.cpp forms/change_actions.cpp
         forms/charge_actions.cpp forms/form_action.cpp forms/keg_action.cpp forms/passwords.cpp forms/quarantine_actions.cpp
-        forms/read_labels.cpp text/base_path.cpp text/html.cpp text/i18n.cpp text/qr_code.cpp text/search_input.cpp
+        forms/read_labels.cpp text/base_path.cpp text/html.cpp text/i18n.cpp text/local_csv.cpp text/qr_code.cpp text/search_input.cpp
         text/web.cpp views/labels.cpp views/takings_chart.cpp views/view.cpp views/view_changes.cpp
         views/view_charge.cpp views/view_dashboard.cpp views/view_devices.cpp views/view_gap.cpp
         views/view_headlines.cpp views/view_kegs.cpp views/view_people.cpp views/view_problems.cpp

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/pours/input.hpp"
 #include "central/web/data/read.hpp"
 #include "central/web/forms/auth_middleware.hpp"
@@ -21,14 +22,26 @@ void set_bar_and_time(pg::Session& session, const Fields& query, pours::Filter& 
     const std::string from = query.trimmed("start");
     const std::string until = query.trimmed("end");
     const std::string name = query.trimmed("bar");
+    const std::string first_day = day_in_english(query.trimmed("from"));
+    const std::string last_day = day_in_english(query.trimmed("until"));
     const bool has_time = !day.empty() || !from.empty() || !until.empty();
+    const auto bar = name.empty() ? std::nullopt : std::optional(name);
+    if (!first_day.empty() || !last_day.empty()) {
+        if (has_time) {
+            throw Error(ErrorKind::usage, "day_and_period", "both a day and a period are given");
+        }
+        pours::set_days(
+            filter, pours::searched_days(session, {.from = first_day, .through = last_day}), bar
+        );
+        return;
+    }
     if (!has_time && name.empty()) {
         return;
     }
     auto days = pours::BarDays(session).find(
         day.empty() ? "today" : day_in_english(day), minutes_of_day(from, until)
     );
-    pours::set_days(filter, std::move(days), name.empty() ? std::nullopt : std::optional(name));
+    pours::set_days(filter, std::move(days), bar);
     if (has_time) {
         // The page shows these two.
         const pours::TimeRange span = pours::span_of(filter.days);
@@ -47,7 +60,8 @@ pours::Filter search_filter(const View& view, const pours::Store& store) {
     filter.card = query.trimmed("card");
     filter.guest = query.trimmed("guest");
     // Trying numbers would reveal the hidden part of a card.
-    if (view.hides_cards() && (!filter.card.empty() || view.card(filter.guest) != filter.guest)) {
+    if (view.hides_cards() && ((!filter.card.empty() && !pours::is_card_ending(filter.card)) ||
+                               view.card(filter.guest) != filter.guest)) {
         throw Error(ErrorKind::usage, "cards_hidden", "this role can't search by card");
     }
     if (filter.guest.empty() && !filter.card.empty() && pours::is_storable(filter.card) &&
@@ -107,6 +121,7 @@ std::vector<std::optional<std::int64_t>> times_in(const pours::Explanation& expl
 Page read_search_page(const View& view, pg::Session& session) {
     const pours::Store store = store_for(view, session);
     SearchResult result;
+    result.bars = fleet::bar_names(session);
     result.labels.shows_names = !store.rules().guests.empty();
     try {
         result.filter = search_filter(view, store);
@@ -140,9 +155,8 @@ Page read_search_page(const View& view, pg::Session& session) {
     return search_page(view, result);
 }
 
-std::string read_pours_csv(const View& view, pg::Session& session) {
-    const pours::Store store = store_for(view, session);
-    return pours::pours_csv(store, search_filter(view, store), {.masks_cards = view.hides_cards()});
+pours::PoursCsv begin_pours_csv(const View& view, pg::Session& session) {
+    return {search_filter(view, store_for(view, session)), view.hides_cards()};
 }
 
 Page read_charge_page(const View& view, pg::Session& session) {

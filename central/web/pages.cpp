@@ -32,6 +32,23 @@ constexpr std::chrono::milliseconds longest_cache{60'000};
 /// Below so many devices a reading is too short to be worth a second connection.
 constexpr std::size_t large_fleet = 1'000;
 
+constexpr const char* icon_svg =
+    "<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'><path d='M3 1h10l-1.5 14h-7z' "
+    "fill='#e9a21b'/><path d='M3 1h10l-.4 4h-9.2z' fill='#f6e7c6'/></svg>";
+
+std::set<std::string> find_empty_tabs(const DashboardData& dashboard) {
+    std::set<std::string> paths;
+    const auto add = [&](const std::string& part, bool is_empty) {
+        if (is_empty && !dashboard.unread.contains(part)) {
+            paths.insert("/" + part);
+        }
+    };
+    add("kegs", dashboard.charges && !dashboard.kegs_on_tap);
+    add("rollout", !dashboard.rollout);
+    add("changes", dashboard.changes.empty());
+    return paths;
+}
+
 Labels labels_of(const View& view, pg::Session& session, const PourStory& story) {
     std::vector<std::string> guests;
     std::vector<std::string> kegs;
@@ -135,7 +152,7 @@ std::vector<std::string> named_in_bars(
     return names;
 }
 
-http::Response download_takings(const DashboardData& dashboard) {
+http::Response download_takings(const View& view, const DashboardData& dashboard) {
     if (const auto failed = dashboard.unread.find("yesterday"); failed != dashboard.unread.end()) {
         throw Error(
             ErrorKind::unreachable,
@@ -144,7 +161,7 @@ http::Response download_takings(const DashboardData& dashboard) {
             "use `tapline-central reconcile --day`"
         );
     }
-    return csv_download(dashboard.yesterday.day(), takings_csv(dashboard));
+    return csv_download(dashboard.yesterday.day(), local_csv(view, takings_csv(dashboard)));
 }
 
 }  // namespace
@@ -186,6 +203,7 @@ const Snapshot& Pages::background_snapshot(pg::Session& session) {
 Page Pages::overview(View& view, pg::Session& session) {
     const auto& [dashboard, findings] = snapshot(session);
     view.now = dashboard.now;
+    view.empty_tabs = find_empty_tabs(dashboard);
     if (view.path == "/bars") {
         // They join the snapshot, so that each is read once for everybody who looks.
         const Slice slice = slice_of(view, findings.bars.size());
@@ -285,6 +303,9 @@ std::optional<http::Response> Pages::answer_at_once(RequestContext& context) {
     if (path == "/page.css") {
         return answer_with("text/css", std::string(embedded_style().front().body));
     }
+    if (path == "/icon.svg" || path == "/favicon.ico") {
+        return answer_with("image/svg+xml", icon_svg);
+    }
     return context.view.query.has("lang") ? std::optional(choose_language(context.view))
                                           : std::nullopt;
 }
@@ -295,7 +316,7 @@ http::Response Pages::answer(RequestContext& context, pg::Session& session) {
         return redirect_to("/");
     }
     if (view.path == "/yesterday.csv") {
-        return download_takings(snapshot(session).dashboard);
+        return download_takings(view, snapshot(session).dashboard);
     }
     if (view.path == "/change.md") {
         return answer_with(

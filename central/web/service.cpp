@@ -163,6 +163,14 @@ gateway::ServerOptions server_options(const Options& options) {
         made.max_connections_per_address = max_connections_of_address;
     }
     made.max_body_bytes = made.max_stranger_body_bytes = max_form_bytes;
+    made.oversized_response = [&options] {
+        const http::Request request;
+        http::Response response =
+            answer_with(RequestContext(options, request), Error(ErrorKind::usage, "too_large", ""));
+        add_base_path(base_path(options.settings.url), response);
+        response.status = 413;
+        return response;
+    };
     // A proxy with OpenID Connect passes its tokens and claims along.
     made.max_header_bytes = std::size_t{32} * 1024;
     if (!options.tls_key.empty()) {
@@ -335,14 +343,41 @@ class Service::Impl {
         };
         const std::optional<Error> failure = stopping_ ? busy() : worker.attempt(work);
         if (!failure) {
+            response.rest = context.more_body ? body_source(worker, context.more_body) : nullptr;
             return response;
         }
         if (failure->kind() == ErrorKind::refused && failure->code() != "not_found") {
-            AuditEntry entry = audit_entry_of(context);
-            entry.outcome = failure->code();
-            actor_.later([this, entry] { actions_.record_refusal(actor_.session(), entry); });
+            spdlog::warn(
+                "page: {} from {}: {}",
+                printable(context.view.path),
+                request.peer.address,
+                failure->code()
+            );
         }
         return answer_with(context, *failure);
+    }
+
+    /// Each piece is a job of its own, so that a slow reader keeps no other report waiting.
+    std::shared_ptr<http::BodySource> body_source(
+        Worker& worker, const std::function<std::string(pg::Session&)>& more
+    ) {
+        auto job = [this, &worker, more] {
+            std::optional<std::string> piece;
+            if (!stopping_) {
+                worker.attempt([&] { piece = more(worker.session()); });
+            }
+            return piece;
+        };
+        auto source = std::make_shared<http::BodySource>();
+        source->next = [&worker, job] { return run_on(worker.thread.get_executor(), job); };
+        return source;
+    }
+
+    /// Tabs follow the last reading of the start page, so that they cost no query.
+    void prepare_view(View& view, pg::Session& session) {
+        view.translate.only_records = !shows_money(session);
+        const std::lock_guard lock(mutex_);
+        view.empty_tabs = empty_tabs_;
     }
 
     http::Response show(Worker& worker, RequestContext& context) {
@@ -354,16 +389,31 @@ class Service::Impl {
         if (!context.view.admitted) {
             return answer_with(context, login_page(context.view, context.request.target, {}), 403);
         }
-        context.view.translate.only_records = !shows_money(session);
+        prepare_view(context.view, session);
         if (&worker == &reporter_) {
             return answer_takings(context, session);
         }
         http::Response response = pages_.answer(context, session);
+        {
+            const std::lock_guard lock(mutex_);
+            empty_tabs_ = context.view.empty_tabs;
+        }
         // The metrics must not contradict a start page that has just been shown.
         if (options_.gauges && context.view.path == "/") {
             publish_gauges(pages_.last_snapshot());
         }
         return response;
+    }
+
+    /// A dashboard must not take old levels for current ones.
+    void refresh_gauges() {
+        try {
+            publish_gauges(pages_.background_snapshot(reader_.session()));
+        } catch (const Error&) {
+            const std::lock_guard lock(mutex_);
+            gauges_.taps_json.clear();
+            throw;
+        }
     }
 
     void publish_gauges(const Snapshot& snapshot) {
@@ -374,6 +424,7 @@ class Service::Impl {
     }
 
     http::Response act(RequestContext& context, std::optional<RefusedForm>& refused) {
+        prepare_view(context.view, actor_.session());
         Actions::Answer done = actions_.answer(context, actor_.session());
         if (done.acted) {
             asio::post(reader_.thread, [this] { pages_.forget(); });
@@ -407,8 +458,7 @@ class Service::Impl {
     void run_maintenance() {
         share_changes();
         if (options_.gauges) {
-            reader_.later([this] { publish_gauges(pages_.background_snapshot(reader_.session())); }
-            );
+            reader_.later([this] { refresh_gauges(); });
         }
         timer_.expires_after(upkeep_pause);
         timer_.async_wait([this](const boost::system::error_code&) {
@@ -430,6 +480,7 @@ class Service::Impl {
     Actions actions_;
     mutable std::mutex mutex_;
     metrics::PageFigures gauges_;
+    std::set<std::string> empty_tabs_;
     std::atomic<bool> stopping_ = false;
     std::thread thread_;
 };

@@ -6,6 +6,7 @@
 #include "central/ingest/pours/takings_csv.hpp"
 #include "central/web/charge_pages.hpp"
 #include "central/web/data/read.hpp"
+#include "central/web/forms/read_labels.hpp"
 #include "central/web/text/search_input.hpp"
 #include "central/web/views/view_takings.hpp"
 #include "central/web/views/views.hpp"
@@ -34,6 +35,18 @@ pours::TakingsReport read_requested_takings(const Fields& query, pg::Session& se
     }
 }
 
+http::Response download_pours(RequestContext& context, pg::Session& session) {
+    const auto csv = std::make_shared<pours::PoursCsv>(begin_pours_csv(context.view, session));
+    const auto next_lines = [csv, view = context.view](pg::Session& reader) {
+        return local_csv(view, csv->next_lines(store_for(view, reader)));
+    };
+    http::Response response = csv_download("pours", next_lines(session));
+    if (!csv->is_done()) {
+        context.more_body = next_lines;
+    }
+    return response;
+}
+
 }  // namespace
 
 bool asks_for_takings(std::string_view target) {
@@ -51,12 +64,13 @@ bool asks_for_takings(std::string_view target) {
 http::Response answer_takings(RequestContext& context, pg::Session& session) {
     View& view = context.view;
     if (view.path == "/pours.csv") {
-        return csv_download("pours", read_pours_csv(view, session));
+        return download_pours(context, session);
     }
     if (view.path.ends_with(".csv")) {
         const pours::TakingsReport report = read_requested_takings(view.query, session);
         return csv_download(
-            joined({"takings", report.from, report.until}, "-"), pours::takings_csv(report)
+            joined({"takings", report.from, report.until}, "-"),
+            local_csv(view, pours::takings_csv(report))
         );
     }
     view.now = read_now(session);

@@ -39,17 +39,20 @@ colons, and `writer_statements` has no variable.""",
     "/etc/tapline/endpoint.toml": "After editing `/etc/tapline/endpoint.toml`, restart [the endpoint](endpoint.md).",
 }
 EXPLANATIONS = {
-    "settle": "[late pours](pour-time.md) and [capacity](capacity.md)",
+    "settle": "[late pours](pour-time.md)",
     "fleet": "[the wire protocol](wire.md)",
     "schema": "[objects of others](hosted.md#objects-of-others)",
     "deploy": "[stages](deploy.md#stages)",
     "tls": "[certificates](trust.md)",
     "page": "[the page](page.md#settings)",
     "backup": "[backups](backups.md)",
-    "change": "[changes](changes.md#settings) and [key conversions](rekey.md#the-watch)",
+    "change": "[changes](changes.md#settings)",
     "alerts": "[alerts](alerts.md)",
-    "gateway": "[the protocol's limits](wire.md#limits)",
 }
+TUNING = ("gateway.", "change.rekey.", "change.watch.", "change.texts.", "settle.sessions", "fleet.journals_per_s",
+          "page.cache_s", "backup.jobs", "alerts.check_s")
+TUNING_INTRODUCTION = """Few bars need to change these. See also [the protocol's limits](wire.md#limits),
+[capacity](capacity.md) and [key conversions](rekey.md#the-watch)."""
 SETTING = re.compile(r"^(\S+) \(default: (.*)\)\n    (.*)$", re.M)
 LITERAL = re.compile(r'".*"|\[.*\]|\d+|true|false')
 
@@ -59,8 +62,11 @@ def settings_page(program: str, help_text: str) -> str:
     for part in help_text.split("\n\n"):
         file, _, settings = part.partition("\n")
         lines += [f"## {file.rpartition('/')[2]}\n", INTRODUCTIONS[file] + "\n"]
-        for table, rows in itertools.groupby(SETTING.findall(settings), lambda row: table_of(row[0])):
-            if table:
+        found = sorted(SETTING.findall(settings), key=lambda row: table_of(row[0]) == "tuning")
+        for table, rows in itertools.groupby(found, lambda row: table_of(row[0])):
+            if table == "tuning":
+                lines += ["### Tuning\n", TUNING_INTRODUCTION + "\n"]
+            elif table:
                 lines += [f"### {table}\n", f"See also {EXPLANATIONS[table]}.\n"]
             lines += ["| Setting | Default | Meaning |", "|---|---|---|"]
             lines += [f"| `{key}` | {f'`{default}`' if LITERAL.fullmatch(default) else default} | {meaning} |"
@@ -70,4 +76,6 @@ def settings_page(program: str, help_text: str) -> str:
 
 
 def table_of(key: str) -> str:
+    if key.startswith(TUNING):
+        return "tuning"
     return key.partition(".")[0] if "." in key else ""

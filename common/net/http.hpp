@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -52,6 +53,9 @@ struct Request {
     Peer peer;  ///< set by the server only; no header can
 };
 
+/// Defined by the server, which alone can send one.
+struct BodySource;
+
 struct Response {
     Response() = default;
 
@@ -60,6 +64,7 @@ struct Response {
     int status = 200;
     Headers headers;
     std::string body;
+    std::shared_ptr<BodySource> rest;  ///< follows `body`, piece by piece
 };
 
 }  // namespace tapline::http

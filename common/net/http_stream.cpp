@@ -224,6 +224,21 @@ asio::awaitable<HttpStream::Failure> HttpStream::write_all(const Message& messag
     co_return failure;
 }
 
+asio::awaitable<HttpStream::Failure> HttpStream::write_bytes(std::string_view bytes) {
+    Pieces pieces;
+    Failure failure;
+    Token token = asio::redirect_error(asio::use_awaitable, failure);
+    while (!failure && !bytes.empty()) {
+        pieces(failure, asio::const_buffer(bytes.data(), bytes.size()));
+        auto writing = tls_ ? tls_->async_write_some(pieces.get(), token)
+                            : timed_tcp().async_write_some(pieces.get(), token);
+        const std::size_t written = co_await std::move(writing);
+        bytes.remove_prefix(written);
+        message_bytes_ += written;
+    }
+    co_return failure;
+}
+
 asio::awaitable<HttpStream::Failure> HttpStream::write(const Request& message) {
     return write_all(message);
 }

@@ -92,6 +92,8 @@ class HttpStream {
     );
     [[nodiscard]] boost::asio::awaitable<Failure> write(const Request& message);
     [[nodiscard]] boost::asio::awaitable<Failure> write(const Response& message);
+    /// For a message that is sent in pieces.
+    [[nodiscard]] boost::asio::awaitable<Failure> write_bytes(std::string_view bytes);
 
   private:
     class TimedSocket;

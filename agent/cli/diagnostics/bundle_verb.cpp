@@ -229,12 +229,11 @@ void add_bundle_verb(Command& app, int& exit_code) {
         ->in_range(std::int64_t{1}, longest_bundle_s);
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(
-        "Changes nothing, and opens journals through SQLite only, as their owners.\n"
-        "Works even if the agent can't start. Run it as root for full results.\n"
-        "Parts that fail are listed; the rest are included.\n"
-        "Example:\n"
-        "  sudo tapline-agent bundle -o /media/usb/tap-3.tar.gz\n"
-        "Exit codes: 0 made, 2 usage, 5 the file can't be written."
+        {.examples = {"sudo tapline-agent bundle -o /media/usb/tap-3.tar.gz"},
+         .notes = "Changes nothing, and opens journals through SQLite only, as their owners. Works "
+                  "even if the agent can't start. Run it as root for full results. Parts that fail "
+                  "are listed; the rest are included.\nExit codes: 0 made, 2 usage, 5 the file "
+                  "can't be written."}
     );
     verb->callback(verb_callback(arguments, exit_code, bundle));
 }

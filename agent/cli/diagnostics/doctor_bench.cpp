@@ -124,15 +124,16 @@ void add_doctor_bench(Command& doctor, int& exit_code) {
         ->duration(std::chrono::seconds(1))
         ->in_range(std::int64_t{1}, longest_bench_s);
     verb->add_flag("--json", arguments->json, "Print one JSON object");
-    verb->footer(fmt::format(
-        "Writes at most {} MiB into DIR/.tapline-bench and removes it. If a run is killed,\n"
-        "the next one cleans up. The tap's pours may be slower during the measurement.\n"
-        "Example:\n"
-        "  sudo tapline-agent doctor bench /var/lib/tap\n"
-        "Exit codes: 0 measured, 1 this card stalls, 2 usage, 3 another run is active, 5 disk "
-        "error.",
-        doctor::bench_most_bytes / mib
-    ));
+    verb->footer(
+        {.examples = {"sudo tapline-agent doctor bench /var/lib/tap"},
+         .notes = fmt::format(
+             "Writes at most {} MiB into DIR/.tapline-bench and removes it. If a run is killed, "
+             "the next one cleans up. The tap's pours may be slower during the measurement.\nExit "
+             "codes: 0 measured, 1 this card stalls, 2 usage, 3 another run is active, 5 disk "
+             "error.",
+             doctor::bench_most_bytes / mib
+         )}
+    );
     verb->callback(verb_callback(arguments, exit_code, bench));
 }
 

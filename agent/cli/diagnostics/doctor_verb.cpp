@@ -160,11 +160,10 @@ void add_report_verb(Command& app, int& exit_code) {
     );
     verb->add_flag("--json", arguments->json, "Print one line of JSON");
     verb->footer(
-        "Sends the findings of `status` and of the quick checks of `doctor`.\n"
-        "A timer runs it every minute with --scheduled.\n"
-        "Example:\n"
-        "  sudo tapline-agent report\n"
-        "Exit codes: 0 sent, 2 usage, 4 central can't be reached or didn't store it."
+        {.examples = {"sudo tapline-agent report"},
+         .notes = "Sends the findings of `status` and of the quick checks of `doctor`. A timer "
+                  "runs it every minute with --scheduled.\nExit codes: 0 sent, 2 usage, 4 central "
+                  "can't be reached or didn't store it."}
     );
     verb->callback(verb_callback(arguments, exit_code, report_to_central));
 }
@@ -187,12 +186,11 @@ void add_doctor_verb(Command& app, int& exit_code) {
     verb->add_flag("-v,--verbose", arguments->verbose, "Also list the checks that passed");
     verb->add_flag("--json", arguments->json, "Print one line of JSON");
     verb->footer(
-        "Works without the agent and without a network; changes nothing. Run it as root for full "
-        "results.\n"
-        "A check that hangs is a problem. One that --time-limit cuts off reports `unknown`.\n"
-        "Example:\n"
-        "  sudo tapline-agent doctor --journal /var/lib/tap/journal.db\n"
-        "Exit codes: 0 healthy, 1 a warning, 2 usage, 5 something has failed."
+        {.examples = {"sudo tapline-agent doctor --journal /var/lib/tap/journal.db"},
+         .notes = "Works without the agent and without a network; changes nothing. Run it as root "
+                  "for full results. A check that hangs is a problem. One that --time-limit cuts "
+                  "off reports `unknown`.\nExit codes: 0 healthy, 1 a warning, 2 usage, 5 "
+                  "something has failed."}
     );
     add_doctor_bench(*verb, exit_code);
     verb->callback([arguments, verb, &exit_code] {

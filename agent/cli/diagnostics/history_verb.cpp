@@ -64,9 +64,9 @@ void add_history_verb(Command& app, int& exit_code) {
         ->type_name("DIR");
     verb->add_flag("--json", arguments->json, "Print one line of JSON");
     verb->footer(
-        "The newest event comes last. For what is wrong now, run `tapline-agent status`.\n"
-        "Example:\n  sudo tapline-agent history\n"
-        "Exit codes: 0 listed, 2 usage, 5 the history can't be read."
+        {.examples = {"sudo tapline-agent history"},
+         .notes = "The newest event comes last. For what is wrong now, run `tapline-agent "
+                  "status`.\nExit codes: 0 listed, 2 usage, 5 the history can't be read."}
     );
     verb->callback(verb_callback(arguments, exit_code, show_history));
 }

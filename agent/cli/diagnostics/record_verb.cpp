@@ -175,13 +175,12 @@ void add_record_verb(Command& app, int& exit_code) {
         ->in_range(std::int64_t{0}, longest_wait_s);
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(
-        "The pour is marked (card tapline-test, 0 ml): central keeps it for the record and nobody "
-        "is charged.\n"
-        "Like every pour it stays in the journal. Run it as root or as the journal's owner.\n"
-        "Example:\n"
-        "  sudo tapline-agent record --journal /var/lib/tap/local_journal.db --timeout 30\n"
-        "Exit codes: 0 central has it, 1 the wait timed out, 2 usage, 3 not adopted,\n"
-        "4 another process is writing, 5 disk error."
+        {.examples =
+             {"sudo tapline-agent record --journal /var/lib/tap/local_journal.db --timeout 30"},
+         .notes = "The pour is marked (card tapline-test, 0 ml): central keeps it for the record "
+                  "and nobody is charged. Like every pour it stays in the journal. Run it as root "
+                  "or as the journal's owner.\nExit codes: 0 central has it, 1 the wait timed out, "
+                  "2 usage, 3 not adopted, 4 another process is writing, 5 disk error."}
     );
     verb->callback(verb_callback(arguments, exit_code, record));
 }

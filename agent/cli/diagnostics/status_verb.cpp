@@ -415,9 +415,10 @@ void add_status_verb(Command& app, int& exit_code) {
         ->value_if_bare("2")
         ->in_range(1, 3600);
     verb->footer(
-        "Works without the agent and without central. Run it as the journal's owner or as root.\n"
-        "Example:\n  tapline-agent status --journal /var/lib/tap/journal.db\n"
-        "Exit codes: 0 all is well, 2 usage, 4 central can't be reached, 5 somebody has to act."
+        {.examples = {"tapline-agent status --journal /var/lib/tap/journal.db"},
+         .notes = "Works without the agent and without central. Run it as the journal's owner or "
+                  "as root.\nExit codes: 0 all is well, 2 usage, 4 central can't be reached, 5 "
+                  "somebody has to act."}
     );
     verb->callback([arguments, &exit_code] {
         exit_code = run_verb(arguments->json, [&] {

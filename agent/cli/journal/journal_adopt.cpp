@@ -162,13 +162,13 @@ void add_journal_adopt(Command& journal_verbs, int& exit_code) {
     );
     add_writer_sql(*verb, arguments->writer_sql);
     verb->footer(
-        "The tap can keep pouring. If the rows don't fit in one 2 s transaction, they are\n"
-        "migrated in steps. A verified backup is made first. A file is left unchanged if it\n"
-        "isn't recognised, is damaged, or has a -wal from another copy.\n"
-        "Examples:\n"
-        "  tapline-agent journal adopt /var/lib/tap/local_journal.db\n"
-        "  tapline-agent journal adopt --json local_journal.db\n"
-        "  tapline-agent journal adopt local_journal.db --writer-sql tap.sql"
+        {.examples =
+             {"tapline-agent journal adopt /var/lib/tap/local_journal.db",
+              "tapline-agent journal adopt --json local_journal.db",
+              "tapline-agent journal adopt local_journal.db --writer-sql tap.sql"},
+         .notes = "The tap can keep pouring. If the rows don't fit in one 2 s transaction, they "
+                  "are migrated in steps. A verified backup is made first. A file is left "
+                  "unchanged if it isn't recognised, is damaged, or has a -wal from another copy."}
     );
     verb->callback(verb_callback(arguments, exit_code, adopt));
 }

@@ -281,11 +281,10 @@ void add_journal_connect(Command& journal_verbs, int& exit_code) {
     }
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(
-        "The program and the agent can keep running. When you repeat the command, what you leave\n"
-        "out stays as it was (docs/reference/own-table.md).\n"
-        "Example:\n"
-        "  sudo tapline-agent journal connect tap.db --table dispenses --value tap_id=faucet "
-        "--value volume_ml=ml --unpaid none"
+        {.examples = {"sudo tapline-agent journal connect tap.db --table dispenses --value "
+                      "tap_id=faucet --value volume_ml=ml --unpaid none"},
+         .notes = "The program and the agent can keep running. When you repeat the command, what "
+                  "you leave out stays as it was (docs/reference/own-table.md)."}
     );
     verb->callback(verb_callback(arguments, exit_code, connect_table));
 }

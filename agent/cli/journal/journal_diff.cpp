@@ -43,7 +43,8 @@ void add_journal_diff(Command& journal_verbs, int& exit_code) {
     verb->add_option("live", arguments->live, "The file to compare with it")->required();
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(
-        "Changes nothing. Example:\n  tapline-agent journal diff expected.db local_journal.db"
+        {.examples = {"tapline-agent journal diff expected.db local_journal.db"},
+         .notes = "Changes nothing."}
     );
     verb->callback(verb_callback(arguments, exit_code, print_diff));
 }

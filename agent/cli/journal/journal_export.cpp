@@ -142,9 +142,9 @@ void add_journal_export(Command& journal_verbs, int& exit_code) {
         ->excludes(from);
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(
-        "Only reads the journal. Works while the agent runs, and without a network.\n"
-        "A pour that is imported and later sent counts only once. Example:\n"
-        "  tapline-agent journal export local_journal.db -o /media/usb/tap-3.jsonl.gz"
+        {.examples = {"tapline-agent journal export local_journal.db -o /media/usb/tap-3.jsonl.gz"},
+         .notes = "Only reads the journal. Works while the agent runs, and without a network. A "
+                  "pour that is imported and later sent counts only once."}
     );
     verb->callback([arguments, &exit_code] {
         exit_code = run_verb(arguments->json, [&] {

@@ -198,16 +198,16 @@ void add_journal_handover(Command& journal_verbs, int& exit_code) {
         ->hidden();  // for the tap's drop-in
     verb->add_flag("--json", arguments->json, "Print one line of JSON");
     verb->footer(
-        "Run it as root, with the tap's program running. The command starts the local endpoint\n"
-        "and the agent's service, points the tap's SERVER_URL at the endpoint, and restarts the\n"
-        "tap's program while its valve is closed (docs/reference/handover.md).\n"
-        "It is safe to run again.\n"
-        "Examples:\n"
-        "  sudo tapline-agent journal handover --check /home/tap/local_journal.db\n"
-        "  sudo tapline-agent journal handover /home/tap/local_journal.db\n"
-        "  sudo tapline-agent journal handover --undo\n"
-        "Exit codes: 0 done, or all good with --check; 1 a person has to act, 2 usage,\n"
-        "3 refused, 5 the journal or the disk needs attention."
+        {.examples =
+             {"sudo tapline-agent journal handover --check /home/tap/local_journal.db",
+              "sudo tapline-agent journal handover /home/tap/local_journal.db",
+              "sudo tapline-agent journal handover --undo"},
+         .notes =
+             "Run it as root, with the tap's program running. The command starts the local "
+             "endpoint and the agent's service, points the tap's SERVER_URL at the endpoint, and "
+             "restarts the tap's program while its valve is closed (docs/reference/handover.md). "
+             "It is safe to run again.\nExit codes: 0 done, or all good with --check; 1 a person "
+             "has to act, 2 usage, 3 refused, 5 the journal or the disk needs attention."}
     );
     verb->callback(verb_callback(arguments, exit_code, hand_over));
 }

@@ -168,7 +168,8 @@ void add_look_verb(
         add_writer_sql(*verb, arguments->writer_sql);
     }
     verb->footer(
-        fmt::format("Changes nothing. Example:\n  tapline-agent journal {} local_journal.db", name)
+        {.examples = {fmt::format("tapline-agent journal {} local_journal.db", name)},
+         .notes = "Changes nothing."}
     );
     verb->callback(verb_callback(arguments, exit_code, run));
 }

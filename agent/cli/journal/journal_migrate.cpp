@@ -108,20 +108,8 @@ void add_migrate_verb(Command& journal_verbs, int& exit_code, Direction directio
             ->needs(directory);
     }
     verb->footer(
-        up ? "The upgrade is first tested on a copy, with the SQL of each release of the tap's "
-             "program.\n"
-             "Examples:\n"
-             "  tapline-agent journal upgrade local_journal.db\n"
-             "  tapline-agent journal upgrade local_journal.db --dir /media/usb/migrations\n"
-             "  tapline-agent journal upgrade local_journal.db --writer-sql tap.sql"
-           : "Stop the agent first. `downgrade FILE gen8` restores the tap's own schema. Data\n"
-             "that gen8 can't hold stays in the table tapline_left and is restored when the file "
-             "is\n"
-             "adopted again. If the journal has had revisions of your own, -1 and base refer to "
-             "those.\n"
-             "Examples:\n"
-             "  tapline-agent journal downgrade local_journal.db -1 --dir migrations\n"
-             "  tapline-agent journal downgrade local_journal.db gen8"
+        up ? HelpFooter{.examples = {"tapline-agent journal upgrade local_journal.db", "tapline-agent journal upgrade local_journal.db --dir /media/usb/migrations", "tapline-agent journal upgrade local_journal.db --writer-sql tap.sql"}, .notes = "The upgrade is first tested on a copy, with the SQL of each release of the tap's program."}
+           : HelpFooter{.examples = {"tapline-agent journal downgrade local_journal.db -1 --dir migrations", "tapline-agent journal downgrade local_journal.db gen8"}, .notes = "Stop the agent first. `downgrade FILE gen8` restores the tap's own schema. Data that gen8 can't hold stays in the table tapline_left and is restored when the file is adopted again. If the journal has had revisions of your own, -1 and base refer to those."}
     );
     verb->callback([arguments, direction, &exit_code] {
         exit_code =
@@ -158,12 +146,12 @@ void add_stamp(Command& journal_verbs, int& exit_code) {
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     add_revision_directory(*verb, arguments->directory);
     verb->footer(
-        "The command fails (unknown_shape, with the differences) unless the file matches that "
-        "revision.\nWith --dir it doesn't check the schema; compare it with `journal schema` "
-        "first.\n"
-        "Examples:\n"
-        "  tapline-agent journal stamp local_journal.db add_glass --dir migrations\n"
-        "  tapline-agent journal stamp local_journal.db j0001"
+        {.examples =
+             {"tapline-agent journal stamp local_journal.db add_glass --dir migrations",
+              "tapline-agent journal stamp local_journal.db j0001"},
+         .notes = "The command fails (unknown_shape, with the differences) unless the file matches "
+                  "that revision. With --dir it doesn't check the schema; compare it with `journal "
+                  "schema` first."}
     );
     verb->callback([arguments, &exit_code] {
         exit_code = run_migration_command(*arguments, [&] { return stamp(*arguments); });

@@ -132,13 +132,13 @@ void add_journal_salvage(Command& journal_verbs, int& exit_code) {
         "--journal-id", arguments->journal_id, "The journal's id, if the file has lost it"
     );
     verb->footer(
-        "Stop the agent first; the tap can keep pouring. Intact pours are sent. Doubtful rows go\n"
-        "to central's quarantine, with a report on the salvage. The damaged file is kept next to\n"
-        "the journal, in a directory with its -wal.\n"
-        "Exit code 0: intact or salvaged; 5: damaged (--dry-run).\n"
-        "Examples:\n"
-        "  tapline-agent journal salvage --dry-run /var/lib/tap/local_journal.db\n"
-        "  tapline-agent journal salvage /var/lib/tap/local_journal.db"
+        {.examples =
+             {"tapline-agent journal salvage --dry-run /var/lib/tap/local_journal.db",
+              "tapline-agent journal salvage /var/lib/tap/local_journal.db"},
+         .notes = "Stop the agent first; the tap can keep pouring. Intact pours are sent. Doubtful "
+                  "rows go to central's quarantine, with a report on the salvage. The damaged file "
+                  "is kept next to the journal, in a directory with its -wal.\nExit code 0: intact "
+                  "or salvaged; 5: damaged (--dry-run)."}
     );
     verb->callback(verb_callback(arguments, exit_code, run_salvage));
 }

@@ -186,9 +186,9 @@ void add_journal_stats(Command& journal_verbs, int& exit_code) {
         "--json", arguments->json, "Print one JSON object, with the log and clock records"
     );
     verb->footer(
-        "Only reads; works while the agent runs. Totals add up what the tap recorded.\n"
-        "A value that isn't an integer counts as 0. Example:\n"
-        "  tapline-agent journal stats local_journal.db"
+        {.examples = {"tapline-agent journal stats local_journal.db"},
+         .notes = "Only reads; works while the agent runs. Totals add up what the tap recorded. A "
+                  "value that isn't an integer counts as 0."}
     );
     verb->callback(verb_callback(arguments, exit_code, stats));
 
@@ -198,7 +198,9 @@ void add_journal_stats(Command& journal_verbs, int& exit_code) {
     );
     add_journal_file(*verb, schema_arguments->file);
     verb->add_flag("--json", schema_arguments->json, "Print one JSON object");
-    verb->footer("Only reads. Example:\n  tapline-agent journal schema local_journal.db");
+    verb->footer(
+        {.examples = {"tapline-agent journal schema local_journal.db"}, .notes = "Only reads."}
+    );
     verb->callback(verb_callback(schema_arguments, exit_code, schema));
 }
 

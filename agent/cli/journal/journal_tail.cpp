@@ -246,9 +246,10 @@ void add_journal_tail(Command& journal_verbs, int& exit_code) {
     verb->add_flag("--mask-cards", arguments->mask_cards, "Replace card numbers with pseudonyms");
     verb->add_flag("--json", arguments->json, "Print one JSON object; with --follow, one per pour");
     verb->footer(
-        "Only reads; works while the agent runs. Examples:\n"
-        "  tapline-agent journal tail\n"
-        "  tapline-agent journal tail local_journal.db -n 5 --follow"
+        {.examples =
+             {"tapline-agent journal tail",
+              "tapline-agent journal tail local_journal.db -n 5 --follow"},
+         .notes = "Only reads; works while the agent runs."}
     );
     verb->callback([arguments, &exit_code] {
         exit_code = run_verb(arguments->json, [&] {
@@ -264,10 +265,9 @@ void add_journal_tail(Command& journal_verbs, int& exit_code) {
     verb->add_flag("--mask-cards", shown->mask_cards, "Replace card numbers with pseudonyms");
     verb->add_flag("--json", shown->json, "Print one JSON object");
     verb->footer(
-        "If several pours share a short_id, up to 20 are shown. Exit code 1 means that no pour "
-        "matches.\n"
-        "Example:\n"
-        "  tapline-agent journal show local_journal.db 41"
+        {.examples = {"tapline-agent journal show local_journal.db 41"},
+         .notes = "If several pours share a short_id, up to 20 are shown. Exit code 1 means that "
+                  "no pour matches."}
     );
     verb->callback(verb_callback(shown, exit_code, show));
 }

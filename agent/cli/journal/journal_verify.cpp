@@ -109,9 +109,10 @@ void add_journal_verify(Command& journal_commands, int& exit_code) {
     command->add_flag("--json", arguments->json, "Print one JSON object");
     add_writer_sql(*command, arguments->writer_sql);
     command->footer(
-        "Changes nothing. Exits 1 if a revision fails. Examples:\n"
-        "  tapline-agent journal verify --dir migrations --writer-sql tap.sql\n"
-        "  tapline-agent journal verify --dir migrations local_journal.db"
+        {.examples =
+             {"tapline-agent journal verify --dir migrations --writer-sql tap.sql",
+              "tapline-agent journal verify --dir migrations local_journal.db"},
+         .notes = "Changes nothing. Exits 1 if a revision fails."}
     );
     command->callback(verb_callback(arguments, exit_code, run_verify));
 }

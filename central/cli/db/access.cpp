@@ -191,8 +191,10 @@ void add_maintainers_verb(Command& app, Context& context) {
     Command* family = add_verb(app, context, "maintainers", "manage the roles that may stamp");
     family->allow_subcommand();
     family->footer(
-        "Examples:\n  tapline-central maintainers\n  tapline-central maintainers add anna\n"
-        "  tapline-central maintainers remove anna --reason 'left the bar'"
+        {.examples =
+             {"tapline-central maintainers",
+              "tapline-central maintainers add anna",
+              "tapline-central maintainers remove anna --reason 'left the bar'"}}
     );
     family->callback([&context, family] {
         if (!family->got_subcommand()) {
@@ -247,9 +249,10 @@ void add_grants_verb(Command& app, Context& context) {
     verb->add_flag("--dry-run,--sql", options->dry_run, "print the SQL without running it");
     verb->add_flag("--revoke", options->revoke, "revoke the privileges that this command grants");
     verb->footer(
-        "Examples:\n  tapline-central grants --app-role bar_app --dry-run\n"
-        "  tapline-central grants --app-role bar_app\n"
-        "  tapline-central grants --gateway-role tapline_gateway"
+        {.examples =
+             {"tapline-central grants --app-role bar_app --dry-run",
+              "tapline-central grants --app-role bar_app",
+              "tapline-central grants --gateway-role tapline_gateway"}}
     );
     verb->callback([&context, options] { grant_roles(context, *options); });
 }

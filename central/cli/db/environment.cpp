@@ -73,10 +73,8 @@ void add_environment_verb(Command& app, Context& context) {
     )
         ->type_name("WORD");
     verb->footer(
-        "In production, only a `change` may alter the schema.\n"
-        "Examples:\n"
-        "  tapline-central environment\n"
-        "  tapline-central environment production"
+        {.examples = {"tapline-central environment", "tapline-central environment production"},
+         .notes = "In production, only a `change` may alter the schema."}
     );
     verb->callback([&context, options] { run_environment(context, *options); });
 }

@@ -142,10 +142,13 @@ void add_trial_options(Command* verb, Context& context, bool store) {
                             ->in_range(0, 2147483647)
                             ->type_name("N");
     card->needs(tap);
-    verb->add_option(
-            "--volume,--ml", options->pour.volume_ml, "the volume of each of the two test pours"
+    add_volume_option(
+        *verb,
+        context,
+        "--volume,--ml",
+        options->pour.volume_ml,
+        "the volume of each of the two test pours"
     )
-        ->volume()
         ->in_range(std::int64_t{1}, max_volume_ml);
     verb->callback([&context, options] { run_rules_check(context, *options); });
 }
@@ -161,9 +164,8 @@ void add_rules_commands(Command& app, Context& context) {
         context,
         "list",
         "list the available rules and show which are in use",
-        "Example:\n"
-        "  tapline-central rules list\n"
-        "Exit code 1: no rules fit the tables."
+        {.examples = {"tapline-central rules list"},
+         .notes = "Exit code 1: no rules fit the tables."}
     );
     verb->callback([&context] { list_rules(context); });
 
@@ -173,7 +175,7 @@ void add_rules_commands(Command& app, Context& context) {
         context,
         "show",
         "print the SQL of a rule set, to use as a template",
-        "Example:\n  tapline-central rules show bar_0001"
+        {.examples = {"tapline-central rules show bar_0001"}}
     );
     verb->add_option("name", *shown, "a name from `rules list`")->required();
     verb->callback([&context, shown] { show_rules(context, *shown); });
@@ -183,11 +185,11 @@ void add_rules_commands(Command& app, Context& context) {
         context,
         "check",
         "settle two test pours and roll them back",
-        "Examples:\n"
-        "  tapline-central rules check\n"
-        "  tapline-central rules check my_bar.sql --card 8C5EFC0C --tap 1\n"
-        "Without --card and --tap it uses sample rows, so it also works on an empty CI database.\n"
-        "Exit code 1: the check failed; each problem is listed."
+        {.examples =
+             {"tapline-central rules check",
+              "tapline-central rules check my_bar.sql --card 8C5EFC0C --tap 1"},
+         .notes = "Without --card and --tap it uses sample rows, so it also works on an empty CI "
+                  "database.\nExit code 1: the check failed; each problem is listed."}
     );
     add_trial_options(verb, context, false);
     verb = add_verb(
@@ -195,10 +197,9 @@ void add_rules_commands(Command& app, Context& context) {
         context,
         "add",
         "check the rules and store them if they pass",
-        "Example:\n"
-        "  tapline-central rules add my_bar.sql --card 8C5EFC0C --tap 1\n"
-        "On production, once pours have been settled, rules must come in a revision "
-        "(docs/reference/settling.md)."
+        {.examples = {"tapline-central rules add my_bar.sql --card 8C5EFC0C --tap 1"},
+         .notes = "On production, once pours have been settled, rules must come in a revision "
+                  "(docs/reference/settling.md)."}
     );
     add_trial_options(verb, context, true);
     verb = add_verb(
@@ -206,9 +207,9 @@ void add_rules_commands(Command& app, Context& context) {
         context,
         "start",
         "create tapline's tables, in the schema `tapline`, beside your own",
-        "Example:\n"
-        "  tapline-central rules start\n"
-        "Existing tables aren't changed. For the bar's standard tables, `upgrade` does this."
+        {.examples = {"tapline-central rules start"},
+         .notes =
+             "Existing tables aren't changed. For the bar's standard tables, `upgrade` does this."}
     );
     verb->callback([&context] { start(context); });
 }

@@ -249,10 +249,10 @@ void add_assign_bar_command(Command& controllers, Context& context) {
     )
         ->type_name("TIME");
     verb->footer(
-        "Earlier pours stay with a device's previous bar, if it had one.\n"
-        "Examples:\n"
-        "  tapline-central devices bar 'Old Town' tap-1 tap-2\n"
-        "  tapline-central devices bar Harbour tap-3 --since 'last friday'"
+        {.examples =
+             {"tapline-central devices bar 'Old Town' tap-1 tap-2",
+              "tapline-central devices bar Harbour tap-3 --since 'last friday'"},
+         .notes = "Earlier pours stay with a device's previous bar, if it had one."}
     );
     verb->callback([&context, options] { run_assign_bar(context, *options); });
 }
@@ -263,12 +263,13 @@ void add_bars_commands(Command& app, Context& context) {
         app.add_subcommand("bars", "keep each bar's devices, time zone and opening hours");
     family->require_subcommand();
     family->footer(
-        "Examples:\n"
-        "  tapline-central bars set 'Old Town' --time-zone Europe/Berlin --device tap-1 tap-2\n"
-        "  tapline-central bars set 'Old Town' --hours 'mon-thu 17:00-01:00; fri,sat 17:00-04:00'\n"
-        "  tapline-central bars list\n"
-        "  tapline-central bars rename 'Old Town' Altstadt\n"
-        "  tapline-central bars remove Harbour"
+        {.examples =
+             {"tapline-central bars set 'Old Town' --time-zone Europe/Berlin --device tap-1 tap-2",
+              "tapline-central bars set 'Old Town' --hours 'mon-thu 17:00-01:00; fri,sat "
+              "17:00-04:00'",
+              "tapline-central bars list",
+              "tapline-central bars rename 'Old Town' Altstadt",
+              "tapline-central bars remove Harbour"}}
     );
     Command* list = add_verb(*family, context, "list", "list the bars, and whether they are open");
     list->callback([&context] { run_bars_list(context); });

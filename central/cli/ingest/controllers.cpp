@@ -404,10 +404,11 @@ void add_token_commands(Command& controllers, Context& context) {
         add_verb(controllers, context, "token", "manage tokens for many devices from one SD image");
     family->require_subcommand();
     family->footer(
-        "Devices that enrol with such a token wait for `devices approve` (docs/guides/images.md).\n"
-        "Example:\n"
-        "  tapline-central devices token create https://central.example:8443 --devices 20\n  "
-        "tapline-central devices token revoke 3f9a1c07"
+        {.examples =
+             {"tapline-central devices token create https://central.example:8443 --devices 20",
+              "tapline-central devices token revoke 3f9a1c07"},
+         .notes = "Devices that enrol with such a token wait for `devices approve` "
+                  "(docs/guides/images.md)."}
     );
     Command* verb = add_verb(*family, context, "create", "print a tapline.toml with a new token");
     verb->add_option("url", flags->url, "central's address for the devices: https://HOST:PORT")
@@ -451,9 +452,10 @@ void add_controllers_verbs(Command& app, Context& context) {
     family->alias("fleet");
     add_fleet_verbs(*family, context);
     family->footer(
-        "Examples:\n  tapline-central devices enroll bar-3 --tap 3 --tap 4 --bar 'Old Town'\n"
-        "  tapline-central devices list\n"
-        "  tapline-central devices revoke bar-3 --reason 'stolen on Saturday'"
+        {.examples =
+             {"tapline-central devices enroll bar-3 --tap 3 --tap 4 --bar 'Old Town'",
+              "tapline-central devices list",
+              "tapline-central devices revoke bar-3 --reason 'stolen on Saturday'"}}
     );
     const auto flags = std::make_shared<ControllerFlags>();
     const auto add = [&](const char* name, const char* help, auto run) {
@@ -462,9 +464,10 @@ void add_controllers_verbs(Command& app, Context& context) {
         verb->callback([&context, flags, run] { run(context, *flags); });
         return verb;
     };
-    add_enroll_options(
-        *add("enroll", "add a Pi: print its token, and the command to run on it", enroll), *flags
-    );
+    Command* enrolling =
+        add("enroll", "add a Pi: print its token, and the command to run on it", enroll);
+    enrolling->alias("enrol");
+    add_enroll_options(*enrolling, *flags);
     Command* verb = add("revoke", "revoke a device's access", revoke_controller);
     flags->add_to(*verb, add_reason_option(*verb, flags->reason));
 
@@ -475,11 +478,10 @@ void add_controllers_verbs(Command& app, Context& context) {
     )
         ->type_name("UUID");
     verb->footer(
-        "This is permanent: the name can't be enrolled again. Late pours of the device are kept in "
-        "quarantine.\n"
-        "With --journal the device stays active, and central stops waiting for that journal.\n"
-        "Example:\n"
-        "  tapline-central devices retire bar-3 --reason 'drowned in the cellar'"
+        {.examples = {"tapline-central devices retire bar-3 --reason 'drowned in the cellar'"},
+         .notes = "This is permanent: the name can't be enrolled again. Late pours of the device "
+                  "are kept in quarantine. With --journal the device stays active, and central "
+                  "stops waiting for that journal."}
     );
 
     verb = add_verb(*family, context, "approve", "let devices that wait for approval send pours");
@@ -488,20 +490,20 @@ void add_controllers_verbs(Command& app, Context& context) {
         ->excludes(names);
     add_bar_option(*verb, flags->bar);
     verb->footer(
-        "--all skips a device that shares its tap number with another, and then exits 1.\n  "
-        "tapline-central devices approve bar-3"
+        {.examples = {"tapline-central devices approve bar-3"},
+         .notes = "--all skips a device that shares its tap number with another, and then exits 1."}
     );
     verb->callback([&context, flags] { approve_controllers(context, *flags); });
 
     verb = add("taps", "set the taps that a device may report for", set_taps);
     add_taps(*verb, *flags);
     verb->footer(
-        "Without --tap the device may report for every tap.\n  tapline-central devices taps bar-3 "
-        "--tap 3"
+        {.examples = {"tapline-central devices taps bar-3 --tap 3"},
+         .notes = "Without --tap the device may report for every tap."}
     );
 
     add("clock-seen", "stop reporting a device's wrong clock", mark_clock_seen)
-        ->footer("Example:\n  tapline-central devices clock-seen bar-3");
+        ->footer({.examples = {"tapline-central devices clock-seen bar-3"}});
     add_token_commands(*family, context);
     add_assign_bar_command(*family, context);
     add_forks_verbs(*family, context);

@@ -208,10 +208,10 @@ void add_forks_verbs(Command& family, Context& context) {
     forks->allow_subcommand();
     forks->add_flag("--all", flags->all, "include forks that were repaired automatically");
     forks->footer(
-        "Exit code 1 means that a fork needs an operator's decision.\n"
-        "Examples:\n"
-        "  tapline-central devices forks\n"
-        "  tapline-central devices forks grant 6f0c --side 3 --reason 'side 4 is a copy'"
+        {.examples =
+             {"tapline-central devices forks",
+              "tapline-central devices forks grant 6f0c --side 3 --reason 'side 4 is a copy'"},
+         .notes = "Exit code 1 means that a fork needs an operator's decision."}
     );
     forks->callback([&context, flags, forks] {
         if (!forks->got_subcommand()) {
@@ -230,14 +230,16 @@ void add_forks_verbs(Command& family, Context& context) {
         ->type_name("N");
     flags->add_to(*verb, add_reason_option(*verb, flags->reason));
     verb->footer(
-        "Each side that you choose continues in its own epoch (a separate part of the journal's "
-        "history). The other sides are refused; they keep their pours, and "
-        "a later grant can admit them."
+        {.notes = "Each side that you choose continues in its own epoch (a separate part of the "
+                  "journal's history). The other sides are refused; they keep their pours, and a "
+                  "later grant can admit them."}
     );
     verb->callback([&context, flags] { grant_epoch(context, *flags); });
 
     const auto moved = std::make_shared<ForkFlags>();
-    verb = add_verb(family, context, "move", "assign a journal to another device");
+    verb = add_verb(
+        family, context, "move", "assign a journal to another device; `devices bar` moves a device"
+    );
     add_journal(*verb, *moved);
     verb->add_option("bar", moved->to)->hidden()->check([](const std::string&) {
         return "to move a device to a bar, run `tapline-central devices bar BAR DEVICE`";
@@ -247,7 +249,7 @@ void add_forks_verbs(Command& family, Context& context) {
         ->type_name("NAME");
     add_reason_option(*verb, moved->reason);
     verb->footer(
-        "Example:\n  tapline-central devices move cb2b33fe --device bar-4 --reason 'new Pi'"
+        {.examples = {"tapline-central devices move cb2b33fe --device bar-4 --reason 'new Pi'"}}
     );
     verb->callback([&context, moved] { move(context, *moved); });
 }

@@ -118,7 +118,7 @@ void add_show_device_command(Command& family, Context& context) {
         context,
         "show",
         "show one device's taps, disk, certificate and problems",
-        "Example:\n  tapline-central devices show bar-3"
+        {.examples = {"tapline-central devices show bar-3"}}
     );
     command->add_option("name", *name, "the device")->required();
     command->callback([&context, name] { show_device(context, *name); });

@@ -428,9 +428,9 @@ void add_fleet_verbs(Command& family, Context& context) {
         context,
         "list",
         "list the devices and their problems; this is the default",
-        "Example:\n  tapline-central devices list --bar Harbour\n"
-        "A device is silent after 3 minutes, or later if its heartbeat is slower. Problems don't "
-        "change the exit code."
+        {.examples = {"tapline-central devices list --bar Harbour"},
+         .notes = "A device is silent after 3 minutes, or later if its heartbeat is slower. "
+                  "Problems don't change the exit code."}
     );
     add_bar_filter(*listing, *only_bar);
     listing->callback(list);
@@ -448,7 +448,7 @@ void add_fleet_verbs(Command& family, Context& context) {
     verb->add_option("revision", options->revision, "a contract's id, or a journal revision")
         ->required();
     verb->callback([&context, options] { compat_of(context, *options); });
-    verb->footer("Example:\n  tapline-central devices compat j0001");
+    verb->footer({.examples = {"tapline-central devices compat j0001"}});
 }
 
 }  // namespace tapline::cli

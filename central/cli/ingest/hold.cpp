@@ -183,10 +183,9 @@ void add_open(Command& family, Context& context) {
         "proceed even if a controller may run out of disk space"
     );
     verb->footer(
-        "The command returns once settling has stopped. Taps keep pouring; their pours wait on the "
-        "controllers.\n"
-        "Example:\n"
-        "  tapline-central hold open --reason 'contract step' --for 20m"
+        {.examples = {"tapline-central hold open --reason 'contract step' --for 20m"},
+         .notes = "The command returns once settling has stopped. Taps keep pouring; their pours "
+                  "wait on the controllers."}
     );
     verb->callback([&context, options] { run_open(context, *options); });
 }

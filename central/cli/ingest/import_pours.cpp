@@ -110,6 +110,7 @@ void run_import(const Context& context, const ImportFlags& flags) {
     };
     check_before_import(options.database_url);
     const auto result = offline::import_pours(flags.file, options);
+    context.audit_result = fmt::format("pours: {}", result.fresh_rows);
     if (context.json) {
         std::cout << json_text(import_json(result, flags.dry_run)) << '\n';
     } else {
@@ -133,16 +134,14 @@ void add_import_pours_verb(Command& app, Context& context) {
         ->type_name("NAME");
     flags->add_to(*verb);
     verb->footer(
-        "Like `serve`, this follows the journal's cursor: each pour counts once, however it "
-        "arrived,\n"
-        "and the device continues after the imported pours. If the import is interrupted, run it "
-        "again.\n"
-        "Examples:\n"
-        "  tapline-central import tap-3.jsonl.gz --dry-run\n"
-        "  tapline-central import tap-3.jsonl.gz\n"
-        "Exit codes: 0 done, 2 usage, 3 refused (a hold, an unknown journal), 4 the database is "
-        "unreachable, 5 the file\n"
-        "is damaged, has a gap, or is from another copy of the journal."
+        {.examples =
+             {"tapline-central import tap-3.jsonl.gz --dry-run",
+              "tapline-central import tap-3.jsonl.gz"},
+         .notes = "Like `serve`, this follows the journal's cursor: each pour counts once, however "
+                  "it arrived, and the device continues after the imported pours. If the import is "
+                  "interrupted, run it again.\nExit codes: 0 done, 2 usage, 3 refused (a hold, an "
+                  "unknown journal), 4 the database is unreachable, 5 the file is damaged, has a "
+                  "gap, or is from another copy of the journal."}
     );
     verb->callback([&context, flags] { run_import(context, *flags); });
 }

@@ -126,12 +126,12 @@ void add_kegs_commands(Command& app, Context& context) {
         context,
         "kegs",
         "show what is on each tap and how much is left, and change it",
-        "A bar with a backend changes its kegs there (docs/reference/kegs.md).\n"
-        "Examples:\n"
-        "  tapline-central kegs\n"
-        "  tapline-central kegs tap 1 --beer Pilsner --volume 19l\n"
-        "  tapline-central kegs correct 1 --left 7.5l\n"
-        "  tapline-central kegs remove 1"
+        {.examples =
+             {"tapline-central kegs",
+              "tapline-central kegs tap 1 --beer Pilsner --volume 19l",
+              "tapline-central kegs correct 1 --left 7.5l",
+              "tapline-central kegs remove 1"},
+         .notes = "A bar with a backend changes its kegs there (docs/reference/kegs.md)."}
     );
     family.add_flag("--all", *all, "also the last 50 kegs that were taken off");
     family.allow_subcommand();

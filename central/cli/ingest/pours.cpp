@@ -16,6 +16,7 @@
 #include "central/cli/support/page_words.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/pours/input.hpp"
+#include "central/ingest/pours/pours_csv.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -37,6 +38,8 @@ struct PourListOptions {
     std::string day;
     std::string from;
     std::string until;
+    std::string through;
+    bool csv = false;
     std::string amount;
     std::string min_amount;
     std::string max_amount;
@@ -97,12 +100,28 @@ void list_settled_pours(const Context& context, const PourListOptions& options) 
         parse_amount(context, options.amount.empty() ? options.max_amount : options.amount);
     pg::Session session = connect_in_zone(context, options.zone);
     use_bar_wording(session);
-    if (options.bar || !options.day.empty() || !options.from.empty() || !options.until.empty()) {
+    if (options.bar || !options.day.empty() || !options.from.empty() || !options.until.empty() ||
+        !options.through.empty()) {
         const pours::TypedPeriod period{
-            options.day, options.from, options.until, options.zone.empty()};
+            options.day, options.from, options.until, options.through, options.zone.empty()};
         pours::set_days(filter, pours::searched_days(session, period), options.bar);
     }
-    const pours::SearchPage page = pours::search(pours::Store(session), filter);
+    const pours::Store store(session);
+    if (options.csv) {
+        for (pours::PoursCsv csv(filter, false); !csv.is_done() && std::cout;) {
+            std::cout << csv.next_lines(store) << std::flush;
+        }
+        if (!std::cout) {
+            throw Error(
+                ErrorKind::storage,
+                "write_failed",
+                "the CSV is incomplete, because it couldn't be written",
+                "make room for it, and repeat the command"
+            );
+        }
+        return;
+    }
+    const pours::SearchPage page = pours::search(store, filter);
     print(
         context,
         pours_output::page_json(page),
@@ -185,12 +204,13 @@ void add_pours_list(Command& family, Context& context) {
         context,
         "list",
         "search the settled pours, newest first",
-        "Examples:\n"
-        "  tapline-central pours list --card '8C 5E FC 0C' --day 'last friday'\n"
-        "  tapline-central pours list --guest Ivanova --min-amount 50\n"
-        "  tapline-central pours list --unseen\n"
-        "Days are each bar's own (docs/reference/bars.md). With --zone they run from midnight to "
-        "midnight."
+        {.examples =
+             {"tapline-central pours list --card '8C 5E FC 0C' --day 'last friday'",
+              "tapline-central pours list --guest Ivanova --min-amount 50",
+              "tapline-central pours list --unseen",
+              "tapline-central pours list --from 2026-11-01 --through 2026-11-30 --csv"},
+         .notes = "Days are each bar's own (docs/reference/bars.md). With --zone they run from "
+                  "midnight to midnight."}
     );
     add_nonblank_option(command, "--id", filter.id, pour_id_help);
     add_nonblank_option(command, "--card", filter.card, "a card's number, in any spelling")
@@ -207,6 +227,10 @@ void add_pours_list(Command& family, Context& context) {
     add_nonblank_option(command, "--until", options->until, "before this day or time")
         ->type_name("TIME")
         ->excludes("--day");
+    add_nonblank_option(command, "--through", options->through, "the last day, which counts too")
+        ->type_name("DAY")
+        ->excludes("--day")
+        ->excludes("--until");
     add_pours_zone_option(command, options->zone);
     add_nonblank_option(command, "--amount", options->amount, "exactly this amount, such as 86.40")
         ->money();
@@ -227,6 +251,10 @@ void add_pours_list(Command& family, Context& context) {
     command.add_option(
         "--after", filter.after, "continue at the `next` of the previous page's JSON"
     );
+    command.add_flag("--csv", options->csv, "print all that match as CSV for a spreadsheet")
+        ->excludes("--json")
+        ->excludes("--limit")
+        ->excludes("--after");
     command.callback([&context, options] { list_settled_pours(context, *options); });
 }
 
@@ -237,7 +265,7 @@ void add_pours_show(Command& family, Context& context) {
         context,
         "show",
         "explain a charge: its device, time, guest, keg, price and corrections",
-        "Example:\n  tapline-central pours show ID"
+        {.examples = {"tapline-central pours show ID"}}
     );
     command.add_option("id", options->id, pour_id_help)->required();
     add_pours_zone_option(command, options->zone);
@@ -275,8 +303,8 @@ void add_pours_void(Command& family, Context& context) {
         context,
         "void",
         "strike a pour: refund it, and put its volume back into the keg",
-        "Example:\n  tapline-central pours void ID --reason 'the meter counted gas'\n"
-        "To refund beer that did leave the keg, use `pours amend --amount 0`."
+        {.examples = {"tapline-central pours void ID --reason 'the meter counted gas'"},
+         .notes = "To refund beer that did leave the keg, use `pours amend --amount 0`."}
     );
     add_pour_correction_options(command, context, options);
 }
@@ -289,10 +317,10 @@ void add_pours_amend(Command& family, Context& context) {
         context,
         "amend",
         "change a pour's guest, keg, volume or amount",
-        "Examples:\n"
-        "  tapline-central pours amend ID --guest Petrov --reason 'cards were mixed up'\n"
-        "  tapline-central pours amend ID --volume 300 --dry-run\n"
-        "Another volume or keg changes the amount too, unless you give --amount."
+        {.examples =
+             {"tapline-central pours amend ID --guest Petrov --reason 'cards were mixed up'",
+              "tapline-central pours amend ID --volume 300 --dry-run"},
+         .notes = "Another volume or keg changes the amount too, unless you give --amount."}
     );
     add_nonblank_option(command, "--guest", request.guest, "the key or name of the guest who pays")
         ->type_name("GUEST");
@@ -300,8 +328,7 @@ void add_pours_amend(Command& family, Context& context) {
         ->type_name("UID")
         ->excludes("--guest");
     add_nonblank_option(command, "--keg", request.keg_id, keg_option_help)->type_name("KEG");
-    command.add_option("--volume", request.volume_ml, "the volume poured")
-        ->volume()
+    add_volume_option(command, context, "--volume", request.volume_ml, "the volume poured")
         ->in_range(std::int64_t{0}, max_volume_ml);
     add_nonblank_option(command, "--amount", options->amount, "what it costs, such as 4.50")
         ->money();
@@ -315,11 +342,11 @@ void add_pours_seen(Command& family, Context& context) {
         context,
         "seen",
         "mark flags or a gap as seen, and show what is still unseen",
-        "Examples:\n"
-        "  tapline-central pours seen\n"
-        "  tapline-central pours seen --flag overdrawn\n"
-        "  tapline-central pours seen --gap 1\n"
-        "Without arguments, it marks nothing."
+        {.examples =
+             {"tapline-central pours seen",
+              "tapline-central pours seen --flag overdrawn",
+              "tapline-central pours seen --gap 1"},
+         .notes = "Without arguments, it marks nothing."}
     );
     const Option* id = add_nonblank_option(command, "id", options->id, "only this pour");
     command.add_option("--flag", options->flags, "only these flags")
@@ -339,9 +366,9 @@ void add_pours_seen(Command& family, Context& context) {
 void add_pours_commands(Command& app, Context& context) {
     Command& family = *app.add_subcommand("pours", "find, explain and correct settled pours");
     family.footer(
-        "Examples:\n"
-        "  tapline-central pours list --card 8c5efc0c --day 'last friday'\n"
-        "  tapline-central pours void ID --reason 'the meter counted gas'"
+        {.examples =
+             {"tapline-central pours list --card 8c5efc0c --day 'last friday'",
+              "tapline-central pours void ID --reason 'the meter counted gas'"}}
     );
     family.require_subcommand();
     add_pours_list(family, context);

@@ -7,6 +7,7 @@
 
 #include "central/cli/support/page_words.hpp"
 #include "central/web/data/alerts.hpp"
+#include "central/web/views/views.hpp"
 #include "common/counted.hpp"
 #include "common/system/terminal.hpp"
 
@@ -47,7 +48,7 @@ std::string problems_text(std::vector<health::Problem> problems, health::When no
         const ProblemSeverity severity = health::severity_of(problem);
         health::Problem worded = problem;
         if (problem.kind == "quarantine") {
-            std::ranges::replace(worded.detail, '_', ' ');
+            worded.detail = page::code_text(english_view(), "why", problem.detail).plain_text();
         } else if (problem.kind == "flagged") {
             worded.detail = page_word("flag.", problem.detail);
         }

@@ -332,7 +332,7 @@ void add_looking_verbs(Command& family, Context& context) {
         context,
         "list",
         "list the pours that wait in quarantine, newest first; with --json oldest first",
-        "Example:\n  tapline-central quarantine list --code unknown_card"
+        {.examples = {"tapline-central quarantine list --code unknown_card"}}
     );
     verb->add_option("--code", options->code, "only this code");
     verb->add_option("--journal", options->journal_id, "only this journal")->type_name("UUID");
@@ -348,7 +348,7 @@ void add_looking_verbs(Command& family, Context& context) {
         context,
         "show",
         "show one pour in full, with its amount, candidates and decisions",
-        "Example:\n  tapline-central quarantine show 17"
+        {.examples = {"tapline-central quarantine show 17"}}
     );
     verb->add_option("id", shown->id, "a pour's id from `quarantine list`")->required();
     verb->callback([&context, shown] { show_waiting(context, *shown); });
@@ -361,10 +361,10 @@ void add_retry_verb(Command& family, Context& context) {
         context,
         "retry",
         "retry settling after you have corrected the card, tap or keg",
-        "Examples:\n"
-        "  tapline-central quarantine retry 17\n"
-        "  tapline-central quarantine retry --code unknown_card\n"
-        "Exit code 5: some pours still wait."
+        {.examples =
+             {"tapline-central quarantine retry 17",
+              "tapline-central quarantine retry --code unknown_card"},
+         .notes = "Exit code 5: some pours still wait."}
     );
     verb->add_option("id", options->id, "a pour's id from `quarantine list`");
     verb->add_flag("--all", options->all, "retry all waiting pours");
@@ -374,12 +374,11 @@ void add_retry_verb(Command& family, Context& context) {
     verb->callback([&context, options] { retry(context, *options); });
 }
 
-void add_pour_value_options(Command& command, QuarantineOptions& options) {
+void add_pour_value_options(Command& command, const Context& context, QuarantineOptions& options) {
     command.add_option("id", options.id, "a pour's id from `quarantine list`")->required();
     command.add_option("--tap", options.instead.tap_id, "the number of the tap to use instead")
         ->in_range(0, 2147483647);
-    command.add_option("--volume", options.instead.volume_ml, "the volume poured")
-        ->volume()
+    add_volume_option(command, context, "--volume", options.instead.volume_ml, "the volume poured")
         ->in_range(std::int64_t{0}, max_volume_ml);
     command.add_option("--keg", options.instead.keg_id, keg_option_help)->type_name("KEG");
     options.add_to(command, add_reason_option(command, options.reason));
@@ -392,16 +391,18 @@ void add_resolve_command(Command& family, Context& context) {
         context,
         "resolve",
         "settle a pour manually, with the guest, volume, keg or price that you specify",
-        "Examples:\n"
-        "  tapline-central quarantine resolve 17 --card 8c5efc0c --reason 'worn card' --dry-run\n"
-        "  tapline-central quarantine resolve 18 --volume 400 --reason 'it came as 400.5 ml'\n"
-        "  tapline-central quarantine resolve 19 --guest Lovelace --reason 'card entered late'\n"
-        "  tapline-central quarantine resolve 20 --candidate 2 --reason 'after the keg change'\n"
-        "  tapline-central quarantine resolve 21 --all --guest Hopper --reason 'entered again'\n"
-        "A pour that staff booked by hand replaces that booking, so the guest pays once.\n"
-        "Exit code 5: the pour still waits."
+        {.examples =
+             {"tapline-central quarantine resolve 17 --card 8c5efc0c --reason 'worn card' "
+              "--dry-run",
+              "tapline-central quarantine resolve 18 --volume 400 --reason 'it came as 400.5 ml'",
+              "tapline-central quarantine resolve 19 --guest Lovelace --reason 'card entered late'",
+              "tapline-central quarantine resolve 20 --candidate 2 --reason 'after the keg change'",
+              "tapline-central quarantine resolve 21 --all --guest Hopper --reason 'entered "
+              "again'"},
+         .notes = "A pour that staff booked by hand replaces that booking, so the guest pays "
+                  "once.\nExit code 5: the pour still waits."}
     );
-    add_pour_value_options(*verb, *options);
+    add_pour_value_options(*verb, context, *options);
     verb->add_option(
             "--card", options->instead.card_uid, "a card_uid; its holder at the pour's time pays"
     )
@@ -450,11 +451,11 @@ void add_write_off_commands(Command& family, Context& context) {
         context,
         "write-off",
         "charge nobody, and deduct the beer from its keg",
-        "Examples:\n"
-        "  tapline-central quarantine write-off 17 --reason 'line cleaning'\n"
-        "  tapline-central quarantine write-off 18 --volume 0 --reason 'only water flowed'"
+        {.examples =
+             {"tapline-central quarantine write-off 17 --reason 'line cleaning'",
+              "tapline-central quarantine write-off 18 --volume 0 --reason 'only water flowed'"}}
     );
-    add_pour_value_options(*verb, *options);
+    add_pour_value_options(*verb, context, *options);
     verb->callback([&context, options] { decide(context, *options, actions::Verdict::write_off); });
 
     const auto dismissed = std::make_shared<QuarantineOptions>();
@@ -463,7 +464,7 @@ void add_write_off_commands(Command& family, Context& context) {
         context,
         "dismiss",
         "keep the pour but charge nobody (in production, only salvage reports can be dismissed)",
-        "Example:\n  tapline-central quarantine dismiss 17 --reason 'cleaning water'"
+        {.examples = {"tapline-central quarantine dismiss 17 --reason 'cleaning water'"}}
     );
     verb->add_option("id", dismissed->id, "a pour's id from `quarantine list`")->required();
     dismissed->add_to(*verb, add_reason_option(*verb, dismissed->reason));
@@ -477,7 +478,7 @@ void add_quarantine_verbs(Command& app, Context& context) {
     Command* family =
         app.add_subcommand("quarantine", "manage pours that wait for an operator's decision");
     family->footer(
-        "Examples:\n  tapline-central quarantine list\n  tapline-central quarantine retry --all"
+        {.examples = {"tapline-central quarantine list", "tapline-central quarantine retry --all"}}
     );
     family->require_subcommand();
     add_looking_verbs(*family, context);

@@ -13,6 +13,7 @@
 #include "central/cli/ingest/reconcile_output.hpp"
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/context.hpp"
+#include "central/cli/support/page_words.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/devices/retire.hpp"
@@ -208,6 +209,11 @@ void accept_repairs(const Context& context, const ReconcileOptions& options) {
     }
     const auto accepted =
         reconcile::accept_differences(session, request, {revision::who(), options.reason});
+    context.audit_result = fmt::format(
+        "amount: {}; volume: {} ml",
+        settle::money_text(accepted.difference_cents),
+        accepted.difference_ml
+    );
     auto json = reconcile_json(accepted.before, request);
     json["accepted"] = {
         {"guests", accepted.guests}, {"kegs", accepted.kegs}, {"pours", accepted.pours}};
@@ -304,6 +310,7 @@ void reconcile_all(Context& context, ReconcileOptions options) {
         return;
     }
     pg::Session session(context.connect_options());
+    use_bar_wording(session);
     auto request = to_request(options);
     if (request.scope == Scope::journals && request.id) {
         request.id = fleet::complete_journal_id(session, *request.id);
@@ -357,15 +364,16 @@ void add_reconcile_verb(Command& app, Context& context) {
         ->type_name("N");
     add_repair_options(verb, options);
     verb->footer(
-        "Examples:\n"
-        "  tapline-central reconcile\n"
-        "  tapline-central reconcile --guest Lovelace\n"
-        "  tapline-central reconcile --tap 3 --day 2026-11-20 --bar Harbour\n"
-        "  tapline-central reconcile --journal all --json\n"
-        "  tapline-central reconcile --correct --reason 'charged after the change of price'\n"
-        "  tapline-central reconcile --accept-repair --keg all --reason 'the kegs were weighed'\n"
-        "By default every guest, keg and journal is checked. docs/reference/reconcile.md explains "
-        "the terms."
+        {.examples =
+             {"tapline-central reconcile",
+              "tapline-central reconcile --guest Lovelace",
+              "tapline-central reconcile --tap 3 --day 2026-11-20 --bar Harbour",
+              "tapline-central reconcile --journal all --json",
+              "tapline-central reconcile --correct --reason 'charged after the change of price'",
+              "tapline-central reconcile --accept-repair --keg all --reason 'the kegs were "
+              "weighed'"},
+         .notes = "By default every guest, keg and journal is checked. docs/reference/reconcile.md "
+                  "explains the terms."}
     );
     options->add_to(*verb);
     add_common_options(*verb, context);

@@ -22,6 +22,8 @@ TAPLINE_TO_JSON(
 
 }  // namespace tapline::reconcile
 
+#include "common/system/terminal.hpp"
+
 namespace tapline::cli {
 
 namespace {
@@ -530,7 +532,8 @@ std::string reconcile_text(
     const reconcile::Report& report, const reconcile::ReportRequest& request
 ) {
     std::string text = coverage_text(report, request);
-    if (request.scope == reconcile::Scope::everything && report.accounts.empty()) {
+    if (request.scope == reconcile::Scope::everything && report.accounts.empty() &&
+        !local_style().only_records) {
         text += "Guests and kegs: not compared, because this database has tables of its own\n";
     }
     for (const auto& summary : report.accounts) {

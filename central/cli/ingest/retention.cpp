@@ -9,6 +9,7 @@
 
 #include "central/cli/ingest/takings.hpp"
 #include "central/cli/support/confirm.hpp"
+#include "central/cli/support/page_words.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/bar_days.hpp"
@@ -53,12 +54,12 @@ struct PeriodOptions : Confirmation {
 
 std::string period_totals_text(const retention::Period& period) {
     return fmt::format(
-        "period {} ends at {}: {}, {} ml, {}\n",
+        "period {} ends at {}: {}, {}{}\n",
         period.id,
         period.ends_at,
         counted(period.receipts, "receipt"),
-        period.volume_ml,
-        settle::money_text(period.amount_cents)
+        bulk_text(period.volume_ml),
+        period.amount_cents == 0 ? "" : ", " + amount_text(period.amount_cents)
     );
 }
 
@@ -132,7 +133,8 @@ void run_period_close(const Context& context, const PeriodOptions& options) {
         context,
         closing,
         closed_period_text(closing.period) +
-            "The bar may now delete the period's pours and top-ups (docs/reference/retention.md).\n"
+            "The bar may now delete the period's rows from its own tables "
+            "(docs/reference/retention.md).\n"
             "`tapline-central archive` moves its receipts and histories to a file.\n"
     );
 }
@@ -247,8 +249,8 @@ void add_period_commands(Command& app, Context& context) {
         ->type_name("WHY");
     options->add_to(*close);
     close->footer(
-        "Example:\n  tapline-central period close --before '2026-01-01 06:00+01' --reason 'year "
-        "end'"
+        {.examples =
+             {"tapline-central period close --before '2026-01-01 06:00+01' --reason 'year end'"}}
     );
     add_common_options(*close, context);
     close->callback([&context, options] { run_period_close(context, *options); });
@@ -276,8 +278,8 @@ void add_archive_command(Command& app, Context& context) {
         ->type_name("N");
     options->add_to(*archive);
     archive->footer(
-        "Example:\n  tapline-central archive --output /mnt/archive/2025.jsonl\n"
-        "After an interruption, run the same command again."
+        {.examples = {"tapline-central archive --output /mnt/archive/2025.jsonl"},
+         .notes = "After an interruption, run the same command again."}
     );
     add_common_options(*archive, context);
     archive->callback([&context, options] { run_archive(context, *options); });
@@ -300,9 +302,9 @@ void add_erase_command(Command& app, Context& context) {
         ->type_name("WHY");
     options->add_to(*erase);
     erase->footer(
-        "Example:\n  tapline-central erase --guest 'Ada Lovelace' --reason "
-        "'on request'\n"
-        "Run it before you delete the guest from the bar's tables (docs/reference/retention.md)."
+        {.examples = {"tapline-central erase --guest 'Ada Lovelace' --reason 'on request'"},
+         .notes = "Run it before you delete the guest from the bar's tables "
+                  "(docs/reference/retention.md)."}
     );
     add_common_options(*erase, context);
     erase->callback([&context, options] { run_erase(context, *options); });

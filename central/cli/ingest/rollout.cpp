@@ -168,8 +168,8 @@ void run_rollout_log(const Context& context, std::int64_t limit) {
     TextTable table{
         {"TIME", 20},
         {"ACTION", 9},
-        {"REVISION", 16},
-        {.title = "BY", .width = 20, .drop_order = 1},
+        {.title = "REVISION", .width = 16, .drop_order = 1},
+        {"BY", 20},
         {"DETAIL"}};
     for (const rollout::Event& event : events) {
         table.add(
@@ -202,13 +202,6 @@ void add_rollout_wait_options(Command& command, RolloutOptions& options) {
         ->needs(wait);
 }
 
-constexpr const char* rollout_examples = R"(Examples:
-  tapline-central rollout start --dir migrations --device tap-1 --wait
-  tapline-central rollout extend --all --when-closed
-  tapline-central rollout resume --skip tap-7
-  tapline-central rollout rollback --taps-updated --wait
-See docs/reference/rollouts.md.)";
-
 }  // namespace
 
 void add_rollout_commands(Command& app, Context& context) {
@@ -216,7 +209,14 @@ void add_rollout_commands(Command& app, Context& context) {
     Command* family =
         app.add_subcommand("rollout", "roll out your journal revisions to the devices");
     family->require_subcommand();
-    family->footer(rollout_examples);
+    family->footer(
+        {.examples =
+             {"tapline-central rollout start --dir migrations --device tap-1 --wait",
+              "tapline-central rollout extend --all --when-closed",
+              "tapline-central rollout resume --skip tap-7",
+              "tapline-central rollout rollback --taps-updated --wait"},
+         .notes = "See docs/reference/rollouts.md."}
+    );
     const auto add = [&](const char* name, const char* help, RolloutAction action) {
         Command* command = add_verb(*family, context, name, help);
         command->callback([&context, options, action] {

@@ -56,11 +56,16 @@ nlohmann::ordered_json takings_json(const pours::TakingsReport& report, const st
     for (const auto& [day, bar, cause, sum] : report.differences) {
         differences.push_back(with_takings({{"day", day}, {"bar", bar}, {"cause", cause}}, sum));
     }
+    auto groups = nlohmann::ordered_json::array();
+    for (const auto& [name, bar, sum] : report.groups) {
+        groups.push_back(with_takings({{"name", name}, {"bar", bar}}, sum));
+    }
     return {
         {"from", report.from},
         {"to", report.until},
         {"by", by},
         {"rows", rows},
+        {"groups", groups},
         {"bars", bars},
         {"total", with_takings({}, report.total)},
         {"quarantined_pours", report.quarantined_pours},
@@ -76,7 +81,7 @@ std::string takings_text(const pours::TakingsReport& report, const std::string& 
         "{} from {} to {}\n", charges ? "Takings" : "Volumes", report.from, report.until
     );
     const TextTable table(
-        {{by, 10},
+        {{by, by == "beer" ? 24U : 10U},
          {"pours", 9, TextTable::right},
          {local_style().units == Units::metric ? "litres" : "gallons", 12, TextTable::right},
          {charges ? "amount" : "", charges ? 12U : 0U, TextTable::right, 2},
@@ -93,10 +98,15 @@ std::string takings_text(const pours::TakingsReport& report, const std::string& 
         );
     };
     text += report.rows.empty() ? "no settled pours\n" : table.header();
-    for (const pours::TakingsRow& row : report.rows) {
-        text += line(row.day, row);
+    for (const auto& [name, bar, sum] : report.groups) {
+        text += line(
+            name.empty() ? "(not known)" : printable(name), {"", bar, sum, report.is_complete()}
+        );
     }
-    if (report.rows.size() > report.bar_totals.size()) {
+    for (const pours::TakingsRow& row : report.rows) {
+        text += report.grouping.empty() ? line(row.day, row) : "";
+    }
+    if (std::max(report.rows.size(), report.groups.size()) > report.bar_totals.size()) {
         for (const pours::TakingsRow& row : report.bar_totals) {
             text += line("total", row);
         }
@@ -170,10 +180,10 @@ void add_takings_command(Command& app, Context& context) {
         context,
         "takings",
         "show each bar's takings; exit 1 if they are incomplete",
-        "Examples:\n"
-        "  tapline-central takings --day yesterday\n"
-        "  tapline-central takings --from 2026-01-01 --through 2026-12-31 --by month --csv\n"
-        "Each bar's day ends at its closing time (docs/reference/bars.md)."
+        {.examples =
+             {"tapline-central takings --day yesterday",
+              "tapline-central takings --from 2026-01-01 --through 2026-12-31 --by month --csv"},
+         .notes = "Each bar's day ends at its closing time (docs/reference/bars.md)."}
     );
     command.add_option("--from", request.from, "the first day; by default 30 days are shown")
         ->type_name("DAY");
@@ -188,8 +198,8 @@ void add_takings_command(Command& app, Context& context) {
         ->excludes("--from")
         ->excludes("--through");
     add_bar_filter(command, request.bar);
-    command.add_option("--by", request.by, "the length of a row")
-        ->one_of({"day", "week", "month"})
+    command.add_option("--by", request.by, "what a row sums up")
+        ->one_of({"day", "week", "month", "beer", "tap"})
         ->capture_default_str();
     command.add_flag("--csv", options->csv, "print CSV for a spreadsheet")->excludes("--json");
     command.callback([&context, options] { run_takings(context, *options); });

@@ -236,8 +236,9 @@ void add_tls_verbs(Command& app, Context& context) {
     );
     family->require_subcommand();
     family->footer(
-        "Examples:\n  tapline-central tls init --name central.example --name 10.0.0.5\n"
-        "  tapline-central serve --listen 0.0.0.0:8443 --tls /etc/tapline/tls"
+        {.examples =
+             {"tapline-central tls init --name central.example --name 10.0.0.5",
+              "tapline-central serve --listen 0.0.0.0:8443 --tls /etc/tapline/tls"}}
     );
     const auto flags = std::make_shared<TlsFlags>();
     const auto add = [&](const char* name, const char* help, auto run) {
@@ -269,11 +270,10 @@ void add_tls_verbs(Command& app, Context& context) {
     rotate->add_flag("--remove-old", flags->remove_old, "stop trusting the old CA")
         ->excludes("--finish");
     rotate->footer(
-        "Run `tls rotate`, then `tls rotate --finish`, then `tls rotate --remove-old`. After each "
-        "step, run\n"
-        "`systemctl restart tapline-central`, or send SIGHUP to a central that you started. A step "
-        "is refused\n"
-        "while `devices` shows a device that is behind. No device has to enrol again."
+        {.notes = "Run `tls rotate`, then `tls rotate --finish`, then `tls rotate --remove-old`. "
+                  "After each step, run `systemctl restart tapline-central`, or send SIGHUP to a "
+                  "central that you started. A step is refused while `devices` shows a device that "
+                  "is behind. No device has to enrol again."}
     );
     for (Command* verb : {renew, rotate}) {
         add_database_options(*verb, context);

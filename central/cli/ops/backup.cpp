@@ -58,14 +58,15 @@ void add_backup_verbs(Command& app, Context& context) {
     );
     family->require_subcommand();
     family->footer(
-        "Examples:\n"
-        "  tapline-central backup take\n  tapline-central backup verify 20261218T030000-3f9a1c07\n "
-        " tapline-central backup unseal /mnt/copy/backup.sealed --recovery-key recovery.key\n"
-        "  tapline-central backup list\n"
-        "With another tool:\n"
-        "  tapline-central backup begin --note 'nightly'\n"
-        "  (take it, restore it elsewhere, check it)\n"
-        "  tapline-central backup mark-verified 20261120T031500-9f3c2a10"
+        {.examples =
+             {"tapline-central backup take",
+              "tapline-central backup verify 20261218T030000-3f9a1c07",
+              "tapline-central backup unseal /mnt/copy/backup.sealed --recovery-key recovery.key",
+              "tapline-central backup list",
+              "tapline-central backup begin --note 'nightly'",
+              "(take it, restore it elsewhere, check it)",
+              "tapline-central backup mark-verified 20261120T031500-9f3c2a10"},
+         .notes = "With another tool:"}
     );
     add_backup_file_verbs(*family, context);
     add_backup_offsite_verbs(*family, context);

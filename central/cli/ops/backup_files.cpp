@@ -325,11 +325,10 @@ void add_backup_file_verbs(Command& family, Context& context) {
         "--no-verify", options->no_verify, "skip verification; run `backup verify` later"
     );
     verb->footer(
-        "The bar stays open. Devices may prune pours that are in a verified backup.\n"
-        "With backup.copy_command, the backup must also have been copied off this machine.\n"
-        "Afterwards it checks the newest dumps, the schema and the books, for `status`.\n"
-        "Example:\n"
-        "  tapline-central backup take --backups /srv/backups --keep-days 14"
+        {.examples = {"tapline-central backup take --backups /srv/backups --keep-days 14"},
+         .notes = "The bar stays open. Devices may prune pours that are in a verified backup. With "
+                  "backup.copy_command, the backup must also have been copied off this machine. "
+                  "Afterwards it checks the newest dumps, the schema and the books, for `status`."}
     );
     verb->callback([&context, options] { take_and_check(context, *options); });
 
@@ -351,7 +350,7 @@ void add_backup_file_verbs(Command& family, Context& context) {
     verb->add_option("--into", options->into, "the new database; it must not exist yet")
         ->required();
     verb->footer(
-        "Example:\n  tapline-central backup restore 20261120T031500-9f3c2a10 --into bar_monday"
+        {.examples = {"tapline-central backup restore 20261120T031500-9f3c2a10 --into bar_monday"}}
     );
     verb->callback([&context, options] { restore(context, *options); });
 

@@ -180,7 +180,7 @@ void add_backup_offsite_verbs(Command& family, Context& context) {
         context,
         "key",
         "create the recovery key that encrypts secrets and off-site copies",
-        "Example:\n  tapline-central backup key /media/usb/recovery.key"
+        {.examples = {"tapline-central backup key /media/usb/recovery.key"}}
     );
     verb->add_option("file", arguments->key, "where to write the key; a key that is there is used")
         ->required();

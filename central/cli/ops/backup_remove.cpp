@@ -136,7 +136,7 @@ void add_backup_remove(Command& family, Context& context) {
         context,
         "remove",
         "delete backups that nothing needs",
-        "Example:\n  tapline-central backup remove 20261218T030000-3f9a1c07"
+        {.examples = {"tapline-central backup remove 20261218T030000-3f9a1c07"}}
     );
     options->common.add_directory_to(*verb);
     verb->add_option("id", options->ids, "ids from `backup list`")->required();

@@ -183,10 +183,10 @@ void add_change_apply(Command& family, Context& context) {
     add_plan_options(*verb, options->plan);
     options->add_to(*verb);
     verb->footer(
-        "Repeat the command to continue after approvals, a failure or an interruption.\n"
-        "Examples:\n"
-        "  tapline-central change apply --dir migrations\n"
-        "  tapline-central change apply --dir migrations --confirm bar-PROD-OK"
+        {.examples =
+             {"tapline-central change apply --dir migrations",
+              "tapline-central change apply --dir migrations --confirm bar-PROD-OK"},
+         .notes = "Repeat the command to continue after approvals, a failure or an interruption."}
     );
     verb->callback([&context, options] { run_apply(context, *options); });
 }

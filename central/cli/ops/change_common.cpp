@@ -124,13 +124,15 @@ void add_change_verbs(Command& app, Context& context) {
     );
     family->require_subcommand();
     family->footer(
-        "Use `change apply`, which does the work of plan, rehearse and run, and continues where it "
-        "stopped. `change undo` rolls "
-        "back.\n"
-        "`change status` shows the next step. Runbooks: docs/runbooks/.\n  tapline-central change "
-        "apply\n  tapline-central change undo --dry-run\n  tapline-central change approve c0007 "
-        "--as reviewer\n  tapline-central change reject c0007 --comment 'add the index "
-        "concurrently'\n  tapline-central change abandon c0007 --reason 'not needed'"
+        {.examples =
+             {"tapline-central change apply",
+              "tapline-central change undo --dry-run",
+              "tapline-central change approve c0007 --as reviewer",
+              "tapline-central change reject c0007 --comment 'add the index concurrently'",
+              "tapline-central change abandon c0007 --reason 'not needed'"},
+         .notes = "Use `change apply`, which does the work of plan, rehearse and run, and "
+                  "continues where it stopped. `change undo` rolls back. `change status` shows the "
+                  "next step. Runbooks: docs/runbooks/."}
     );
     add_change_plan(*family, context);
     add_change_rehearse(*family, context);

@@ -294,7 +294,9 @@ void add_change_looks(Command& family, Context& context) {
 }
 
 void add_audit_verbs(Command& app, Context& context) {
-    Command* family = app.add_subcommand("audit", "check that the change records are unaltered");
+    Command* family = app.add_subcommand(
+        "audit", "check that the change records are unaltered; the audit log is `people log`"
+    );
     family->require_subcommand();
     const auto options = std::make_shared<LookOptions>();
     Command* verb = add_verb(

@@ -110,12 +110,13 @@ void add_change_plan(Command& family, Context& context) {
     add_plan_options(*verb, *options);
     verb->require_option("--title");
     verb->footer(
-        "Examples:\n  tapline-central change plan --title 'tail volumes'\n"
-        "  tapline-central change plan --title 'under revisions' --stamp 0001_m1_baseline\n"
-        "  tapline-central change plan --title monitoring --accept 'extension "
-        "pg_stat_statements=ops'\n"
-        "  tapline-central change plan --title winter --from 'tomorrow 02:00+01' --until 'tomorrow "
-        "04:00+01'"
+        {.examples =
+             {"tapline-central change plan --title 'tail volumes'",
+              "tapline-central change plan --title 'under revisions' --stamp 0001_m1_baseline",
+              "tapline-central change plan --title monitoring --accept 'extension "
+              "pg_stat_statements=ops'",
+              "tapline-central change plan --title winter --from 'tomorrow 02:00+01' --until "
+              "'tomorrow 04:00+01'"}}
     );
     verb->callback([&context, options] { run_plan(context, *options); });
 }

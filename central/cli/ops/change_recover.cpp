@@ -12,6 +12,7 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
 #include "central/db/level/schema_level.hpp"
+#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/core/decide.hpp"
 #include "central/ops/change/kinds/phases.hpp"
 #include "central/ops/change/notices/notice.hpp"
@@ -42,9 +43,11 @@ std::string restore_outcome_text(
 ) {
     const change::CarriedSince& carried = restored.carried;
     std::string pours = fmt::format(
-        "{} carried over and charged as before ({})",
+        "{} carried over{}",
         counted(carried.pours, "later pour was", "later pours were"),
-        settle::money_text(carried.charged_cents)
+        carried.charged_cents == 0
+            ? ""
+            : " and charged as before (" + settle::money_text(carried.charged_cents) + ")"
     );
     if (carried.pours == 0) {
         pours = "taps resend the missing pours";
@@ -141,7 +144,7 @@ ChargesReport report_charges(
     command += fmt::format(" --reason '{} was rolled back'", record.id());
     try {
         pg::Session session(context.connect_options());
-        if (!level::has(session, level::Feature::price_history)) {
+        if (!level::has(session, level::Feature::price_history) || bar::only_records(session)) {
             return {"", nullptr};
         }
         constexpr std::int64_t max_guests = 20;
@@ -441,10 +444,9 @@ void add_undo_command(Command& family, Context& context) {
     add_rollback_options(*verb, *options);
     verb->add_flag("--dry-run", options->dry_run, "only show the method and what would be lost");
     verb->footer(
-        "It ends by listing the guests who paid a price that the change had set "
-        "(docs/reference/undo.md).\n"
-        "Example:\n"
-        "  tapline-central change undo"
+        {.examples = {"tapline-central change undo"},
+         .notes = "It ends by listing the guests who paid a price that the change had set "
+                  "(docs/reference/undo.md)."}
     );
     verb->callback([&context, options] { run_undo(context, *options); });
 }
@@ -482,9 +484,8 @@ void add_change_recover(Command& family, Context& context) {
         ->excludes("--restore")
         ->excludes("--downgrade");
     verb->footer(
-        "No data written by taps is lost, unless you use --charge-again.\n"
-        "Example:\n"
-        "  tapline-central change recover c0007"
+        {.examples = {"tapline-central change recover c0007"},
+         .notes = "No data written by taps is lost, unless you use --charge-again."}
     );
     verb->callback([&context, options] { recover(context, *options); });
     add_change_transfer(family, context);

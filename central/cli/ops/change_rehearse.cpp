@@ -101,7 +101,7 @@ void add_change_rehearse(Command& family, Context& context) {
     );
     options->add_to(*verb);
     options->backups.add_to(*verb);
-    verb->footer("Example:\n  tapline-central backup take && tapline-central change rehearse");
+    verb->footer({.examples = {"tapline-central backup take && tapline-central change rehearse"}});
     verb->callback([&context, options] { run_rehearsal(context, *options); });
 }
 

@@ -212,11 +212,9 @@ void add_change_run(Command& family, Context& context) {
     add_confirm_option(*verb, options->common.confirm);
     verb->add_flag("--gates", options->gates_only, "only check the gates");
     verb->footer(
-        "The confirmation word is the database's name plus -PROD-OK. It can't come from a variable "
-        "or a file.\n"
-        "Examples:\n"
-        "  tapline-central change run --gates\n"
-        "  tapline-central change run c0007"
+        {.examples = {"tapline-central change run --gates", "tapline-central change run c0007"},
+         .notes = "The confirmation word is the database's name plus -PROD-OK. It can't come from "
+                  "a variable or a file."}
     );
     verb->callback([&context, options] { run_change(context, *options); });
 }

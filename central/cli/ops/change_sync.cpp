@@ -58,7 +58,9 @@ void add_change_sync(Command& family, Context& context) {
     options->common.add_to(*verb, false);
     verb->add_option("--keep", options->keep, "which version wins where a record differs")
         ->one_of({"shared", "local"});
-    verb->footer("Every `change` command syncs by itself. This one fails if that isn't possible.");
+    verb->footer(
+        {.notes = "Every `change` command syncs by itself. This one fails if that isn't possible."}
+    );
     verb->callback([&context, options] { sync_changes(context, *options); });
 }
 

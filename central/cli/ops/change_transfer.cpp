@@ -79,7 +79,8 @@ void add_change_transfer(Command& family, Context& context) {
     verb->add_option("--reason", options->reason, "why the database has moved, for the record")
         ->type_name("WHY");
     add_confirm_option(*verb, options->common.confirm);
-    verb->footer("Example:\n  tapline-central change transfer --reason 'upgraded to PostgreSQL 18'"
+    verb->footer(
+        {.examples = {"tapline-central change transfer --reason 'upgraded to PostgreSQL 18'"}}
     );
     verb->callback([&context, options] { transfer_changes(context, *options); });
 }

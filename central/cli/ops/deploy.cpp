@@ -288,10 +288,12 @@ void add_deploy_command(Command& app, Context& context) {
         context,
         "deploy",
         "take PostgreSQL and the Pis to your newest revisions",
-        "Exit code 6 means that it waits for something; the same command continues "
-        "(docs/reference/deploy.md).\n"
-        "Examples:\n  tapline-central deploy\n  tapline-central deploy --dry-run\n  "
-        "tapline-central deploy --undo --taps-updated"
+        {.examples =
+             {"tapline-central deploy",
+              "tapline-central deploy --dry-run",
+              "tapline-central deploy --undo --taps-updated"},
+         .notes = "Exit code 6 means that it waits for something; the same command continues "
+                  "(docs/reference/deploy.md)."}
     );
     add_dir_option(command, options->directory, Revisions::any);
     command.add_flag(

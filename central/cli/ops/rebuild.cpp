@@ -228,12 +228,12 @@ void add_rebuild_command(Command& app, Context& context) {
         context,
         "rebuild",
         "rebuild a lost server from its backups, and start central",
-        "It overwrites nothing. Repeat it to continue after an interruption. See "
-        "docs/runbooks/lost-server.md.\n"
-        "Examples:\n"
-        "  tapline-central rebuild --source copy --recovery-key recovery.key --database-url "
-        "postgresql:///postgres\n"
-        "  tapline-central rebuild --source backups --ca-key ca.key --name central.example"
+        {.examples =
+             {"tapline-central rebuild --source copy --recovery-key recovery.key --database-url "
+              "postgresql:///postgres",
+              "tapline-central rebuild --source backups --ca-key ca.key --name central.example"},
+         .notes = "It overwrites nothing. Repeat it to continue after an interruption. See "
+                  "docs/runbooks/lost-server.md."}
     );
     verb->add_option("--source,--from", options->from, "the off-site copy, or a backup directory")
         ->type_name("PATH")

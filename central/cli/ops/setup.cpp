@@ -152,6 +152,13 @@ class SetupCommand {
         text_ += fmt::format(
             "Times and days are in the time zone {}; the setting page.zone changes that.\n", zone
         );
+        if (!answers_.units.empty() &&
+            parse_units(answers_.units) != context_.settings().page.units) {
+            text_ +=
+                "The units stay as they were. To change them: sudo tapline-central settings set "
+                "page.units " +
+                answers_.units + "\n";
+        }
         json_ = {
             {"database", database_.name},
             {"rules", database_.rules},
@@ -566,13 +573,12 @@ void add_setup_command(Command& app, Context& context) {
         context,
         "setup",
         "prepare an empty or existing database, start central and invite the first tap",
-        "At a terminal, setup asks for what is missing. Repeat it to continue after an "
-        "interruption.\n"
-        "Examples:\n"
-        "  tapline-central setup\n"
-        "  tapline-central setup --name central.example --contact 'on call, 030 123456' "
-        "--one-person "
-        "--confirm bar-PROD-OK"
+        {.examples =
+             {"tapline-central setup",
+              "tapline-central setup --name central.example --contact 'on call, 030 123456' "
+              "--one-person --confirm bar-PROD-OK"},
+         .notes = "At a terminal, setup asks for what is missing. Repeat it to continue after an "
+                  "interruption."}
     );
     add_setup_options(*command, *options);
     command->callback([&context, options] { SetupCommand(context, *options).run(); });

@@ -92,7 +92,7 @@ void add_sql_settings_commands(Command& app, Context& context) {
         context,
         "show",
         "list the rules and revisions that still run in UTC",
-        "Example:\n  tapline-central sql-settings show"
+        {.examples = {"tapline-central sql-settings show"}}
     );
     command->callback([&context] { show_sql_settings(context); });
 
@@ -102,8 +102,8 @@ void add_sql_settings_commands(Command& app, Context& context) {
         context,
         "switch",
         "run them with the database's own settings from now on",
-        "Example:\n  tapline-central sql-settings switch\n"
-        "The switch is recorded and can't be undone. `serve` follows within 10 s."
+        {.examples = {"tapline-central sql-settings switch"},
+         .notes = "The switch is recorded and can't be undone. `serve` follows within 10 s."}
     );
     command->add_option("--confirm", *confirm, "the confirmation word, required in production")
         ->type_name("WORD");

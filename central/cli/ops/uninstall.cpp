@@ -141,11 +141,11 @@ void add_uninstall_command(Command& app, Context& context) {
         context,
         "uninstall",
         "remove tapline's schema, triggers and grants, and keep every row of the bar",
-        "It takes a backup, rehearses on it, and asks. Hand the taps back first: "
-        "docs/guides/leaving.md.\n"
-        "Examples:\n"
-        "  tapline-central uninstall --dry-run\n"
-        "  tapline-central uninstall --confirm bar-PROD-OK"
+        {.examples =
+             {"tapline-central uninstall --dry-run",
+              "tapline-central uninstall --confirm bar-PROD-OK"},
+         .notes = "It takes a backup, rehearses on it, and asks. Hand the taps back first: "
+                  "docs/guides/leaving.md."}
     );
     command->add_flag("--dry-run", options->dry_run, "stop after the backup and the rehearsal");
     command->add_flag(

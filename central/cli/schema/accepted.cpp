@@ -67,8 +67,9 @@ void add_accepted_verb(Command& app, Context& context) {
         add_verb(app, context, "accepted", "list or withdraw accepted schema differences");
     family->allow_subcommand();
     family->footer(
-        "Examples:\n  tapline-central accepted\n"
-        "  tapline-central accepted withdraw 'table notes' --reason 'the report is gone'"
+        {.examples =
+             {"tapline-central accepted",
+              "tapline-central accepted withdraw 'table notes' --reason 'the report is gone'"}}
     );
     family->callback([&context, family] {
         if (!family->got_subcommand()) {

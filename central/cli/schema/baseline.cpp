@@ -79,7 +79,7 @@ void add_baseline_command(Command& app, Context& context) {
         context,
         "baseline",
         "write an existing database's schema as its first revision, and stamp it",
-        "Example:\n  tapline-central baseline --dir migrations"
+        {.examples = {"tapline-central baseline --dir migrations"}}
     );
     verb->add_option("--dir", options->directory, "a new directory for the revision files")
         ->type_name("DIR")

@@ -275,7 +275,7 @@ void add_catalog_verbs(Command& app, Context& context) {
         app, context, "check", "compare the database with its revisions; exit 1 if it differs"
     );
     add_lineage_options(*check, options->files);
-    check->footer("Example:\n  tapline-central check --json");
+    check->footer({.examples = {"tapline-central check --json"}});
     check->add_flag("--sql", options->sql, "print the SQL that would remove the differences");
     check->callback([&context, options] { run_check(context, *options); });
 
@@ -294,8 +294,8 @@ void add_catalog_verbs(Command& app, Context& context) {
         ->type_name("URL")
         ->required();
     diff->footer(
-        "Example:\n  tapline-central diff --reference postgresql:///bar_copy --compare "
-        "postgresql:///bar"
+        {.examples = {"tapline-central diff --reference postgresql:///bar_copy --compare "
+                      "postgresql:///bar"}}
     );
     diff->callback([&context, options] { run_diff(context, *options); });
 
@@ -307,9 +307,9 @@ void add_catalog_verbs(Command& app, Context& context) {
     );
     add_lineage_options(*snapshot, options->files);
     snapshot->footer(
-        "Examples:\n"
-        "  tapline-central snapshot --dir migrations/postgres\n"
-        "The scratch database is created on the server of DATABASE_URL, or else on a private one."
+        {.examples = {"tapline-central snapshot --dir migrations/postgres"},
+         .notes = "The scratch database is created on the server of DATABASE_URL, or else on a "
+                  "private one."}
     );
     snapshot->callback([&context, options] { run_snapshot(context, *options); });
 }

@@ -187,11 +187,12 @@ void add_import_verb(Command& app, Context& context) {
     verb->add_flag("--no-verify", options->no_verify, "skip verification against a database");
     add_json_option(*verb, context);
     verb->footer(
-        "Examples:\n  tapline-central import-alembic ~/bar/backend --dir migrations/bar\n"
-        "  tapline-central import-alembic ~/bar/backend --verify migrations/bar\n"
-        "Alembic runs against a private PostgreSQL only, never against the bar's. Exit codes: 1 "
-        "a step differs, needs a person or is blocked by lint, 3 refused because an upgrade has no "
-        "SQL."
+        {.examples =
+             {"tapline-central import-alembic ~/bar/backend --dir migrations/bar",
+              "tapline-central import-alembic ~/bar/backend --verify migrations/bar"},
+         .notes = "Alembic runs against a private PostgreSQL only, never against the bar's. Exit "
+                  "codes: 1 a step differs, needs a person or is blocked by lint, 3 refused "
+                  "because an upgrade has no SQL."}
     );
     verb->callback([&context, options] {
         if (options->to.empty() == options->check.empty()) {

@@ -208,14 +208,15 @@ void add_lint_verb(Command& app, Context& context) {
     )
         ->type_name("FILE.sql|REVISION");
     verb->footer(
-        "Examples:\n"
-        "  tapline-central lint migrations/postgres/app/0002_tail.sql\n"
-        "  tapline-central lint --schema schema.sql --json change.sql\n"
-        "  tapline-central lint head --lineage journal --dir migrations\n"
-        "  tapline-central lint 0001:head --dir migrations\n"
-        "  tapline-central lint --base-ref origin/main --dir migrations --format github\n"
-        "A finding is silenced by '-- tapline: allow <hazard>: <reason>' before its statement.\n"
-        "Exit codes: 0 nothing blocks, 1 a finding blocks, 2 usage or an invalid file."
+        {.examples =
+             {"tapline-central lint migrations/postgres/app/0002_tail.sql",
+              "tapline-central lint --schema schema.sql --json change.sql",
+              "tapline-central lint head --lineage journal --dir migrations",
+              "tapline-central lint 0001:head --dir migrations",
+              "tapline-central lint --base-ref origin/main --dir migrations --format github"},
+         .notes = "A finding is silenced by '-- tapline: allow <hazard>: <reason>' before its "
+                  "statement.\nExit codes: 0 nothing blocks, 1 a finding blocks, 2 usage or an "
+                  "invalid file."}
     );
     verb->callback([&context, options] { run_lint(context, *options); });
 }

@@ -115,10 +115,9 @@ void add_recognise_verb(Command& app, Context& context) {
     );
     add_database_options(*verb, context);
     verb->footer(
-        "Example:\n"
-        "  tapline-central recognise --lineage app\n"
-        "This changes nothing. Exit code 1: the version table doesn't match; a command to fix it "
-        "is printed."
+        {.examples = {"tapline-central recognise --lineage app"},
+         .notes = "This changes nothing. Exit code 1: the version table doesn't match; a command "
+                  "to fix it is printed."}
     );
     verb->callback([&context, options] { run_recognise(context, *options); });
 }

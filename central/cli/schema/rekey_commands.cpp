@@ -470,7 +470,7 @@ void add_rekey_commands(Command& app, Context& context) {
         [&](const char* name, const char* help, const char* example, void (Rekey::*work)()
         ) -> Command& {
         Command* verb = add_verb(*family, context, name, help);
-        verb->footer(fmt::format("Example:\n  tapline-central rekey {} {}", name, example));
+        verb->footer({.examples = {fmt::format("tapline-central rekey {} {}", name, example)}});
         verb->callback([&context, options, work] {
             Rekey run(context, *options);
             (run.*work)();

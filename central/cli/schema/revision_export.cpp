@@ -55,7 +55,7 @@ void add_export_verb(Command& app, Context& context) {
             "directory", options->targets.front(), "the directory with env.py and versions/"
     )
         ->required();
-    verb->footer("Example:\n  tapline-central export-alembic ~/bar/backend/alembic");
+    verb->footer({.examples = {"tapline-central export-alembic ~/bar/backend/alembic"}});
     verb->callback([&context, options] { export_alembic(context, *options); });
 }
 

@@ -121,7 +121,7 @@ void add_edit_verb(Command& app, Context& context) {
     options->targets = {""};
     verb->add_option("revision", options->targets.front(), "id, id prefix, label, head")
         ->required();
-    verb->footer("Example:\n  tapline-central edit head --dir migrations");
+    verb->footer({.examples = {"tapline-central edit head --dir migrations"}});
     verb->callback([options] { edit(*options); });
 }
 
@@ -154,7 +154,7 @@ void add_init_verbs(Command& app, Context& context) {
     )
         ->excludes("--lineage")
         ->excludes("--existing");
-    verb->footer("Example:\n  tapline-central init migrations");
+    verb->footer({.examples = {"tapline-central init migrations"}});
     verb->callback([&context, options] { init(context, *options); });
     add_edit_verb(app, context);
 }

@@ -239,9 +239,11 @@ void add_history_verb(Command& app, Context& context) {
     verb->add_flag("-v,--verbose", options->verbose, "show all headers and the file");
     verb->add_flag("-i,--indicate-current", options->mark_current, "mark the current revisions");
     verb->footer(
-        "Examples:\n  tapline-central history\n  tapline-central history -r current: -i\n"
-        "  tapline-central history -r -3:head --lineage app\n"
-        "  tapline-central history --lineage tapline"
+        {.examples =
+             {"tapline-central history",
+              "tapline-central history -r current: -i",
+              "tapline-central history -r -3:head --lineage app",
+              "tapline-central history --lineage tapline"}}
     );
     verb->callback([&context, options] { history(context, *options); });
 }
@@ -290,7 +292,7 @@ void add_show_verb(Command& app, Context& context) {
     add_database_options(*verb, context);
     verb->add_option("revision", options->targets, "ids, labels, head, heads, label@…, current")
         ->required();
-    verb->footer("Examples:\n  tapline-central show head\n  tapline-central show 0001");
+    verb->footer({.examples = {"tapline-central show head", "tapline-central show 0001"}});
     verb->callback([&context, options] { show_revisions(context, *options); });
 }
 

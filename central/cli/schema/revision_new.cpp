@@ -448,13 +448,14 @@ void add_revision_verb_itself(Command& app, Context& context) {
     add_column_options(*verb, options->column);
     add_database_options(*verb, context);
     verb->footer(
-        "Examples:\n  tapline-central revision -m \"add a tip column\"\n"
-        "  tapline-central revision --add-column glass:text\n"
-        "  tapline-central revision -m \"what I tried\" --autogenerate\n"
-        "  tapline-central revision -m \"the new schema\" --from-schema schema.sql\n"
-        "  tapline-central revision -m \"visits begin\" --head base --branch-label visits\n"
-        "  tapline-central revision -m \"tips\" --upgrade-sql tips.sql --dir DIR\n"
-        "  tapline-central revision -m \"add glass\" --lineage journal --dir DIR"
+        {.examples =
+             {"tapline-central revision -m \"add a tip column\"",
+              "tapline-central revision --add-column glass:text",
+              "tapline-central revision -m \"what I tried\" --autogenerate",
+              "tapline-central revision -m \"the new schema\" --from-schema schema.sql",
+              "tapline-central revision -m \"visits begin\" --head base --branch-label visits",
+              "tapline-central revision -m \"tips\" --upgrade-sql tips.sql --dir DIR",
+              "tapline-central revision -m \"add glass\" --lineage journal --dir DIR"}}
     );
     verb->callback([&context, options] { write_new_revision(context, *options); });
 }
@@ -474,7 +475,7 @@ void add_merge_verb(Command& app, Context& context) {
         "--show-steps", options->show_steps, "print the revisions to merge without writing a file"
     );
     add_database_options(*verb, context);
-    verb->footer("Example:\n  tapline-central merge heads -m \"visits and tips\"");
+    verb->footer({.examples = {"tapline-central merge heads -m \"visits and tips\""}});
     verb->callback([&context, options] { merge(context, *options); });
 }
 

@@ -160,13 +160,8 @@ void add_migrate_verb(Command& app, Context& context, Direction direction) {
         "--discard-rows", options->discard_rows, "drop the bar's tables even if they contain rows"
     );
     verb->footer(
-        up ? "Examples:\n  tapline-central upgrade\n  tapline-central upgrade --dry-run\n"
-             "  tapline-central upgrade +1\n"
-             "  tapline-central upgrade visits@head --show-steps\n"
-             "  tapline-central upgrade heads --show-steps --dir DIR --current base"
-           : "Examples:\n  tapline-central downgrade -1\n"
-             "  tapline-central downgrade visits@base --show-steps\n"
-             "  tapline-central downgrade base"
+        up ? HelpFooter{.examples = {"tapline-central upgrade", "tapline-central upgrade --dry-run", "tapline-central upgrade +1", "tapline-central upgrade visits@head --show-steps", "tapline-central upgrade heads --show-steps --dir DIR --current base"}}
+           : HelpFooter{.examples = {"tapline-central downgrade -1", "tapline-central downgrade visits@base --show-steps", "tapline-central downgrade base"}}
     );
     verb->callback([&context, options, direction] {
         migrate(context, *options, direction);
@@ -260,7 +255,8 @@ void add_stamp_verb(Command& app, Context& context) {
         "--show-steps", options->show_steps, "print the resulting version rows without writing them"
     );
     verb->footer(
-        "Examples:\n  tapline-central stamp 0001_m1_baseline\n  tapline-central stamp --purge heads"
+        {.examples =
+             {"tapline-central stamp 0001_m1_baseline", "tapline-central stamp --purge heads"}}
     );
     verb->callback([&context, options] { stamp(context, *options); });
 }
@@ -278,7 +274,7 @@ void add_ensure_version_verb(Command& app, Context& context) {
         app, context, "ensure-version", "create the version tables if they are missing", *options
     );
     add_database_options(*verb, context);
-    verb->footer("Example:\n  tapline-central ensure-version --lineage app");
+    verb->footer({.examples = {"tapline-central ensure-version --lineage app"}});
     verb->callback([&context, options] { ensure_version(context, *options); });
 }
 

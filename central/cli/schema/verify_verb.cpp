@@ -246,12 +246,14 @@ void add_verify_verb(Command& app, Context& context) {
         "exit 1 if a snapshot is missing or can't be compared in full"
     );
     verb->footer(
-        "Examples:\n"
-        "  tapline-central verify-migrations\n"
-        "  tapline-central verify-migrations --dir migrations/postgres --json\n"
-        "  tapline-central verify-migrations --dir migrations --first 0017 --require-snapshots\n"
-        "The scratch database is created on the server of DATABASE_URL, or else on a private one, "
-        "and then dropped.\nJournal revisions are tested by tapline-agent, if it is installed."
+        {.examples =
+             {"tapline-central verify-migrations",
+              "tapline-central verify-migrations --dir migrations/postgres --json",
+              "tapline-central verify-migrations --dir migrations --first 0017 "
+              "--require-snapshots"},
+         .notes = "The scratch database is created on the server of DATABASE_URL, or else on a "
+                  "private one, and then dropped. Journal revisions are tested by tapline-agent, "
+                  "if it is installed."}
     );
     verb->callback([&context, options] { verify_migrations(context, *options); });
 }

@@ -82,6 +82,7 @@ struct Context {
     bool json = false;
     bool text_to_stderr = false;  ///< it is a step of a command whose stdout is JSON
     int exit_code = 0;
+    mutable std::string audit_result;  ///< for the audit log, such as "amount: 70.00"
     Environment environment = process_environment();
 
     /// Read once: a file that is edited while a verb works changes nothing of it.
@@ -113,6 +114,15 @@ struct Context {
 [[nodiscard]] pg::ConnectOptions server_or_private(
     const Context& context, std::optional<pg::PrivateServer>& server
 );
+
+/// A volume in millilitres, which may be typed in the settings' units. Declare it after --config.
+Option* add_volume_option(
+    Command& verb, const Context& context, const char* names, auto& volume_ml, const char* help
+) {
+    return verb.add_option(names, volume_ml, help)->volume([&context] {
+        return context.settings().page.units;
+    });
+}
 
 /// --database-url, --config and --json; each verb that talks to the database calls it.
 void add_common_options(Command& verb, Context& context);
@@ -158,6 +168,9 @@ void add_backup_file_verbs(Command& family, Context& context);
 void add_import_verb(Command& app, Context& context);
 /// import: pours that come as a file.
 void add_import_pours_verb(Command& app, Context& context);
+
+/// Declaring all commands takes milliseconds, so this stops once it has the wanted one.
+void add_commands(Command& app, Context& context, std::string_view wanted);
 
 /// The whole program but for main's own lines. Returns the exit code; prints errors itself.
 [[nodiscard]] int run_program(int argc, char** argv);

@@ -93,6 +93,10 @@ std::string plan_grants_advice(pg::Session& session, const std::string& director
         heads = ledger.heads(revision::LineageName::app);
     }
     const revision::LineageSet built_in = RevisionOptions().load();
+    // A recording bar needn't have a checkout, and stamping tapline's own head does as well.
+    if (directory.empty() && heads == std::vector<std::string>{"0001_pour_log"}) {
+        heads.clear();
+    }
     const bool needs_files = std::ranges::any_of(heads, [&built_in](const std::string& id) {
         return built_in.front().lineage.find(id) == nullptr;
     });

@@ -57,14 +57,11 @@ migration::Scope RevisionOptions::scope(const Context& context) const {
 }
 
 Command* add_verb(
-    Command& parent, Context& context, const char* name, const char* help, const char* footer
+    Command& parent, Context& context, const char* name, const char* help, HelpFooter footer
 ) {
     Command* verb = parent.add_subcommand(name, help);
     add_common_options(*verb, context);
-    if (footer != nullptr) {
-        verb->footer(footer);
-    }
-    return verb;
+    return verb->footer(std::move(footer));
 }
 
 Option* add_reason_option(Command& verb, std::string& reason) {

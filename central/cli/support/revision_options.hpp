@@ -42,11 +42,7 @@ void tell_passed_over(const std::string& directory);
 
 /// A sub-command with --json, --config and --database-url.
 Command* add_verb(
-    Command& parent,
-    Context& context,
-    const char* name,
-    const char* help,
-    const char* footer = nullptr
+    Command& parent, Context& context, const char* name, const char* help, HelpFooter footer = {}
 );
 
 /// A required --reason. It can't be blank, because somebody may read the record in a year.

@@ -21,7 +21,7 @@
 #include "common/text_table.hpp"
 
 namespace tapline::access {
-TAPLINE_TO_JSON(AuditEntry, at, who, address, action, detail, outcome)
+TAPLINE_TO_JSON(AuditEntry, at, who, address, action, detail, outcome, person, amount_cents)
 }  // namespace tapline::access
 
 namespace tapline::cli {
@@ -120,6 +120,7 @@ void list_people(const Context& context, pg::Session& session, const PeopleFlags
 }
 
 void print_audit_log(const Context& context, pg::Session& session, const PeopleFlags& flags) {
+    use_bar_wording(session);
     const auto [entries, unread] =
         access::read_audit_log(session, {0, flags.limit, flags.shows_previews || context.json});
     const TextTable table({{.gap = 2}, {"", 16}, {"", 15}, {"", 20}, {"", 16}, {}});
@@ -142,13 +143,16 @@ void print_audit_log(const Context& context, pg::Session& session, const PeopleF
 }  // namespace
 
 void add_people_verbs(Command& app, Context& context) {
-    Command* family = app.add_subcommand("people", "manage the accounts of the page");
+    Command* family =
+        app.add_subcommand("people", "manage the accounts of the page, and read the audit log");
     family->require_subcommand();
     family->footer(
-        "Passwords are asked for, or read from standard input. Examples:\n"
-        "  tapline-central people add anna --role approve\n  tapline-central people password "
-        "anna\n  tapline-central people remove anna\n  tapline-central people role anna "
-        "settle"
+        {.examples =
+             {"tapline-central people add anna --role approve",
+              "tapline-central people password anna",
+              "tapline-central people remove anna",
+              "tapline-central people role anna settle"},
+         .notes = "Passwords are asked for, or read from standard input."}
     );
     const auto flags = std::make_shared<PeopleFlags>();
     const auto add = [&](const char* name, const char* help, decltype(&add_person) run) {

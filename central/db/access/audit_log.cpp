@@ -68,11 +68,48 @@ UNION ALL SELECT who, '', action, concat_ws('; ', subject, 'reason: ' || nullif(
 FROM ({}) AS d (at, who, action, subject, reason) WHERE who NOT LIKE '%@page' AND who NOT IN ('central', 'tapline')
 )sql";
 
-constexpr std::string_view audit_entries_sql = R"sql(
-SELECT who, address, action, detail, outcome, row_number() OVER (), to_char(at, 'YYYY-MM-DD"T"HH24:MI:SSTZH:TZM') FROM (
-    SELECT who, address, action, detail, outcome, at FROM tapline.page_event WHERE $3 OR outcome <> 'previewed' {}
-    ORDER BY at DESC, detail DESC OFFSET $1 LIMIT $2) AS newest
+// The downgrade of t0009_page refuses while any entry has a `who`, and a command must not block the
+// undo of its own change. So its person stands in the address, after this prefix.
+constexpr std::string_view command_prefix = "terminal:";
+
+// A restore or a rebuild may have replaced the table, and given the id to another entry.
+constexpr std::string_view finish_command_sql = R"sql(
+UPDATE tapline.page_event SET outcome = $3, detail = concat_ws('; ', nullif($4, ''), nullif(detail, ''))
+WHERE event_id = $1 AND action = $2 AND outcome = 'begun'
 )sql";
+
+// {0} the entries from histories, {1} the person, {2} the amount; $4 the prefix
+constexpr std::string_view audit_entries_sql = R"sql(
+SELECT who, address, action, detail, outcome, row_number() OVER (), to_char(at, 'YYYY-MM-DD"T"HH24:MI:SSTZH:TZM'), {1}, {2}, '' FROM (
+    SELECT CASE WHEN starts_with(address, $4) THEN substr(address, length($4) + 1) ELSE who END AS who,
+        CASE WHEN starts_with(address, $4) THEN '' ELSE address END AS address, action, detail, outcome, at
+    FROM tapline.page_event WHERE $3 OR outcome <> 'previewed' {0}
+    ORDER BY at DESC, detail DESC OFFSET $1 LIMIT $2) AS e
+)sql";
+
+constexpr std::string_view person_sql = R"sql(
+coalesce((SELECT nullif(a.server_user, '') FROM tapline.page_account a WHERE a.name = e.who AND e.address <> ''), e.who))sql";
+
+// The page's entry precedes its transactions, and the page handles one form at a time.
+constexpr std::string_view amount_sql = R"sql(
+(100 * CASE WHEN e.outcome <> 'done' THEN NULL
+WHEN e.action IN ('/charge/void', '/charge/amend') THEN (
+    SELECT k.new_amount - k.old_amount FROM tapline.correction k
+    WHERE split_part(e.detail, ';', 1) = 'id: ' || concat_ws('.', k.journal_id, k.epoch, k.seq) AND k.created_at >= e.at
+    ORDER BY k.number LIMIT 1)
+WHEN starts_with(e.action, '/quarantine/') THEN (
+    SELECT sum(r.amount) FROM tapline.quarantine_decision d JOIN tapline.receipt r USING (journal_id, epoch, seq, row_hash)
+    WHERE d.outcome = 'settled' AND CASE
+        WHEN e.address = '' THEN d.decided_at = e.at AND split_part(e.detail, ';', 1) = 'id: ' || quarantine_id
+        ELSE d.who LIKE '%@page' AND d.decided_at >= e.at
+            AND d.decided_at < (SELECT coalesce(min(n.at), 'infinity') FROM tapline.page_event n WHERE n.at > e.at AND n.who <> '') END)
+END)::bigint)sql";
+
+bool may_read(pg::Session& session, std::string_view tables) {
+    constexpr std::string_view sql = R"sql(
+SELECT bool_and(has_table_privilege(to_regclass('tapline.' || name), 'SELECT') IS TRUE) FROM string_to_table($1, ' ') AS name)sql";
+    return session.query(sql, tables)[0].boolean(0);
+}
 
 }  // namespace
 
@@ -90,6 +127,20 @@ std::int64_t record_audit_entry(pg::Session& session, const AuditEntry& entry) {
         .integer(0);
 }
 
+void record_command(pg::Session& session, AuditEntry& entry) {
+    session.run("SET lock_timeout = '1s'; SET statement_timeout = '2s'");
+    const std::string result = printable(entry.result);
+    if (session.query(finish_command_sql, entry.id, entry.action, entry.outcome, result)
+            .affected() == 0) {
+        const std::string detail =
+            result + (result.empty() || entry.detail.empty() ? "" : "; ") + entry.detail;
+        entry.id = record_audit_entry(
+            session,
+            {"", std::string(command_prefix) + entry.who, entry.action, detail, entry.outcome}
+        );
+    }
+}
+
 void record_outcome(pg::Session& session, std::int64_t id, const std::string& outcome) {
     session.query(outcome_sql, id, outcome);
 }
@@ -98,20 +149,26 @@ AuditLog read_audit_log(pg::Session& session, const AuditFilter& filter) {
     AuditLog log;
     std::string decisions;
     for (const auto& [table, sql, outcome] : decision_histories) {
-        const pg::Result may_read =
+        const pg::Result is_allowed =
             session.query("SELECT has_table_privilege(to_regclass($1), 'SELECT')", table);
-        if (may_read[0].is_null(0)) {
+        if (is_allowed[0].is_null(0)) {
             continue;  // An older schema lacks the table.
         }
-        if (may_read[0].boolean(0)) {
+        if (is_allowed[0].boolean(0)) {
             decisions += fmt::format(command_decisions_sql, outcome, sql);
         } else if (!has_item(log.unread, table)) {
             log.unread.emplace_back(table);
         }
     }
-    log.entries = pg::decode_all<AuditEntry>(session.query(
-        fmt::format(audit_entries_sql, decisions), filter.skipped, filter.limit, filter.has_previews
-    ));
+    const std::string sql = fmt::format(
+        audit_entries_sql,
+        decisions,
+        may_read(session, "page_account") ? person_sql : "e.who",
+        may_read(session, "correction quarantine_decision receipt") ? amount_sql : "NULL::bigint"
+    );
+    log.entries = pg::decode_all<AuditEntry>(
+        session.query(sql, filter.skipped, filter.limit, filter.has_previews, command_prefix)
+    );
     return log;
 }
 

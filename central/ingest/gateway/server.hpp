@@ -15,6 +15,11 @@
 #include "central/ingest/gateway/tally.hpp"
 #include "common/net/http.hpp"
 
+struct tapline::http::BodySource {
+    /// Returns "" after the last piece, and nullopt if the rest can't be had.
+    std::function<boost::asio::awaitable<std::optional<std::string>>()> next;
+};
+
 namespace tapline::gateway {
 
 struct ServerOptions : ServerLimits {
@@ -23,6 +28,8 @@ struct ServerOptions : ServerLimits {
     std::uint16_t port = 0;           ///< 0: the kernel chooses
     std::string option = "--listen";  ///< names the address, for errors
     std::optional<ServerTls> tls;     ///< absent: plain HTTP
+    /// Answers a request whose body is too large. By default that answer is JSON.
+    std::function<http::Response()> oversized_response;
 };
 
 class Server {

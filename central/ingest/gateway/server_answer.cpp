@@ -31,6 +31,9 @@ asio::awaitable<bool> Server::Impl::answer(Place session, Request message) {
     http::Response response = co_await handle(std::move(request));
     if (head) {
         response.body.clear();
+    } else if (response.rest) {
+        co_await write_in_pieces(session, std::move(response), version);
+        co_return false;
     }
     co_return co_await write(session, std::move(response), version, keep);
 }

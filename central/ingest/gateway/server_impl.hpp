@@ -83,6 +83,10 @@ class Server::Impl {
         Place session, boost::system::error_code failure
     );
     [[nodiscard]] boost::asio::awaitable<http::Response> handle(http::Request request);
+    /// The connection ends with it.
+    [[nodiscard]] boost::asio::awaitable<void> write_in_pieces(
+        Place session, http::Response response, unsigned version
+    );
     [[nodiscard]] boost::asio::awaitable<bool> write(
         Place session, http::Response response, unsigned version, bool keep
     );

@@ -331,7 +331,9 @@ asio::awaitable<bool> Server::Impl::give_up(Place session, error_code failure) {
 }
 
 asio::awaitable<void> Server::Impl::say(Place session, wire::Problem problem) {
-    static_cast<void>(co_await write(session, to_response(problem), 11, false));
+    const bool has_own_answer = problem.status == 413 && options_.oversized_response;
+    http::Response response = has_own_answer ? options_.oversized_response() : to_response(problem);
+    static_cast<void>(co_await write(session, std::move(response), 11, false));
     co_await linger(session);
 }
 
@@ -357,6 +359,38 @@ asio::awaitable<bool> Server::Impl::write(
         tally_.count(Deadline::answer);
     }
     co_return !failure && message.keep_alive();
+}
+
+asio::awaitable<void> Server::Impl::write_in_pieces(
+    Place session, http::Response response, unsigned version
+) {
+    const bool is_chunked = version >= 11;
+    std::string bytes = fmt::format(
+        "HTTP/1.{} {} OK\r\nServer: tapline\r\nConnection: close\r\n",
+        is_chunked ? 1 : 0,
+        response.status
+    );
+    for (const auto& header : response.headers) {
+        bytes += fmt::format("{}: {}\r\n", header.name, header.value);
+    }
+    bytes += is_chunked ? "Transfer-Encoding: chunked\r\n\r\n" : "\r\n";
+    std::optional<std::string> piece = std::move(response.body);
+    while (piece) {
+        bytes += is_chunked ? fmt::format("{:x}\r\n{}\r\n", piece->size(), *piece) : *piece;
+        session->stream.expires_after(
+            options_.write_deadline, minimum_rate(session, options_.write_deadline)
+        );
+        const error_code failure = co_await session->stream.write_bytes(bytes);
+        if (failure || piece->empty()) {
+            co_return;
+        }
+        bytes.clear();
+        piece = co_await response.rest->next();
+    }
+    // A reset tells even a client without chunks that its file is incomplete.
+    error_code ignored;
+    session->stream.tcp().socket().set_option(asio::socket_base::linger(true, 0), ignored);
+    session->stream.tcp().close();
 }
 
 asio::awaitable<void> Server::Impl::linger(Place session) {

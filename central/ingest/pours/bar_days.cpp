@@ -155,8 +155,11 @@ std::vector<BarDay> searched_days(pg::Session& session, const TypedPeriod& perio
         return days;
     };
     const bool is_own = period.is_business_day;
+    const auto whole_day = [&](const std::string& text) {
+        return is_own ? calendar.find(text) : everywhere(parse_day(session, text));
+    };
     if (!period.day.empty()) {
-        return is_own ? calendar.find(period.day) : everywhere(parse_day(session, period.day));
+        return whole_day(period.day);
     }
     const auto starts = [&](const std::string& text, std::int64_t default_us) {
         if (is_own && !text.empty() && text.find(':') == std::string::npos) {
@@ -165,9 +168,18 @@ std::vector<BarDay> searched_days(pg::Session& session, const TypedPeriod& perio
         return everywhere({text.empty() ? default_us : parse_time_us(session, text), 0});
     };
     auto days = starts(period.from, min_time_us);
-    const auto ends = starts(period.until, max_time_us);
+    const bool has_last_day = !period.through.empty();
+    const auto ends = has_last_day ? whole_day(period.through) : starts(period.until, max_time_us);
     for (std::size_t i = 0; i < days.size(); ++i) {
-        days[i].time.until_us = ends.at(i).time.from_us;
+        days[i].time.until_us = has_last_day ? ends.at(i).time.until_us : ends.at(i).time.from_us;
+    }
+    if (has_last_day && span_of(days).until_us <= span_of(days).from_us) {
+        throw Error(
+            ErrorKind::usage,
+            "bad_period",
+            "the period ends before it begins",
+            "give its first and last day"
+        );
     }
     return days;
 }

@@ -92,9 +92,10 @@ class BarDays {
 
 /// Either a day, or the days or times between which to search. An empty text leaves that end open.
 struct TypedPeriod {
-    std::string day;
-    std::string from;
-    std::string until;
+    std::string day{};
+    std::string from{};
+    std::string until{};          ///< excluded
+    std::string through{};        ///< the last day that counts, in place of `until`
     bool is_business_day = true;  ///< false: days run from midnight to midnight
 };
 

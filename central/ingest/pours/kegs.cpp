@@ -13,8 +13,8 @@ namespace tapline::pours {
 
 namespace {
 
-// {0} the rules' `pours`, {1} which kegs. History without a time is dated at its arrival, but may
-// be older than any keg.
+// {0} the rules' `pours`, {1} which kegs. A pour of unknown time is dated at its arrival, so the
+// device's own clock must agree that it isn't older than the keg.
 constexpr std::string_view drawn_pours_sql = R"sql(
 SELECT k.keg_id, r.pour_id, r.journal_id, p.ml AS volume_ml, p.poured::timestamptz AS poured_at, p.made::timestamptz AS created_at
 FROM tapline.keg k
@@ -22,13 +22,20 @@ JOIN ({0}
 ) AS p (id, tap, payer, keg, ml, amount, poured, made)
     ON p.tap = k.tap_id AND p.poured >= k.tapped_at AND p.poured < coalesce(k.removed_at, 'infinity')
 CROSS JOIN LATERAL (SELECT * FROM tapline.receipt r WHERE r.pour_id::text = p.id::text LIMIT 1) r
-WHERE {1} AND (r.flags & 512 = 0 OR r.recorded_at IS NOT NULL)
+WHERE {1} AND (r.time_quality <> 'unknown' OR r.recorded_at >= k.tapped_at)
 )sql";
 
 // {0} the pours of one keg, {1} which kegs
 constexpr std::string_view levels_sql = R"sql(
 SELECT g.*, greatest(0, g.counted_ml - (SELECT coalesce(sum(d.volume_ml), 0) FROM ({0}) d WHERE d.poured_at >= g.counted_at))::int AS left_ml
 FROM (SELECT * FROM tapline.keg k WHERE {1}) g
+)sql";
+
+// {0} the pours of one keg; $1 the time
+constexpr std::string_view fold_pours_sql = R"sql(
+UPDATE tapline.keg g SET counted_at = $1::timestamptz, counted_ml = greatest(0, g.counted_ml - (
+    SELECT coalesce(sum(d.volume_ml), 0) FROM ({0}) d WHERE d.poured_at >= g.counted_at AND d.poured_at < $1::timestamptz))
+WHERE g.counted_at < least($1::timestamptz, g.removed_at)
 )sql";
 
 constexpr std::string_view last_keg_sql = R"sql(
@@ -104,12 +111,56 @@ bool keeps_kegs(const bar::Rules& rules) {
     return !rules.charges() && rules.on_tap.empty() && rules.draw.empty() && !rules.pours.empty();
 }
 
+bool has_own_kegs(pg::Session& session, const bar::Rules& rules) {
+    constexpr std::string_view sql =
+        "SELECT has_table_privilege(to_regclass('tapline.keg'), 'SELECT') IS TRUE";
+    return keeps_kegs(rules) && session.run(sql)[0].boolean(0);
+}
+
+std::string join_keg_sql(std::string_view tap, std::string_view time) {
+    return fmt::format(
+        "LEFT JOIN tapline.keg k ON k.tap_id = {0} AND {1} >= k.tapped_at AND {1} < "
+        "coalesce(k.removed_at, 'infinity')",
+        tap,
+        time
+    );
+}
+
+void name_own_kegs(const Store& store, std::vector<SettledPour>& pours) {
+    if (!has_own_kegs(store.session(), store.rules())) {
+        return;
+    }
+    pg::ArrayBuilder taps;
+    pg::ArrayBuilder times;
+    for (const SettledPour& pour : pours) {
+        taps.integer(pour.tap_id.value_or(-1));
+        times.timestamp_us(pour.shown_time_us());
+    }
+    const std::string sql = fmt::format(
+        "SELECT coalesce(k.beer, '') FROM unnest($1::bigint[], $2::timestamptz[]) WITH ORDINALITY "
+        "AS p (tap, at, place) {} ORDER BY p.place",
+        join_keg_sql("p.tap", "p.at")
+    );
+    const auto beers = pg::decode_all<std::string>(store.session().query(sql, taps, times));
+    for (std::size_t i = 0; i < pours.size(); ++i) {
+        pours[i].beer_name = beers.at(i);
+    }
+}
+
 std::string keg_pours_sql(const bar::Rules& rules, std::string_view kegs) {
     return fmt::format(drawn_pours_sql, rules.pours.sql, kegs);
 }
 
 std::string keg_levels_sql(const bar::Rules& rules, std::string_view kegs) {
     return fmt::format(levels_sql, keg_pours_sql(rules, "k.keg_id = g.keg_id"), kegs);
+}
+
+void carry_kegs_forward(pg::Session& session, const bar::Rules& rules, const std::string& time) {
+    if (has_own_kegs(session, rules)) {
+        session.query(
+            fmt::format(fold_pours_sql, keg_pours_sql(rules, "k.keg_id = g.keg_id")), time
+        );
+    }
 }
 
 void change_keg(pg::Session& session, const bar::Rules& rules, const KegRequest& request) {
@@ -152,7 +203,7 @@ void change_keg(pg::Session& session, const bar::Rules& rules, const KegRequest&
 std::vector<RemovedKeg> list_removed_kegs(
     pg::Session& session, const bar::Rules& rules, std::int64_t limit
 ) {
-    if (!keeps_kegs(rules) || !level::has(session, level::Feature::kegs)) {
+    if (!has_own_kegs(session, rules)) {
         return {};
     }
     const std::string sql = fmt::format(

@@ -9,6 +9,8 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
+#include "central/ingest/pours/settled_pour.hpp"
+#include "central/ingest/pours/store.hpp"
 #include "common/quantity.hpp"
 
 namespace tapline::pours {
@@ -19,6 +21,18 @@ inline constexpr std::size_t max_beer_bytes = 100;
 
 /// Whether tapline keeps this bar's kegs, or will once the database has t0025_kegs.
 [[nodiscard]] bool keeps_kegs(const bar::Rules& rules);
+/// The same, and this database has the kegs' table, which this role may read.
+[[nodiscard]] bool has_own_kegs(pg::Session& session, const bar::Rules& rules);
+
+/// Stores each keg's level at this time, so that earlier pours can be archived or deleted. Run it
+/// under the settings of the rules.
+void carry_kegs_forward(pg::Session& session, const bar::Rules& rules, const std::string& time);
+
+/// Fills in the beers if has_own_kegs().
+void name_own_kegs(const Store& store, std::vector<SettledPour>& pours);
+
+/// Returns the join that adds `k`, the keg that was on a tap at a time. Both arguments are SQL.
+[[nodiscard]] std::string join_keg_sql(std::string_view tap, std::string_view time);
 
 /// A query of each pour that was drawn from a keg: keg_id, pour_id, journal_id, volume_ml,
 /// poured_at and created_at. `kegs` is a condition on tapline.keg k.

@@ -17,11 +17,11 @@ namespace tapline::pours {
 
 namespace {
 
-// $1 the words, $2 the limit
+// {0} the guests, {1} their name and {2} a word, both without accents; $1 the words, $2 the limit
 constexpr std::string_view guests_by_name_sql = R"sql(
-SELECT n.key, n.name FROM {}
-WHERE lower(n.name) LIKE ALL (ARRAY(
-    SELECT '%' || regexp_replace(lower(w), '([\\%_])', '\\\1', 'g') || '%' FROM string_to_table(replace($1::text, ',', ' '), ' ') AS w))
+SELECT n.key, n.name FROM {0}
+WHERE lower({1}) LIKE ALL (ARRAY(
+    SELECT '%' || regexp_replace(lower({2}), '([\\%_])', '\\\1', 'g') || '%' FROM string_to_table(replace($1::text, ',', ' '), ' ') AS w))
 LIMIT $2::int
 )sql";
 
@@ -46,6 +46,16 @@ WHERE length(n.key::text) = 36 AND starts_with(n.key::text, $1::text) AND right(
 
 std::string names_relation(const bar::SqlStatement& section) {
     return fmt::format("({}\n) AS n (key, name)", section.sql);
+}
+
+/// Takes and returns SQL. PostgreSQL can decompose letters only in UTF-8.
+std::string without_accents(pg::Session& session, std::string_view text) {
+    return session.run("SHOW server_encoding")[0].text(0) != "UTF8"
+               ? std::string(text)
+               : fmt::format(
+                     R"(regexp_replace(normalize({}::text, NFD), E'[\u0300-\u036f]', '', 'g'))",
+                     text
+                 );
 }
 
 NamesByKey to_names(const pg::Result& rows) {
@@ -118,7 +128,12 @@ NamesByKey find_guests(pg::Session& session, const bar::Rules& rules, const std:
     const pg::Result rows = bar::query(
         session,
         rules,
-        fmt::format(guests_by_name_sql, names_relation(rules.guests)),
+        fmt::format(
+            guests_by_name_sql,
+            names_relation(rules.guests),
+            without_accents(session, "n.name"),
+            without_accents(session, "w")
+        ),
         text,
         max_matching_guests + 1
     );
@@ -207,6 +222,11 @@ std::vector<std::string> held_cards(
         return {};
     }
     return pg::decode_all<std::string>(bar::query(session, rules, rules.held_cards.sql, guest_id));
+}
+
+bool is_card_ending(std::string_view text) {
+    return text.size() == 4 &&
+           text.find_first_not_of("0123456789abcdefABCDEF") == std::string_view::npos;
 }
 
 std::vector<std::string> usual_spellings(const std::string& card) {

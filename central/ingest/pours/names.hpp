@@ -65,4 +65,7 @@ using NamesByKey = std::map<std::string, std::string>;
     pg::Session& session, const bar::Rules& rules, const std::string& card
 );
 
+/// Whether it is the four characters that a masked card shows.
+[[nodiscard]] bool is_card_ending(std::string_view text);
+
 }  // namespace tapline::pours

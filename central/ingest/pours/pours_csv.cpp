@@ -5,7 +5,6 @@
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/pours/takings_csv.hpp"
 #include "common/card_uid.hpp"
-#include "common/error.hpp"
 
 namespace tapline::pours {
 
@@ -46,53 +45,50 @@ std::vector<PourPlace> places_of(pg::Session& session, const std::vector<Settled
     return pg::decode_all<PourPlace>(session.query(sql, journals, times));
 }
 
-std::string pours_csv(const Store& store, Filter filter, const CsvOptions& options) {
-    const std::size_t max_pours = options.max_pours;
-    const auto shown = [&options](const std::string& card) {
-        return csv_cell(options.masks_cards ? masked_card(card) : card);
+PoursCsv::PoursCsv(Filter filter, bool masks_cards)
+    : filter_(std::move(filter)), masks_cards_(masks_cards) {
+    filter_.after.clear();
+    filter_.limit = max_page_size;
+}
+
+std::string PoursCsv::next_lines(const Store& store) {
+    if (is_done_) {
+        return {};
+    }
+    const auto shown = [this](const std::string& card) {
+        return csv_cell(masks_cards_ ? masked_card(card) : card);
     };
     std::string text =
-        "\uFEFFtime,day,bar,device,tap,beer,card,guest,volume_ml,amount_cents,corrections,id,"
-        "local_time,litres,amount,card_number\r\n";
-    filter.after.clear();
-    filter.limit = max_page_size;
-    std::size_t count = 0;
-    for (bool has_more = true; has_more; has_more = !filter.after.empty()) {
-        const SearchPage found = search(store, filter);
-        count += found.pours.size();
-        if (count > max_pours) {
-            throw Error(
-                ErrorKind::usage,
-                "too_many_pours",
-                fmt::format("more than {} pours match", max_pours),
-                "choose a day or a bar"
-            );
-        }
-        const auto places = places_of(store.session(), found.pours);
-        for (std::size_t i = 0; i < found.pours.size(); ++i) {
-            const SettledPour& pour = found.pours[i];
-            text += fmt::format(
-                "{},{},{},{},{},{},{},{},{},{},{},{},{} {},{},{}\r\n",
-                places.at(i).time,
-                places[i].day,
-                csv_cell(places[i].bar),
-                csv_cell(pour.controller),
-                pour.tap_id ? std::to_string(*pour.tap_id) : "",
-                csv_cell(pour.beer_name),
-                shown(pour.card_uid),
-                pour.guest_name.empty() ? shown(pour.charge.guest_id) : csv_cell(pour.guest_name),
-                pour.charge.volume_ml,
-                pour.charge.amount_cents,
-                pour.corrections,
-                to_string(pour.receipt),
-                places[i].time.substr(0, date_chars),
-                places[i].time.substr(date_chars + 1, clock_chars),
-                decimal_cells(pour.charge.volume_ml, pour.charge.amount_cents),
-                shown(card_with_colons(pour.card_uid))
-            );
-        }
-        filter.after = found.next;
+        !filter_.after.empty()
+            ? ""
+            : "\uFEFFtime,day,bar,device,tap,beer,card,guest,volume_ml,amount_cents,corrections,id,"
+              "local_time,litres,amount,card_number\r\n";
+    const SearchPage found = search(store, filter_);
+    const auto places = places_of(store.session(), found.pours);
+    for (std::size_t i = 0; i < found.pours.size(); ++i) {
+        const SettledPour& pour = found.pours[i];
+        text += fmt::format(
+            "{},{},{},{},{},{},{},{},{},{},{},{},{} {},{},{}\r\n",
+            places.at(i).time,
+            places[i].day,
+            csv_cell(places[i].bar),
+            csv_cell(pour.controller),
+            pour.tap_id ? std::to_string(*pour.tap_id) : "",
+            csv_cell(pour.beer_name),
+            shown(pour.card_uid),
+            pour.guest_name.empty() ? shown(pour.charge.guest_id) : csv_cell(pour.guest_name),
+            pour.charge.volume_ml,
+            pour.charge.amount_cents,
+            pour.corrections,
+            to_string(pour.receipt),
+            places[i].time.substr(0, date_chars),
+            places[i].time.substr(date_chars + 1, clock_chars),
+            decimal_cells(pour.charge.volume_ml, pour.charge.amount_cents),
+            shown(card_with_colons(pour.card_uid))
+        );
     }
+    filter_.after = found.next;
+    is_done_ = found.next.empty();
     return text;
 }
 

@@ -16,15 +16,20 @@ struct PourPlace {
     pg::Session& session, const std::vector<SettledPour>& found
 );
 
-struct CsvOptions {
-    std::size_t max_pours = 100'000;
-    bool masks_cards = false;
-};
+/// Writes all pours that match, whatever the filter's page, a thousand at a time.
+class PoursCsv {
+  public:
+    PoursCsv(Filter filter, bool masks_cards);
 
-/// All pours that match, whatever the filter's page. Throws as search(), and Error{usage,
-/// "too_many_pours"}.
-[[nodiscard]] std::string pours_csv(
-    const Store& store, Filter filter, const CsvOptions& options = {}
-);
+    /// Returns "" after the last lines. Throws as search().
+    [[nodiscard]] std::string next_lines(const Store& store);
+
+    [[nodiscard]] bool is_done() const { return is_done_; }
+
+  private:
+    Filter filter_;
+    bool masks_cards_;
+    bool is_done_ = false;
+};
 
 }  // namespace tapline::pours

@@ -13,6 +13,7 @@
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/input.hpp"
+#include "central/ingest/pours/kegs.hpp"
 #include "central/ingest/pours/names.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
@@ -325,6 +326,16 @@ class Search {
         try_restricting(sql, guests, max_candidate_keys);
     }
 
+    /// It reads all of the bar's pours.
+    Texts cards_ending_in(const std::string& ending) {
+        const std::string sql = fmt::format(
+            "SELECT c.card FROM (SELECT DISTINCT b.card::text FROM {}) c WHERE "
+            "right(translate(lower(c.card), ' :-', ''), 4) = lower($1)",
+            bar_
+        );
+        return read_keys(sql, ending);
+    }
+
     void match_card(const std::string& card) {
         if (card.empty()) {
             return;
@@ -337,7 +348,10 @@ class Search {
         );
         std::string cards = array_literal(usual_spellings(card));
         if (count_keys(sql, cards, 0) == 0) {
-            cards = array_literal(stored_spellings(session_, store_.rules(), card));
+            cards = array_literal(
+                is_card_ending(card) ? cards_ending_in(card)
+                                     : stored_spellings(session_, store_.rules(), card)
+            );
         }
         if (try_restricting(sql, cards, max_card_keys)) {
             return;
@@ -536,6 +550,7 @@ void add_names(const Store& store, std::vector<SettledPour>& pours) {
         pour.guest_name = guests[pour.charge.guest_id];
         pour.beer_name = beers[pour.charge.keg_id];
     }
+    name_own_kegs(store, pours);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -13,6 +14,7 @@
 #include "central/ingest/pours/settled_pour.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "central/ingest/pours/takings_difference.hpp"
+#include "central/ingest/pours/takings_groups.hpp"
 #include "common/error.hpp"
 #include "common/natural_order.hpp"
 
@@ -90,13 +92,18 @@ WHERE f.row_count > 0 AND (to_jsonb(f) ->> 'has_takings')::boolean IS NOT TRUE
 )sql";
 
 std::string counted_receipts(
-    pg::Session& session, const bar::Rules* rules, std::string_view condition
+    pg::Session& session, const bar::Rules* rules, std::string_view condition, bool with_keg = false
 ) {
     const bool is_adjusted = bar::has_charge_records(session);
+    std::string values(is_adjusted ? sold_columns_sql : "r.volume_ml, r.amount");
+    if (with_keg) {
+        values +=
+            is_adjusted ? ", coalesce(c.new_keg_id, r.keg_id::text) AS keg" : ", r.keg_id AS keg";
+    }
     return fmt::format(
         fmt::runtime(counted_receipts_sql),
         fmt::arg("time", counted_time_sql(session, rules)),
-        fmt::arg("values", is_adjusted ? sold_columns_sql : "r.volume_ml, r.amount"),
+        fmt::arg("values", values),
         fmt::arg(
             "adjustments",
             is_adjusted ? std::string(join_last_correction).append(join_accepted_edit) : ""
@@ -116,7 +123,11 @@ bool comes_before(const TakingsRow& left, const TakingsRow& right) {
 class TakingsReader {
   public:
     TakingsReader(pg::Session& session, const TakingsRequest& request)
-        : session_(session), request_(request), days_(session) {}
+        : session_(session), request_(request), days_(session) {
+        if (request.by == "beer" || request.by == "tap") {
+            report_.grouping = std::exchange(request_.by, "month");
+        }
+    }
 
     TakingsReport read() {
         days_.require_grants();
@@ -128,6 +139,7 @@ class TakingsReader {
         list_unsent();
         mark_incomplete_rows();
         add_totals();
+        read_groups();
         return std::move(report_);
     }
 
@@ -169,7 +181,7 @@ class TakingsReader {
                 ErrorKind::usage,
                 "bad_period",
                 has_unit ? "the period ends before it begins" : "the period has an unknown unit",
-                "give its first and last day, and group it by day, week or month"
+                "give its first and last day, and group it by day, week, month, beer or tap"
             );
         }
         report_.periods = pg::decode_all<std::string>(session_.query(
@@ -198,8 +210,8 @@ class TakingsReader {
     }
 
     void read_rows() {
-        const bar::Situation situation = bar::inspect_schema(session_);
-        const bar::Rules* rules = bar::readable(situation.rules, situation.schema);
+        situation_ = bar::inspect_schema(session_);
+        const bar::Rules* rules = rules_ = bar::readable(situation_.rules, situation_.schema);
         if (rules != nullptr) {
             bar::apply_settings(session_, *rules);
         }
@@ -210,26 +222,7 @@ class TakingsReader {
             has_table ? daily_differences_sql(session_, days_, *rules, receipts) : "";
         std::string totals = daily_totals(days_, receipts);
         totals += days_.has_history() ? archived_totals_sql : "";
-        pg::ArrayBuilder names, first_days, last_days;
-        for (const BarDay& span : spans_) {
-            names.text(span.bar);
-            first_days.text(span.date);
-            last_days.text(last_days_[span.bar].date);
-        }
-        const TimeRange span = span_of(spans_);
         session_.run(takings_settings_sql);
-        const auto by_period = [&](const std::string& sql) {
-            return session_.query(
-                sql,
-                span.from_us / 1'000'000,
-                span.until_us / 1'000'000,
-                names,
-                first_days,
-                last_days,
-                request_.by,
-                report_.from
-            );
-        };
         report_.rows =
             pg::decode_all<TakingsRow>(by_period(fmt::format(period_totals_sql, totals)));
         if (has_table) {
@@ -238,6 +231,46 @@ class TakingsReader {
             );
         }
         std::sort(report_.rows.begin(), report_.rows.end(), comes_before);
+    }
+
+    pg::Result by_period(const std::string& sql) {
+        pg::ArrayBuilder names, first_days, last_days;
+        for (const BarDay& span : spans_) {
+            names.text(span.bar);
+            first_days.text(span.date);
+            last_days.text(last_days_[span.bar].date);
+        }
+        const TimeRange span = span_of(spans_);
+        return session_.query(
+            sql,
+            span.from_us / 1'000'000,
+            span.until_us / 1'000'000,
+            names,
+            first_days,
+            last_days,
+            request_.by,
+            report_.from
+        );
+    }
+
+    void read_groups() {
+        if (report_.grouping.empty()) {
+            return;
+        }
+        std::vector<TakingsGroup> found;
+        if (rules_ != nullptr) {
+            const std::string receipts = counted_receipts(
+                session_, rules_, fmt::format(receipts_in_span_sql, indexed_time_sql), true
+            );
+            found = pg::decode_all<TakingsGroup>(by_period(takings_groups_sql(
+                session_,
+                *rules_,
+                report_.grouping,
+                receipts,
+                days_.join_day("r.journal_id", "r.at")
+            )));
+        }
+        add_groups(session_, rules_, std::move(found), report_);
     }
 
     void count_quarantined() {
@@ -284,8 +317,10 @@ class TakingsReader {
     }
 
     pg::Session& session_;
-    const TakingsRequest& request_;
+    TakingsRequest request_;
     BarDays days_;
+    bar::Situation situation_;
+    const bar::Rules* rules_ = nullptr;  ///< of situation_, if this role may read their tables
     std::map<std::string, BarDay> last_days_;
     std::vector<BarDay> spans_;  ///< each bar's first date, and the time of its whole period
     TakingsReport report_;

@@ -25,7 +25,7 @@ struct TakingsRequest {
     std::string from;                ///< as for parse_day; empty: default_takings_days in all
     std::string until;               ///< the last day that counts; empty: today
     std::optional<std::string> bar;  ///< "" is the devices without a bar
-    std::string by = "day";          ///< day, week (from Monday) or month
+    std::string by = "day";          ///< day, week (from Monday), month, beer or tap
 };
 
 struct TakingsSum {
@@ -41,6 +41,13 @@ struct TakingsRow {
     std::string bar;
     TakingsSum sum;
     bool is_complete = true;  ///< no device may still hold its pours, and no archive lacks them
+};
+
+/// One beer or tap of a bar, over the whole period.
+struct TakingsGroup {
+    std::string name;  ///< empty if it isn't known, as for archived pours
+    std::string bar;
+    TakingsSum sum;
 };
 
 /// The causes for which the bar's table of pours may differ from the takings.
@@ -69,6 +76,8 @@ struct TakingsReport {
     std::optional<std::string> incomplete_through;
     std::vector<UnsentPours> unsent;             ///< those that concern these days and bars
     std::vector<TakingsDifference> differences;  ///< by period, bar and cause
+    std::string grouping;                        ///< "beer" or "tap"; the periods are then months
+    std::vector<TakingsGroup> groups;            ///< by bar and name; they add up to `total`
 
     [[nodiscard]] bool is_complete() const { return !incomplete_through && unsent.empty(); }
 

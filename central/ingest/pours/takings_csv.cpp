@@ -45,6 +45,25 @@ std::string difference_cells(const CsvLine& line) {
     return cells;
 }
 
+std::string groups_csv(const TakingsReport& report) {
+    std::string text = fmt::format(
+        "\uFEFF{},bar,pours,charged_ml,charged_cents,complete,litres,amount\r\n", report.grouping
+    );
+    for (const auto& [name, bar, sum] : report.groups) {
+        text += fmt::format(
+            "{},{},{},{},{},{},{}\r\n",
+            csv_cell(name),
+            csv_cell(bar),
+            sum.pours,
+            sum.charged_ml,
+            sum.charged_cents,
+            report.is_complete(),
+            decimal_cells(sum.charged_ml, sum.charged_cents)
+        );
+    }
+    return text;
+}
+
 }  // namespace
 
 // A spreadsheet that expects semicolons or tabs starts a cell after each of them, in spite of the
@@ -82,6 +101,9 @@ std::string devices_behind_cell(const std::string& bar, const std::set<std::stri
 }
 
 std::string takings_csv(const TakingsReport& report) {
+    if (!report.grouping.empty()) {
+        return groups_csv(report);
+    }
     // Without the byte order mark, Excel reads Russian names in the machine's code page.
     std::string text = "\uFEFFday,bar,pours,charged_ml,charged_cents,complete,litres,amount";
     for (const std::string_view cause : difference_causes) {

@@ -55,6 +55,9 @@ Acceptance accept_differences(
         for (const Account& account : read_checked_accounts(books, summary.subject, request.id)) {
             if (!account.balanced() && !account.erased) {
                 accept_account(session, account, justification);
+                (summary.subject == Subject::guest ? accepted.difference_cents
+                                                   : accepted.difference_ml) +=
+                    account.opening ? account.difference() : 0;
             }
         }
     }

@@ -14,6 +14,8 @@ struct Acceptance {
     std::int64_t guests = 0;
     std::int64_t kegs = 0;
     std::int64_t pours = 0;
+    std::int64_t difference_cents = 0;  ///< of all these guests
+    std::int64_t difference_ml = 0;     ///< of all these kegs
 };
 
 /// Accepts every difference of guests, kegs, journals and Z reports in the request's scope, in one

@@ -10,6 +10,7 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/pours/flags.hpp"
+#include "central/ingest/pours/kegs.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "central/ingest/reconcile/journals.hpp"
 #include "central/ingest/reconcile/read_accounts.hpp"
@@ -248,6 +249,7 @@ Closing close_period(
     const reconcile::Books closed(session);
     carry_forward(closed, period_id, Subject::guest, accounts);
     carry_forward(closed, period_id, Subject::keg, accounts);
+    pours::carry_kegs_forward(session, pours::Store(session).rules(), ends_at);
     Closing closing{list_periods(session).back(), true};
     if (dry_run) {
         return closing;

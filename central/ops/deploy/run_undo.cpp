@@ -128,7 +128,8 @@ std::string undo_losses_text(const Deployment& deployment, const std::vector<Los
     }
     return (text.empty() ? "It drops no table or column.\n" : "It drops:\n" + text) +
            (deployment.is_production()
-                ? "Pours and charges stay. A rollback that would lose anything else stops and "
+                ? "Settled pours stay as they are. A rollback that would lose anything else stops "
+                  "and "
                   "lists it.\n"
                 : "Outside production, a downgrade brings no dropped values back, and the rows "
                   "that it updates or deletes aren't listed.\n");

@@ -121,7 +121,8 @@ std::size_t read_released(pg::Session& session, const rollout::Publication& file
 
 std::vector<std::string> read_pending_devices(pg::Session& session) {
     return pg::first_column(
-        session.run("SELECT name FROM tapline.controller WHERE status = 'pending' ORDER BY name")
+        session.run("SELECT name FROM tapline.controller c WHERE status = 'pending' AND EXISTS "
+                    "(SELECT FROM tapline.certificate k WHERE k.controller = c.name) ORDER BY name")
     );
 }
 

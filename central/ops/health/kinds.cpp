@@ -39,8 +39,8 @@ constexpr auto kind_table = std::to_array<Kind>({
      "outages",
      "Pours didn't reach central for {2}. The backend or staff booked {0} of them; {1} of those "
      "differ from what tapline would have charged."},
-    {"quarantine", "quarantine", "Pours in quarantine: {0} – {1}", "quarantined"},
-    {"flagged", "flags", "Flagged pours: {0} – {1}."},
+    {"quarantine", "quarantine", "{0} {0:pour waits|pours wait} in quarantine: {1}", "quarantined"},
+    {"flagged", "flags", "{0} {0:pour is|pours are} flagged: {1}."},
     {"gap", "gaps", "The database may have lost what was entered between {0} and {1}."},
     {"no_rules", "rules", "No pour can be settled: {0}"},
     {"history_trigger", "rules", "A trigger that records tapline.{0} is disabled or missing."},
@@ -113,7 +113,9 @@ constexpr auto kind_table = std::to_array<Kind>({
     // Only the page finds these, because they need the bar's tables or the records of changes.
     {"keg_empty", "kegs", "The keg on {0} is empty ({1})."},
     {"keg_low", "kegs", "The keg on {0} is nearly empty ({1})."},
-    {"altered", "yesterday", "Pours of yesterday that were edited or deleted after settling: {0}."},
+    {"altered",
+     "yesterday",
+     "{0} {0:pour|pours} of yesterday {0:was|were} edited or deleted after settling."},
     {"change_rehearsed", "changes", "Change {0} waits for approval: {1}"},
     {"change_failed", "changes", "Change {0} has failed: {1}"},
     {"change_cut", "changes", "Change {0} was interrupted: {1}"},

@@ -15,6 +15,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/one_line.hpp"
+#include "common/plurals.hpp"
 #include "common/strings.hpp"
 #include "common/system/shell.hpp"
 
@@ -469,7 +470,7 @@ ProblemSeverity severity_of(const Problem& problem) {
 
 std::string summary_of(const Problem& problem) {
     const std::string text = fmt::format(
-        fmt::runtime(kind_of(problem).summary),
+        fmt::runtime(choose_plurals(kind_of(problem).summary, {&problem.subject, 1})),
         problem.subject,
         problem.detail,
         clock_error_text(problem.margin)

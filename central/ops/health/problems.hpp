@@ -79,7 +79,8 @@ void add_stuck_devices(const rollout::Overview& overview, std::vector<Problem>& 
 
 /// In place of the catalogue's, for a bar without guests, cards and prices.
 inline constexpr const char* recording_gap_advice =
-    "The taps resend their pours. Repeat what you changed in that period, such as corrections, "
+    "The taps resend their pours. Repeat what you changed in that period, such as kegs, "
+    "corrections, "
     "accounts and devices.";
 
 }  // namespace tapline::health

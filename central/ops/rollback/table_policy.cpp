@@ -183,6 +183,7 @@ constexpr FeatureLoss all_feature_losses[] = {
     {"bars", level::Feature::bars, "tapline.bar", "time_zone IS NOT NULL"},
     {"rollouts", level::Feature::rollouts, "tapline.rollout_event"},
     {"added-values", level::Feature::pour_values, "tapline.pour_value"},
+    {"kegs", level::Feature::kegs, "tapline.keg"},
     {"bar-moves", level::Feature::bar_days, "tapline.former_bar"},
     {"day-starts", level::Feature::bar_days, "tapline.bar", "day_start_minute IS NOT NULL"},
     {"page", level::Feature::page, "tapline.page_account"},

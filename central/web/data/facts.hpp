@@ -82,6 +82,7 @@ struct DeviceDetails {
 struct Versions {
     std::string agent;
     std::string journal;  ///< the built-in revisions of its current journals
+    std::string taps{};   ///< of their last pours
 };
 
 /// By the device's name.

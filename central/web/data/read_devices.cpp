@@ -4,8 +4,10 @@
 
 #include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
+#include "central/ingest/pours/store.hpp"
 #include "central/ops/health/columns.hpp"
 #include "central/web/data/read.hpp"
 #include "common/error.hpp"
@@ -44,6 +46,35 @@ LEFT JOIN tapline.journal j ON j.controller = c.name AND NOT @replaced(j)
 WHERE c.name = ANY ($1::text[]) GROUP BY c.name
 )sql";
 
+// {0} the rules' `pours`, {1} the match of their key
+constexpr std::string_view last_taps_sql = R"sql(
+SELECT j.controller, string_agg(DISTINCT p.tap::text, ', ') FROM tapline.journal j,
+    LATERAL (SELECT r.pour_id FROM tapline.receipt r WHERE r.journal_id = j.journal_id ORDER BY r.epoch DESC, r.seq DESC LIMIT 1) r,
+    LATERAL (SELECT p.tap FROM {0} WHERE {1} LIMIT 1) p
+WHERE j.controller = ANY ($1::text[]) GROUP BY 1
+)sql";
+
+/// The list must stay readable while the bar's tables aren't.
+void add_last_taps(pg::Session& session, const std::string& names, DeviceVersions& versions) {
+    try {
+        const pours::Store store(session);
+        if (store.rules().pours.empty()) {
+            return;
+        }
+        const std::string rows = fmt::format("({}\n) AS p (id, tap)", store.rules().pours.sql);
+        const std::string match =
+            pours::key_equals("p.id", pours::column_type(session, rows, "p.id"), "r.pour_id::text");
+        for (const pg::Row row :
+             bar::query(session, store.rules(), fmt::format(last_taps_sql, rows, match), names)) {
+            versions[std::string(row.text(0))].taps = row.text(1);
+        }
+    } catch (const Error&) {
+        if (!session.is_open()) {
+            throw;
+        }
+    }
+}
+
 }  // namespace
 
 DeviceVersions read_versions(pg::Session& session, const std::vector<std::string>& names) {
@@ -55,6 +86,7 @@ DeviceVersions read_versions(pg::Session& session, const std::vector<std::string
     for (const pg::Row row : session.query(compat::fleet_sql(versions_sql), wanted)) {
         versions[std::string(row.text(0))] = {std::string(row.text(1)), std::string(row.text(2))};
     }
+    add_last_taps(session, wanted.literal(), versions);
     return versions;
 }
 

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
@@ -6,6 +8,7 @@
 #include "central/ops/health/columns.hpp"
 #include "central/web/data/read.hpp"
 #include "common/strings.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::page {
 
@@ -31,6 +34,10 @@ PourLine line_of(const std::string& raw) {
     line.card = std::move(card);
     line.tap = std::move(tap);
     line.volume_ml = std::move(volume_ml);
+    const RawPour row = wire::decode_row(raw);
+    if (const auto* cents = std::get_if<std::int64_t>(row.find("price_cents"))) {
+        line.cents = std::clamp<std::int64_t>(*cents, 0, INT32_MAX);
+    }
     return line;
 }
 

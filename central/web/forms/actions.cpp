@@ -30,7 +30,7 @@ http::Response make_token(Action& action) {
     }
     const std::string name = action.fields.trimmed("name");
     const actions::TokenRequest request{
-        {name, taps, action.fields.trimmed("bar")},
+        {name, taps, chosen_bar(action)},
         std::chrono::minutes(token_minutes),
         *root,
         action.context.options.fleet_url};
@@ -82,9 +82,9 @@ constexpr Route routes[] = {
 std::string recorded_fields(const Fields& fields) {
     std::vector<std::string> parts;
     for (const std::string name :
-         {"id",     "code",  "after",  "through", "as",      "name",  "taps",
-          "bar",    "card",  "tap",    "keg",     "beer",    "size",  "left",
-          "volume", "price", "amount", "flag",    "comment", "reason"}) {
+         {"id",     "code",  "after",  "through", "as",      "name",    "taps",
+          "bar",    "card",  "tap",    "keg",     "beer",    "size",    "left",
+          "volume", "price", "amount", "flag",    "new_bar", "comment", "reason"}) {
         if (const std::string value = fields.text(name); !value.empty()) {
             parts.push_back(joined({name, value}, ": "));
         }
@@ -110,8 +110,6 @@ std::string page_of_form(const std::string& target, const Fields& fields) {
     return path == "/enrol" || path == "/rollout" || path == "/approve" ? path : "";
 }
 
-}  // namespace
-
 AuditEntry audit_entry_of(const RequestContext& context) {
     const auto& account = context.view.account;
     const std::string& target = context.request.target;
@@ -122,6 +120,8 @@ AuditEntry audit_entry_of(const RequestContext& context) {
         "",
         ""};
 }
+
+}  // namespace
 
 http::Response Actions::log_in(
     const RequestContext& context, pg::Session& session, const Fields& fields, AuditEntry& entry
@@ -179,7 +179,6 @@ Actions::Answer Actions::answer(RequestContext& context, pg::Session& session) {
         }
         entry.detail = context.view.account ? recorded_fields(fields) : "";
         check_form(context, fields, route->role);
-        context.view.translate.only_records = !shows_money(session);
         // First the record, so that a kill leaves no action without its line.
         entry.outcome = "begun";
         entry.id = record_audit_entry(session, entry);
@@ -202,7 +201,12 @@ Actions::Answer Actions::answer(RequestContext& context, pg::Session& session) {
         if (const std::string address = page_of_form(entry.action, fields);
             entry.id != 0 && !address.empty()) {
             failure.refused = {
-                entry.action, fields, error_text(context.view, error), address, status_of(error)};
+                entry.action,
+                fields,
+                error_text(context.view, error),
+                address,
+                status_of(error),
+                error.code()};
         }
         return failure;
     }

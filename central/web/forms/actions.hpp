@@ -22,9 +22,8 @@ class Actions {
 
     [[nodiscard]] Answer answer(RequestContext& context, pg::Session& session);
 
-    void record_refusal(pg::Session& session, const AuditEntry& entry);
-
   private:
+    void record_refusal(pg::Session& session, const AuditEntry& entry);
     [[nodiscard]] http::Response log_in(
         const RequestContext& context, pg::Session& session, const Fields& fields, AuditEntry& entry
     );
@@ -33,8 +32,5 @@ class Actions {
     MonoTime minute_began_;
     std::map<std::string, int> refusals_;
 };
-
-/// Who asked for what, without an outcome.
-[[nodiscard]] AuditEntry audit_entry_of(const RequestContext& context);
 
 }  // namespace tapline::page

@@ -159,7 +159,8 @@ http::Response answer_with(const char* type, std::string body, int status) {
     response.headers = {
         {"Content-Type", std::string(type) + "; charset=utf-8"},
         {"Content-Security-Policy",
-         "default-src 'none'; style-src 'self'; form-action 'self'; base-uri 'none'; "
+         "default-src 'none'; style-src 'self'; img-src 'self'; form-action 'self'; base-uri "
+         "'none'; "
          "frame-ancestors 'none'"},
         {"X-Content-Type-Options", "nosniff"},
         {"Cross-Origin-Resource-Policy", "same-origin"},

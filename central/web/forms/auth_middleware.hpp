@@ -18,6 +18,8 @@ struct RequestContext {
     View view;
     std::string cookie;          ///< of the session
     std::string named_by_proxy;  ///< also if there is no such account
+    /// Set by a download. It returns the next piece of the body, or "" after the last.
+    std::function<std::string(pg::Session&)> more_body;
 };
 
 /// Throws an Error that has the text error.CODE in every language.

@@ -17,10 +17,20 @@ http::Response back_to_device(const Action& action) {
 
 }  // namespace
 
+std::string chosen_bar(const Action& action) {
+    const std::string typed = action.fields.trimmed("new_bar");
+    const std::string name = typed.empty() ? action.fields.trimmed("bar") : typed;
+    const auto [is_new, similar] = actions::check_new_bar(action.session, name);
+    if (is_new && action.fields.text("create").empty()) {
+        throw Error(ErrorKind::usage, "new_bar", similar);
+    }
+    return name;
+}
+
 http::Response approve_devices(Action& action) {
     // A device that has enrolled since the person looked isn't part of the decision.
     const auto shown = split_at(action.fields.text("name"), ' ');
-    actions::approve_listed(action.session, shown, action.who(), action.fields.trimmed("bar"));
+    actions::approve_listed(action.session, shown, action.who(), chosen_bar(action));
     return redirect_to("/devices");
 }
 
@@ -38,7 +48,7 @@ http::Response revoke_device(Action& action) {
 }
 
 http::Response move_device(Action& action) {
-    const actions::BarMove move{{action.fields.text("name")}, action.fields.trimmed("bar")};
+    const actions::BarMove move{{action.fields.text("name")}, chosen_bar(action)};
     fleet::check_bar_name(move.bar);
     actions::move_to_bar(action.session, move, action.who());
     return back_to_device(action);

@@ -5,6 +5,10 @@
 
 namespace tapline::page {
 
+/// The bar of bar_input(). Throws Error{usage, "new_bar"}, with the name of a similar bar or "" as
+/// its message, until the person has confirmed a new one.
+[[nodiscard]] std::string chosen_bar(const Action& action);
+
 [[nodiscard]] http::Response approve_devices(Action& action);
 [[nodiscard]] http::Response approve_device(Action& action);
 [[nodiscard]] http::Response revoke_device(Action& action);

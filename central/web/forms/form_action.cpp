@@ -58,7 +58,11 @@ std::optional<std::int64_t> volume_field_ml(const Action& action) {
     if (typed.empty()) {
         return std::nullopt;
     }
-    const std::int64_t ml = parse_volume_ml(typed, action.context.view.translate.units);
+    const Units units = action.context.view.translate.units;
+    // Whoever reads ounces doesn't mean millilitres.
+    const bool is_ounces =
+        units != Units::metric && typed.find_first_not_of("0123456789.,") == std::string::npos;
+    const std::int64_t ml = parse_volume_ml(is_ounces ? typed + "oz" : typed, units);
     return whole_number("volume", std::to_string(ml), 0, max_volume_ml);
 }
 

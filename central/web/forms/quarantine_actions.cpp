@@ -181,8 +181,14 @@ Page result_of_deciding(
         }
     }
     Charges charges;
+    Labels labels;
     try {
         charges = ids.empty() ? Charges() : read_charges(action.session, ids);
+        std::vector<std::string> guests;
+        for (const auto& [id, charge] : charges) {
+            guests.push_back(charge.guest);
+        }
+        labels = guests.empty() ? Labels() : read_labels(view, action.session, guests, {});
     } catch (const Error&) {
         // The pours are charged by now, and the person has to see that.
         more += paragraph(warning(view.translate("charged.unread")));
@@ -190,7 +196,7 @@ Page result_of_deciding(
     for (auto& [id, charge] : charges) {
         charge.card = card.empty() ? charge.card : card;
     }
-    return decided_page(view, results, charges, more);
+    return decided_page(view, results, charges, labels, more);
 }
 
 }  // namespace

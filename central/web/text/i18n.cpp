@@ -6,6 +6,7 @@
 #include "central/ops/health/when.hpp"
 #include "central/web/text/web.hpp"
 #include "common/error.hpp"
+#include "common/plurals.hpp"
 #include "common/problem_catalog.hpp"
 #include "common/revision/embedded.hpp"
 
@@ -49,7 +50,12 @@ Html Translations::operator()(std::string_view key, std::initializer_list<Html> 
             ErrorKind::bug, "page_text", "there is no text " + std::string(key), "report it"
         );
     }
-    return Html(found->second).filled(parts);
+    if (found->second.find('|') == std::string_view::npos) {
+        return Html(found->second).filled(parts);
+    }
+    std::vector<std::string> values(parts.size());
+    std::ranges::transform(parts, values.begin(), &Html::plain_text);
+    return Html(choose_plurals(found->second, values)).filled(parts);
 }
 
 Html Translations::term(const std::string& prefix, const std::string& word) const {

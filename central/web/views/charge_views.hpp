@@ -15,6 +15,7 @@
 namespace tapline::page {
 
 struct SearchResult {
+    std::vector<std::string> bars;
     pours::Filter filter;
     pours::SearchPage found;
     std::vector<pours::PourPlace> places;

@@ -1,21 +1,22 @@
 #include "central/web/views/device_forms.hpp"
 
+#include "central/web/views/labels.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::page {
 
 Html bar_input(const View& view, const std::vector<std::string>& bars, bool is_required) {
-    Html options;
-    for (const std::string& name : bars) {
-        options += html("<option value='{}'></option>", {name});
-    }
-    const Html field =
-        is_required
-            ? input(
-                  view.translate("device.new_bar"), "bar", "list='bars' autocomplete='off' required"
-              )
-            : input(view.translate("enrol.bar"), "bar", "list='bars' autocomplete='off'");
-    return field + html("<datalist id='bars'>{}</datalist>", {options});
+    // The box appears with the question, so that nobody ticks it by habit.
+    const bool asks =
+        view.refused && (view.refused->fields.has("create") || view.refused->code == "new_bar");
+    const std::string chosen = view.refused ? view.refused->fields.text("bar") : "";
+    return bar_menu(view, bars, chosen, is_required ? "bar.choose" : "bar.unchanged") +
+           input(
+               view.translate(bars.empty() ? "bar.first" : "bar.new"),
+               "new_bar",
+               "autocomplete='off'"
+           ) +
+           (asks ? input(view.translate("bar.create"), "create", "type='checkbox'") : Html());
 }
 
 Html device_forms(const View& view, const DeviceDetails& details) {

@@ -77,6 +77,29 @@ Html volume_input(const View& view) {
     return input(view.translate("decide.volume", {example}), "volume", "autocomplete='off'");
 }
 
+Html menu_option(const std::string& value, const std::string& chosen, const Html& label) {
+    return html(
+        "<option value='{}'{}>{}</option>", {value, value == chosen ? " selected" : "", label}
+    );
+}
+
+Html bar_menu(
+    const View& view,
+    const std::vector<std::string>& bars,
+    const std::string& chosen,
+    std::string_view none
+) {
+    Html options = menu_option("", chosen, view.translate(none));
+    for (const std::string& name : bars) {
+        options += menu_option(name, chosen, name);
+    }
+    return bars.empty() ? Html()
+                        : html(
+                              "<label>{}<select name='bar'>{}</select></label>",
+                              {view.translate("column.bar"), options}
+                          );
+}
+
 Html reason_input(const View& view) {
     return input(view.translate("column.reason"), "reason", "required maxlength='300'");
 }

@@ -42,6 +42,16 @@ struct Labels {
 [[nodiscard]] Html keg_suggestions(const Labels& labels);
 [[nodiscard]] Html volume_input(const View& view);
 [[nodiscard]] Html reason_input(const View& view);
+[[nodiscard]] Html menu_option(
+    const std::string& value, const std::string& chosen, const Html& label
+);
+/// The menu `bar`. `none` labels its first option, which is empty.
+[[nodiscard]] Html bar_menu(
+    const View& view,
+    const std::vector<std::string>& bars,
+    const std::string& chosen,
+    std::string_view none
+);
 [[nodiscard]] Html radio_button(const char* name, const std::string& value, const Html& label);
 
 }  // namespace tapline::page

@@ -1,13 +1,28 @@
 #include "central/web/views/view.hpp"
 
 #include <algorithm>
+#include <map>
 
+#include "central/web/text/local_csv.hpp"
 #include "common/parse_integer.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::page {
 
 namespace {
+
+std::string_view tab_of(std::string_view path) {
+    static const std::map<std::string_view, std::string_view> tabs{
+        {"/bars", "/"},
+        {"/charge", "/pours"},
+        {"/taps", "/kegs"},
+        {"/device", "/devices"},
+        {"/enrol", "/devices"},
+        {"/approve", "/devices"},
+        {"/pour", "/quarantine"},
+        {"/change", "/changes"}};
+    return tabs.contains(path) ? tabs.at(path) : path;
+}
 
 Html navigation(const View& view) {
     Html links;
@@ -23,8 +38,9 @@ Html navigation(const View& view) {
           "record"}) {
         const std::string path = name == "morning" ? "/" : name == "search" ? "/pours" : "/" + name;
         // The answer to a form keeps the default path, and has no time of reading.
-        const bool current = view.path == path && view.now.known();
-        if (name != "record" || view.may(Role::approve)) {
+        const bool current = tab_of(view.path) == path && view.now.known();
+        if ((name != "record" || view.may(Role::approve)) &&
+            (current || !view.empty_tabs.contains(path))) {
             links += html(
                 "<a href='{}' aria-current='{}'>{}</a>",
                 {path, current ? "page" : "false", view.translate("part." + name)}
@@ -45,7 +61,10 @@ Html footer(const View& view) {
         );
     }
     if (view.account) {
-        parts += html("<span>{} ({})</span>", {view.account->name, to_string(view.account->role)});
+        parts += html(
+            "<span>{} ({})</span>",
+            {view.account->name, view.translate("account." + to_string(view.account->role))}
+        );
         parts += view.by_proxy ? Html()
                                : link_to("/password", view.translate("password.change")) +
                                      form(view, "/logout", {}, view.translate("login.out"));
@@ -76,7 +95,8 @@ std::string document(const View& view, const Page& page) {
                "<!doctype html><html lang='{0}'><head><meta charset='utf-8'><title>{1} · "
                "tapline</title>"
                "<meta name='viewport' content='width=device-width, initial-scale=1'>"
-               "<link rel='stylesheet' href='/page.css'></head><body>"
+               "<link rel='icon' href='/icon.svg'><link rel='stylesheet' "
+               "href='/page.css'></head><body>"
                "<header><b>tapline</b>{2}</header>"
                "<main><div class='title'><h1>{1}</h1>{3}</div>{4}</main>{5}</body></html>\n",
                {view.translate.language(),
@@ -122,6 +142,27 @@ Html Table::whole(std::string_view strip_error_detail) const {
         head += html("<th scope='col'{}>{}</th>", {kind, heading});
     }
     return html("<table><thead><tr>{}</tr></thead><tbody>{}</tbody></table>", {head, rows_});
+}
+
+Html csv_link(const View& view, const std::string& address, std::string_view label) {
+    const char* separator = address.find('?') == std::string::npos ? "?" : "&";
+    const bool has_comma = view.translate.texts().at("decimal_mark") == ",";
+    return link_to(
+        has_comma ? address + separator + "decimal=comma" : address, view.translate(label)
+    );
+}
+
+std::string local_csv(const View& view, const std::string& csv) {
+    return view.query.text("decimal") == "comma" ? with_decimal_commas(csv) : csv;
+}
+
+Html person_name(std::string_view who) {
+    constexpr std::string_view mark = "@page";
+    return who.ends_with(mark) ? who.substr(0, who.size() - mark.size()) : who;
+}
+
+Html reason_text(const View& view, const std::string& reason) {
+    return view.account && !view.may(Role::settle) ? "…" : reason;
 }
 
 Html written_volume(const View& view, const std::string& volume_ml) {

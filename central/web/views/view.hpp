@@ -1,6 +1,7 @@
 // The frame of every page, and the parts that pages share. Pure.
 #pragma once
 
+#include <set>
 #include <span>
 
 #include "central/web/data/alerts.hpp"
@@ -18,6 +19,7 @@ struct RefusedForm {
     Html error;
     std::string page{};  ///< the address that has the form
     int status = 400;
+    std::string code{};
 };
 
 /// Who looks at which address, and in which language.
@@ -33,6 +35,7 @@ struct View {
     std::string form_token{};
     std::string currency{};
     bool masks_cards = false;
+    std::set<std::string> empty_tabs{};  ///< by path; they are hidden
     /// form() takes it. If the page has no such form any more, the error stands above it.
     mutable std::optional<RefusedForm> refused{};
 
@@ -105,6 +108,15 @@ class Table {
 /// What the commands say, which is English in every language.
 [[nodiscard]] Html verbatim(const std::string& text);
 
+/// Links to a CSV file in the format of the reader's language. Only the link asks for that format,
+/// so the addresses that scripts use keep theirs.
+[[nodiscard]] Html csv_link(const View& view, const std::string& address, std::string_view label);
+/// The CSV as the address asks for it.
+[[nodiscard]] std::string local_csv(const View& view, const std::string& csv);
+/// A name from a history, which marks those who have used the page.
+[[nodiscard]] Html person_name(std::string_view who);
+/// A reason may name a guest or a card, which the role `see` must not read.
+[[nodiscard]] Html reason_text(const View& view, const std::string& reason);
 /// A volume as a tap has written it, which may be no number.
 [[nodiscard]] Html written_volume(const View& view, const std::string& volume_ml);
 [[nodiscard]] Html bar_name(const View& view, const std::string& name);

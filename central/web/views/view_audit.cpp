@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <span>
 
+#include "central/web/views/views.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::page {
@@ -21,14 +22,14 @@ Html subject_link(const View& view, const AuditEntry& entry) {
     if (path == "/rollout") {
         return link_to(path, view.translate("audit.rollout"));
     }
-    if (subject.empty()) {
-        return "–";
+    if (subject.empty() || entry.action.starts_with("bars ")) {
+        return subject.empty() ? "–" : subject;
     }
     if (path == "/charge" || path == "/change" || path == "/gap") {
         return link_to(path + id, path == "/charge" ? view.translate("audit.charge") : subject);
     }
     Html devices;
-    for (const std::string& name : split_at(subject, ' ')) {
+    for (const std::string& name : split_at(subject, path == "/approve" ? ' ' : '\0')) {
         devices += Html(devices.empty() ? "" : ", ") + device_link(name);
     }
     return devices;
@@ -41,13 +42,48 @@ Html audit_sentence(const View& view, const AuditEntry& entry, const Html& who) 
                                    : view.translate("audit.other", {who, entry.action});
 }
 
-/// The other fields of the form.
-Html audit_remark(const AuditEntry& entry) {
+/// A part of the detail, such as "reason: foam". The stored labels are English.
+Html audit_field(const View& view, std::string_view part) {
+    std::string_view value = part;
+    const std::string label(take_until(value, ':'));
+    const std::string key = "field." + label;
+    if (!view.translate.has(key)) {
+        return part.find(": ") == std::string_view::npos ? Html(part)
+                                                         : html("<code>{}</code>", {part});
+    }
+    const std::string text(trimmed(value));
+    const Html worded = label == "code"                    ? code_text(view, "why", text)
+                        : label == "flag" || label == "as" ? view.translate.term(label + ".", text)
+                                                           : Html(text);
+    return view.translate(key, {worded});
+}
+
+/// The amount, and the other fields of the form or command.
+Html audit_remark(const View& view, const AuditEntry& entry) {
     std::string_view rest = entry.detail;
     if (!audit_subject(entry).empty()) {
         std::ignore = take_until(rest, ';');
     }
-    return rest.empty() ? Html() : note(trimmed(rest));
+    Html text = entry.amount_cents && view.charges()
+                    ? view.translate("field.charged", {view.money(*entry.amount_cents)})
+                    : Html();
+    while (!rest.empty()) {
+        const Html field = audit_field(view, trimmed(take_until(rest, ';')));
+        text += Html(text.empty() || field.empty() ? "" : "; ") + field;
+    }
+    return text.empty() ? text : note(text);
+}
+
+Html outcome_text(const View& view, const std::string& outcome) {
+    if (outcome == "done" || outcome == "previewed" || outcome == "unchanged") {
+        return view.translate("outcome." + outcome);
+    }
+    const std::string key = "outcome." + outcome;
+    return warning(
+        view.translate.has(key)
+            ? view.translate(key)
+            : view.translate("outcome.refused", {html("<code>{}</code>", {outcome})})
+    );
 }
 
 }  // namespace
@@ -61,9 +97,11 @@ std::string audit_subject(const AuditEntry& entry) {
 
 std::string audit_line(const View& view, const AuditEntry& entry) {
     const std::string pour = entry.action.starts_with("/charge/") ? audit_subject(entry) : "";
-    return (audit_sentence(view, entry, entry.who) + " " + audit_remark(entry)).plain_text() +
+    return (audit_sentence(view, entry, entry.person) + " " + audit_remark(view, entry))
+               .plain_text() +
            (pour.empty() ? "" : " (" + pour + ")") +
-           (entry.outcome == "done" ? "" : " [not done: " + entry.outcome + "]");
+           (entry.outcome == "done" ? ""
+                                    : " [" + outcome_text(view, entry.outcome).plain_text() + "]");
 }
 
 Page record_page(
@@ -77,7 +115,7 @@ Page record_page(
     for (const AuditEntry& entry :
          std::span(entries).first(std::min(entries.size(), rows_per_page))) {
         const Html who = html(
-            "<b>{}</b>", {entry.who.empty() ? view.translate("audit.somebody") : Html(entry.who)}
+            "<b>{}</b>", {entry.who.empty() ? view.translate("audit.somebody") : Html(entry.person)}
         );
         Html sentence = audit_sentence(view, entry, who);
         if (refunds.contains(entry.id)) {
@@ -92,11 +130,9 @@ Page record_page(
         }
         table.add(
             {time_of(when_of(entry.at)),
-             sentence + audit_remark(entry),
+             sentence + audit_remark(view, entry),
              entry.address.empty() ? view.translate("audit.terminal") : Html(entry.address),
-             entry.outcome == "done" || entry.outcome == "previewed" || entry.outcome == "unchanged"
-                 ? view.translate("outcome." + entry.outcome)
-                 : warning(entry.outcome)}
+             outcome_text(view, entry.outcome)}
         );
     }
     Html list = log.unread.empty()

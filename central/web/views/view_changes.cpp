@@ -147,7 +147,7 @@ Page change_page(const View& view, const ChangeSummary& summary, const ChangeDet
         if (summary.state == "closed" && !translate.has("event." + event.at(1))) {
             continue;
         }
-        events.add({time_of(at), translate.term("event.", event.at(1)), event.at(2)});
+        events.add({time_of(at), translate.term("event.", event.at(1)), person_name(event.at(2))});
     }
     const Html sql = disclosure(view, "sql", translate("change.sql"), verbatim(details.sql));
     const Html evidence =

@@ -99,7 +99,10 @@ Html explanation_section(const View& view, const pours::Explanation& story, cons
         const Html decided = precise_time(labels.times, decision->at_us);
         text += paragraph(
             translate("explain.waited", {code_text(view, "why", decision->code)}) + " " +
-            translate("explain.decided", {decision->who, decided, decision->reason})
+            translate(
+                "explain.decided",
+                {person_name(decision->who), decided, reason_text(view, decision->reason)}
+            )
         );
     }
     if (first.guest_id.empty()) {
@@ -141,7 +144,9 @@ Html flags_section(const View& view, const pours::Explanation& story, const Labe
         const auto mark = std::ranges::find(story.seen, flag, &pours::SeenMark::flag);
         text += paragraph(line);
         if (mark != story.seen.end()) {
-            text += note(translate("seen.by", {mark->who, time_of(labels.times.at(mark->at_us))}));
+            text += note(translate(
+                "seen.by", {person_name(mark->who), time_of(labels.times.at(mark->at_us))}
+            ));
         }
     }
     if (story.pour.unseen_flags != 0 && view.may(Role::settle)) {
@@ -158,9 +163,9 @@ Html corrections_section(const View& view, const pours::Explanation& story, cons
             "<li><p><b>{}</b> · {} · {}</p><dl class='compact'>{}{}</dl></li>",
             {view.translate.term("kind.", correction.kind),
              time_of(labels.times.at(correction.at_us)),
-             correction.who,
+             person_name(correction.who),
              compared_charges(view, labels, correction.before, correction.after),
-             fact(view.translate("correct.reason"), correction.reason)}
+             fact(view.translate("correct.reason"), reason_text(view, correction.reason))}
         );
     }
     return items.empty() ? items : section(view, "corrections", html("<ol>{}</ol>", {items}));

@@ -186,7 +186,10 @@ Html takings_table(
         add_takings(view, table, bar_name(view, lines[i].name) + date, lines[i]);
     }
     const std::string day = dates.empty() ? dashboard.yesterday.day() : joined(dates, " / ");
-    return note(view.translate("yesterday.about", {day}) + " " + link_to("/yesterday.csv", "CSV")) +
+    return note(
+               view.translate("yesterday.about", {day}) + " " +
+               csv_link(view, "/yesterday.csv", "takings.csv")
+           ) +
            table.whole("pours.none") + slice.links;
 }
 

@@ -48,7 +48,11 @@ Versions versions_of(const DashboardData& dashboard, const std::string& device) 
             );
         }
     }
-    return {versions.agent, heads.empty() ? versions.journal : joined(heads)};
+    return {versions.agent, heads.empty() ? versions.journal : joined(heads), versions.taps};
+}
+
+Html revision_label(const View& view, const std::string& revision) {
+    return view.translate.term("revision.", revision);
 }
 
 /// One link for each kind of trouble that some device has.
@@ -111,7 +115,7 @@ Html identity(const View& view, const DeviceDetails& details) {
     facts += fact("tapline-agent", details.agent_version);
     for (const JournalLine& journal : details.journals) {
         facts += fact(
-            translate("device.journal", {journal.revision}),
+            translate("device.journal", {revision_label(view, journal.revision)}),
             html("{}<br>{}", {journal.id, time_of(journal.reported)})
         );
     }
@@ -218,6 +222,7 @@ Page devices_page(
         view,
         {"column.device",
          "column.bar",
+         "column.tap",
          "column.state",
          "column.agent",
          "column.revision",
@@ -231,9 +236,10 @@ Page devices_page(
         table.add(
             {device_link(device.name),
              bar_name(view, device.bar),
+             versions.taps,
              device_state(view, device, health::DeviceRules(dashboard)),
-             versions.agent,
-             versions.journal,
+             versions.agent.substr(0, versions.agent.find('+')),
+             revision_label(view, versions.journal),
              time_ago(view, device.heard),
              translate.number(device.unsent),
              keep_time(view, keeps, device.name)}
@@ -333,7 +339,8 @@ Page enrol_page(const View& view, const Html& bar_field) {
         translate("part.enrol"),
         html(
             "<section>{}{}</section>",
-            {html("<p class='callout'>{}</p>", {translate("enrol.about")}),
+            {view.query.has("name") ? html("<p class='callout'>{}</p>", {translate("enrol.about")})
+                                    : paragraph(translate("enrol.new")),
              form(view, "/enrol", fields, translate("enrol.button"))}
         )};
 }
@@ -351,7 +358,7 @@ Page token_page(const View& view, const std::string& name, const actions::Device
                    : Html(),
              shared_tap_warnings(view, shared_taps),
              translate("enrol.valid", {token_minutes}),
-             translate("enrol.about"),
+             taken ? translate("enrol.about") : Html(),
              qr_code(token, translate("enrol.token", {name})),
              token,
              translate("enrol.how"),

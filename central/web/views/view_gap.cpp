@@ -42,8 +42,9 @@ Page gap_page(
                 paragraph(translate(view.charges() ? "help.gap" : "help.gap_recording")) +
                 paragraph(resent);
     if (gap.seen_at) {
-        text +=
-            note(translate("seen.by", {gap.seen_by.value_or(""), time_of(when_of(*gap.seen_at))}));
+        text += note(translate(
+            "seen.by", {person_name(gap.seen_by.value_or("")), time_of(when_of(*gap.seen_at))}
+        ));
     } else if (view.may(Role::settle)) {
         text += paragraph(translate("gap.about_seen")) +
                 form(view, "/gap/seen", hidden("id", gap.id), translate("seen.mark"));

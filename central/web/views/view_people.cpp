@@ -26,6 +26,14 @@ Page login_page(const View& view, const std::string& next, const Html& problem) 
 
 Html error_text(const View& view, const Error& error) {
     const std::string key = "error." + error.code();
+    if (error.code() == "new_bar") {
+        const std::string similar = error.what();
+        return html(
+            "<p role='alert'>{} {} <code id='error' hidden>new_bar</code></p>",
+            {similar.empty() ? Html() : warning(view.translate("bar.similar", {similar})),
+             view.translate(key)}
+        );
+    }
     const bool translated = view.translate.has(key);
     const bool refused = error.kind() == ErrorKind::usage || error.kind() == ErrorKind::refused;
     const Html sentence = view.translate(

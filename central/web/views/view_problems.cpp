@@ -18,6 +18,13 @@ Html severity_badge(const View& view, ProblemSeverity severity, const Html& suff
     );
 }
 
+/// A code without words of its own is at least said to be one.
+Html worded_code(const View& view, const std::string& prefix, const std::string& code) {
+    return view.translate.has(prefix + code)
+               ? view.translate(prefix + code)
+               : view.translate(prefix + "other", {html("<code>{}</code>", {code})});
+}
+
 Html rollout_help(const View& view, const Problem& alert) {
     const auto command = [](const std::string& words) {
         return html("<code>tapline-central rollout {}</code><br>", {words});
@@ -180,6 +187,28 @@ Html alert_list(
                          : html("<ol class='needs'>{}</ol>", {lines});
 }
 
+Html unchecked_text(const View& view, const std::vector<std::string>& ids) {
+    Html text;
+    for (const std::string& id : ids) {
+        text += Html(text.empty() ? "" : "; ") + worded_code(view, "check.", id);
+    }
+    return text;
+}
+
+Html accepted_text(const View& view, const std::vector<std::string>& codes) {
+    Html text;
+    for (const std::string& code : codes) {
+        const bool is_kind = health::find_kind(code) != nullptr &&
+                             !view.translate.has("accepted." + code) &&
+                             !view.translate.has("short." + code);
+        text += Html(text.empty() ? "" : "; ") +
+                (is_kind ? view.translate("need." + code, {"…", "…", "…"})
+                 : view.translate.has("short." + code) ? view.translate("short." + code)
+                                                       : worded_code(view, "accepted.", code));
+    }
+    return text;
+}
+
 Html problem_summary(const View& view, const Findings& findings) {
     std::vector<Problem> alerts = findings.alerts;
     int pending = 0;
@@ -191,13 +220,13 @@ Html problem_summary(const View& view, const Findings& findings) {
     if (!findings.unchecked.empty()) {
         notes += html(
             "<p class='note' id='unchecked'>{}</p>",
-            {view.translate("needs.unchecked", {joined(findings.unchecked)})}
+            {view.translate("needs.unchecked", {unchecked_text(view, findings.unchecked)})}
         );
     }
     if (!findings.accepted.empty()) {
         notes += html(
             "<p class='note' id='accepted'>{}</p>",
-            {view.translate("needs.accepted", {joined(findings.accepted)})}
+            {view.translate("needs.accepted", {accepted_text(view, findings.accepted)})}
         );
     }
     if (findings.alerts.empty()) {

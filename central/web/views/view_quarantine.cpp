@@ -79,7 +79,7 @@ Html decision_forms(
         if (command != "retry") {
             button = translate(command == "resolve" ? "preview.show" : "correct.show");
         } else if (pours > max_decided_at_once) {
-            button = translate("decide." + command) + " " +
+            button = translate("decide." + command) + ": " +
                      translate("decide.count", {max_decided_at_once});
         }
         forms += html(
@@ -174,9 +174,9 @@ Html decisions_section(const View& view, const std::vector<settle::PastDecision>
     for (const settle::PastDecision& past : decisions) {
         table.add(
             {time_of(when_of(past.decided_at)),
-             past.who,
+             person_name(past.who),
              view.translate.term("decide.", is_write_off(past) ? "write-off" : past.action),
-             past.reason,
+             reason_text(view, past.reason),
              view.translate.term("outcome.", is_write_off(past) ? "written_off" : past.outcome)}
         );
     }
@@ -192,6 +192,7 @@ Html waiting_table(const View& view, const std::vector<PourLine>& pours) {
          "column.tap",
          "column.card",
          "#column.ml",
+         "$#column.tap_amount",
          "column.why"}
     );
     for (const PourLine& pour : std::span(pours).first(std::min(pours.size(), rows_per_page))) {
@@ -202,6 +203,7 @@ Html waiting_table(const View& view, const std::vector<PourLine>& pours) {
              pour.tap,
              view.card(pour.card),
              written_volume(view, pour.volume_ml),
+             pour.cents > 0 ? view.money(pour.cents) : Html("–"),
              code_text(view, "why", pour.code)}
         );
     }
@@ -314,7 +316,14 @@ Page pour_page(const View& view, const PourStory& story, bool production) {
                                           );
     Html body = html(
         "<section>{}<dl>{}</dl>{}</section>",
-        {by_word && charges.empty() ? paragraph(warning(translate("quarantine.replaced"))) : Html(),
+        {(waits && view.may(Role::settle)
+              ? html(
+                    "<p class='chips screen'><a href='#decide'>{}</a></p>",
+                    {translate("part.decide")}
+                )
+              : Html()) +
+             (by_word && charges.empty() ? paragraph(warning(translate("quarantine.replaced")))
+                                         : Html()),
          facts,
          raw}
     );
@@ -427,6 +436,7 @@ Page decided_page(
     const View& view,
     const std::vector<settle::MoveResult>& results,
     const Charges& charges,
+    const Labels& labels,
     const Html& more
 ) {
     const auto& translate = view.translate;
@@ -437,9 +447,12 @@ Page decided_page(
         Html remark = result.code.empty() ? Html() : why_it_waits(view, result.code);
         if (const auto found = charges.find(result.id); found != charges.end()) {
             const Charge& charge = found->second;
+            const std::string name = name_of(labels.guests, charge.guest);
             remark = translate(
                 "charged.line",
-                {charge.card, translate.serving(charge.volume_ml), view.money(charge.cents)}
+                {name.empty() ? translate("guest.with_card", {charge.card}) : Html(name),
+                 translate.serving(charge.volume_ml),
+                 view.money(charge.cents)}
             );
         }
         if (result.outcome == "written_off") {
@@ -451,7 +464,7 @@ Page decided_page(
     Html sums;
     for (const auto& [outcome, count] : counts) {
         const Html sum =
-            translate.term("outcome.", outcome) + " " + translate("decide.count", {count});
+            translate.term("outcome.", outcome) + ": " + translate("decide.count", {count});
         sums += paragraph(outcome == "waiting" ? warning(sum) : html("<b>{}</b>", {sum}));
     }
     return {

@@ -129,7 +129,9 @@ Html rollout_progress(const View& view, const rollout::Overview& overview) {
 
 Html rollout_summary(const View& view, const rollout::Overview& overview) {
     const std::string progress = std::string("progress.") + rollout::to_string(overview.progress);
-    return paragraph(view.translate(progress, {overview.plan.title_of(overview.target)})) +
+    return paragraph(view.translate(
+               progress, {view.translate.term("revision.", overview.plan.title_of(overview.target))}
+           )) +
            html(
                "<div class='plain'>{}{}</div>",
                {revision_counts_table(view, overview), reasons_table(view, overview)}

@@ -24,12 +24,8 @@ Html search_menu(
 ) {
     Html options = html("<option value=''>{}</option>", {view.translate("search.any")});
     for (const std::string& value : values) {
-        options += html(
-            "<option value='{}'{}>{}</option>",
-            {value,
-             view.query.text(name) == value ? " selected" : "",
-             view.translate.term(name + ".", value)}
-        );
+        options +=
+            menu_option(value, view.query.text(name), view.translate.term(name + ".", value));
     }
     return html(
         "<label>{}<select name='{}'>{}</select></label>",
@@ -46,17 +42,15 @@ Html day_suggestions(const View& view) {
     return html("<datalist id='days'>{}</datalist>", {options});
 }
 
-Html search_form(const View& view, const Labels& labels) {
-    const Html main_fields =
-        (view.hides_cards()
-             ? Html()
-             : search_field(
-                   view,
-                   labels.shows_names && view.charges() ? "search.who" : "column.card",
-                   "card",
-                   "spellcheck='false'"
-               )) +
-        search_field(view, "search.day", "day", "list='days'");
+Html search_form(const View& view, const SearchResult& result) {
+    const Labels& labels = result.labels;
+    const char* who = view.hides_cards()                     ? "search.card_ending"
+                      : labels.shows_names && view.charges() ? "search.who"
+                                                             : "column.card";
+    const Html main_fields = search_field(view, who, "card", "spellcheck='false'") +
+                             search_field(view, "search.day", "day", "list='days'") +
+                             search_field(view, "takings.from", "from", "type='date'") +
+                             search_field(view, "takings.until", "until", "type='date'");
     const Html more_fields =
         (view.charges()
              ? search_field(
@@ -66,7 +60,7 @@ Html search_form(const View& view, const Labels& labels) {
         search_field(view, "search.id", "id", "autocapitalize='none'") +
         search_field(view, "search.start", "start", "type='time'") +
         search_field(view, "search.end", "end", "type='time'") +
-        search_field(view, "column.bar", "bar", "") +
+        bar_menu(view, result.bars, view.query.text("bar"), "yesterday.all") +
         search_field(view, "search.tap", "tap", "inputmode='numeric'") +
         (view.charges() ? search_field(view, "search.amount", "amount", "") +
                               search_menu(view, "flag", pours::flag_names(INT32_MAX))
@@ -162,7 +156,7 @@ Html mark_all_form(const View& view, const SearchResult& result) {
 
 Page search_page(const View& view, const SearchResult& result) {
     const auto& translate = view.translate;
-    Page page{translate("part.search"), search_form(view, result.labels)};
+    Page page{translate("part.search"), search_form(view, result)};
     for (const std::string name : {"flag", "show"}) {
         const std::string key = joined({name, view.query.text(name)}, ".");
         page.title += translate.has(key) ? " · " + translate(key) : Html();
@@ -178,8 +172,7 @@ Page search_page(const View& view, const SearchResult& result) {
         const Html until = time_of(result.labels.times.at(*result.filter.until_us));
         about = translate("search.period", {from, until}) + " " + about;
     }
-    about +=
-        " " + link_to("/pours.csv" + view.query.query_with("after", ""), translate("search.csv"));
+    about += " " + csv_link(view, "/pours.csv" + view.query.query_with("after", ""), "search.csv");
     page.body += section(
         view, "found", note(about) + found_pours_table(view, result) + mark_all_form(view, result)
     );

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "central/web/views/labels.hpp"
+
 namespace tapline::page {
 
 namespace {
@@ -60,25 +62,19 @@ Html period_shortcuts(const View& view, const TakingsPeriod& shown) {
     return html("<p class='chips'>{}</p>", {links});
 }
 
-Html takings_option(const std::string& value, const std::string& chosen, const Html& label) {
-    return html(
-        "<option value='{}'{}>{}</option>", {value, value == chosen ? " selected" : "", label}
-    );
-}
-
 Html period_form(
     const View& view, const TakingsPeriod& shown, const std::vector<std::string>& bars
 ) {
     const auto& translate = view.translate;
     const std::string chosen = view.query.text("bar");
-    Html bar_options = takings_option("", chosen, translate("yesterday.all"));
+    Html bar_options = menu_option("", chosen, translate("yesterday.all"));
     for (const std::string& name : bars) {
-        bar_options += takings_option(name, chosen, name);
+        bar_options += menu_option(name, chosen, name);
     }
-    bar_options += takings_option(without_bar, chosen, translate("bars.unnamed"));
+    bar_options += menu_option(without_bar, chosen, translate("bars.unnamed"));
     Html intervals;
-    for (const std::string by : {"day", "week", "month"}) {
-        intervals += takings_option(by, shown.by, translate("takings." + by));
+    for (const std::string by : {"day", "week", "month", "beer", "tap"}) {
+        intervals += menu_option(by, shown.by, translate("takings." + by));
     }
     constexpr Literal date = "<label>{}<input type='date' name='{}' value='{}'></label>";
     constexpr Literal menu = "<label>{}<select name='{}'>{}</select></label>";
@@ -104,7 +100,8 @@ Html takings_warnings(const View& view, const pours::TakingsReport& report) {
     const std::size_t named = std::min(report.unsent.size(), max_named_devices);
     for (const pours::UnsentPours& unsent : std::span(report.unsent).first(named)) {
         warnings += paragraph(warning(translate(
-            "takings.unsent", {device_link(unsent.device), unsent.first_day, unsent.last_day}
+            unsent.first_day == unsent.last_day ? "takings.unsent_day" : "takings.unsent",
+            {device_link(unsent.device), unsent.first_day, unsent.last_day}
         )));
     }
     if (report.unsent.size() > named) {
@@ -174,6 +171,20 @@ Html sums_by_period(const View& view, const pours::TakingsReport& report, const 
     return sums_section(view, "by_" + by, table);
 }
 
+Html sums_by_group(const View& view, const pours::TakingsReport& report) {
+    Table table = sums_table(view, "takings." + report.grouping);
+    for (const auto& [name, bar, sum] : report.groups) {
+        const Html label = name.empty() ? view.translate("time.unknown") : Html(name);
+        add_sum_row(
+            view,
+            table,
+            report.bar_totals.size() > 1 ? takings_bar_label(view, bar) + " · " + label : label,
+            sum
+        );
+    }
+    return sums_section(view, "by_" + report.grouping, table);
+}
+
 Html differences_section(const View& view, const pours::TakingsReport& report) {
     if (report.differences.empty()) {
         return {};
@@ -209,23 +220,38 @@ std::string selected_interval(const Fields& query) {
 Page takings_page(const View& view, const pours::TakingsReport& report) {
     const auto& translate = view.translate;
     const TakingsPeriod shown{report.from, report.until, selected_interval(view.query)};
-    const Html download = link_to(
-        "/takings.csv" + takings_query(shown, view.query.text("bar")), translate("takings.csv")
-    );
+    const Html download =
+        csv_link(
+            view, "/takings.csv" + takings_query(shown, view.query.text("bar")), "takings.csv"
+        ) +
+        " · " +
+        link_to(
+            fmt::format(
+                "/pours?from={}&until={}&bar={}",
+                report.from,
+                report.until,
+                url_encoded(view.query.text("bar"))
+            ),
+            translate("takings.pours")
+        );
     Html body = period_form(view, shown, report.known_bars);
     body += html(
         "<section id='total'><h2>{}</h2><p class='total'>{}</p>{}{}{}</section>",
-        {translate("takings.period", {report.from, report.until}),
+        {report.from == report.until ? Html(report.from)
+                                     : translate("takings.period", {report.from, report.until}),
          view.sales(report.total.charged_cents, report.total.charged_ml),
          takings_warnings(view, report),
-         report.rows.empty() ? paragraph(view.translate("takings.none"))
-                             : takings_chart(view, report),
+         report.rows.empty()       ? paragraph(view.translate("takings.none"))
+         : report.grouping.empty() ? takings_chart(view, report)
+                                   : Html(),
          note(view.translate("takings.about") + " " + download)}
     );
     if (!report.rows.empty()) {
         body += html(
             "<div class='sums-pair'>{}{}</div>",
-            {sums_by_bar(view, report, shown), sums_by_period(view, report, shown.by)}
+            {sums_by_bar(view, report, shown),
+             report.grouping.empty() ? sums_by_period(view, report, shown.by)
+                                     : sums_by_group(view, report)}
         );
     }
     body += differences_section(view, report);

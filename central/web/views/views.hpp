@@ -22,6 +22,8 @@ inline constexpr std::int64_t token_minutes = 60;
     const std::map<std::string, std::int64_t>& counts = {}
 );
 /// Counts the problems by severity, and shows the gravest until the reader asks for all.
+[[nodiscard]] Html unchecked_text(const View& view, const std::vector<std::string>& ids);
+[[nodiscard]] Html accepted_text(const View& view, const std::vector<std::string>& codes);
 [[nodiscard]] Html problem_summary(const View& view, const Findings& findings);
 
 // view_headlines.cpp
@@ -118,6 +120,7 @@ struct PourStory {
     const View& view,
     const std::vector<settle::MoveResult>& results,
     const Charges& charges,
+    const Labels& labels,
     const Html& more
 );
 

@@ -81,7 +81,7 @@ class Guides(unittest.TestCase):
         screen = re.sub(r"\x1b.*?m", "", self.type(command, 80)[1])
         too_long = [line for line in screen.splitlines() if len(line) > 80 and "tapline-" not in line]
         self.assertEqual(too_long, [], command)
-        prose = re.sub(r"\[[a-z_]+\]|`[^`]*`|(tapline-|Accepted).*|/\S+|\b[tj]?\d{4}_\w+", "", screen)
+        prose = re.sub(r"\[[a-z_]+\]|`[^`]*`|tapline-.*|/\S+|\b[tj]?\d{4}_\w+", "", screen)
         self.assertNotRegex(prose, r"\dT\d\d:\d\d:|\b[a-z]+_[a-z]+\b|  enrolled ", command)
 
     def assert_json_is_documented(self, command, members):

@@ -59,6 +59,15 @@ class Help(unittest.TestCase):
         self.assertLess({f"tapline-central {name}" for name in re.findall(r"(?m)^  (\w+)", bare.stdout)}, set(COMMANDS))
         self.assertIn("\n  void ", run_command("tapline-central", ["pours"]).stdout)
 
+    def test_the_help_leads_to_the_usual_command_of_each_job(self):
+        for word, usual in (("migrate", "deploy"), ("rollback", "deploy"), ("users", "people"), ("refund", "pours")):
+            self.assertIn(f"`tapline-central {usual}`", run_command("tapline-central", [word]).stderr)
+        for command, usual in (("change run", "deploy"), ("rollout rollback", "deploy --undo"), ("stamp", "upgrade")):
+            first_lines = must("tapline-central", [*command.split(), "--help"]).stdout.partition("Usage:")[0]
+            self.assertIn(f"want `tapline-central {usual}`", " ".join(first_lines.split()))
+        self.assertRegex(must("tapline-central", ["help", "--all"]).stdout,
+                         r"(?s)migrate production:\n  deploy [^[]*\n  change [^:]*\[part\s+of\s+deploy\]")
+
     def test_every_help_fits_80_columns_and_has_an_example_that_parses(self):
         faults, examples = [], set()
         for path, command in COMMANDS.items():

@@ -28,7 +28,7 @@ class Overview(PageCase):
         furnish(self.stage.cluster, 60, 3000)
         self.good("backup", "mark-verified", self.good("backup", "begin")["backup"])
         site = self.serve()
-        self.assertRegex(site.get("/").text("needs"), "No problem was found.*Not checked: .*device_reports.*Accepted: ")
+        self.assertRegex(site.get("/").text("needs"), "No problem was found.*Not checked: .*devices' own.*have accepted")
         self.sql("DELETE FROM tapline.backup")
         plant_seven_problems(self.stage)
         needs = site.get("/").needs()
@@ -84,7 +84,7 @@ class Overview(PageCase):
             if bar != "All bars":
                 figures = [day, bar, poured, charged, cents, drawn, poured - charged]
                 self.assertEqual(list(exported[bar].values()), list(map(str, figures)))
-        self.assertEqual(shown["All bars"]["Remark"], "In quarantine: 0.50 L. Pours edited later: 1.")
+        self.assertEqual(shown["All bars"]["Remark"], "In quarantine: 0.50 L. 1 pour was edited later.")
         self.assertLessEqual({"altered", "stuck"}, set(dict(page.needs())))
 
         listed = self.verb("reconcile", "--keg", "all", "--limit", "60")[1]["kegs"]["listed"]
@@ -231,7 +231,7 @@ class Overview(PageCase):
         page = site.get("/")
         self.assertEqual([kind for kind, _ in page.needs()], ["silent"] * 5 + ["backup"])
         self.assertEqual([len(page.rows(part)) for part in ("bars", "kegs", "yesterday")], [10, 4, 11])
-        self.assertIn("may still send more: 1001", page.text("yesterday"))
+        self.assertIn("1001 devices may still send more", page.text("yesterday"))
         self.assertIn("Old Town (pours may still be on pi-1, ", site.get("/yesterday.csv").body)
         self.assertIn("1 to 50 of 1001", site.get(page.link("More of this kind: 996")).text())
         self.assertEqual(len(site.get("/bars?from=50").rows("devices")), 1)

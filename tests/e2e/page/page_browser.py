@@ -202,7 +202,7 @@ class Browser(PageCase):
             self.enrol_from_image(*(f"new-{width}-{number}" for number in range(5)))
             self.tour(anna, "fleet", ("/approve", f"/device?name=new-{width}-0", "/rollout", "/?open=needs"))
             self.resize(width)
-            for label, title in (("Approve", "Approve devices"), ("Approve (devices: 5)", "Devices"),
+            for label, title in (("Approve", "Approve devices"), ("Approve 5 devices", "Devices"),
                                  ("Rollout", "Rollout")):
                 self.keys(label, Keys.ENTER)
                 self.arrive(title)

@@ -54,7 +54,8 @@ class Charges(PageCase):
                 ({"day": day, "start": "00:30"}, [200]), ({"bar": "Club", "tap": 2}, [400]), ({"bar": "Old Town"}, []),
                 ({"flag": "price_differs"}, [400]), ({"card": "BB01", "tap": 1}, []), ({"card": NASTY}, [])):
             page = search(site, **fields)
-            self.assertEqual((page.status, [int(row["Volume, ml"]) for row in page.rows()]), (200, volumes), fields)
+            found = [int(row["Volume"].removesuffix(" ml")) for row in page.rows()]
+            self.assertEqual((page.status, found), (200, volumes), fields)
         for name, code in (("day", "bad_day"), ("start", "bad_time"), ("amount", "bad_amount"), ("tap", "bad_number"),
                            ("flag", "unknown_flag"), ("after", "bad_page"), ("guest", "names_hidden")):
             page = search(site, card=CARD, **{name: NASTY})
@@ -77,7 +78,7 @@ class Charges(PageCase):
         self.assertEqual(anna.submit(large, VOID, reason=" ").refusal, (403, "bad_reason"))
         self.assertEqual(anna.submit(large, AMEND, reason="x").refusal, (400, "bad_correction"))
         preview = anna.submit(large, VOID, reason=NASTY)
-        self.assertRegex(preview.text("effect"), "gets 86.40 back. The balance will be 89999995.50.*9600 ml are booked")
+        self.assertRegex(preview.text("effect"), "gets 86.40 back. The balance will be 89999995.50.*back.*9600 ml")
         self.assertEqual(preview.facts()["Poured at"], anna.get(large).facts()["Poured at"])
         self.assertIsNone(vera.get(large).form(VOID))
         of_vera = {**preview.form(VOID), **vera.get("/").form("/logout")}
@@ -96,7 +97,7 @@ class Charges(PageCase):
 
         page = anna.get("/")
         self.assertEqual(list(page.rows("yesterday")[0].values()),
-                         ["All bars", "0.30 L", "0.30 L", "2.50", "0.30 L", "0.00 L", "Corrected pours: 2."])
+                         ["All bars", "0.30 L", "0.30 L", "2.50", "0.30 L", "0.00 L", "2 pours were corrected."])
         self.assertEqual({row["Remark"] for row in anna.get(page.link("Corrected")).rows()}, {"Voided", "Corrected"})
         self.assertEqual({row["Amount"] for row in anna.get("/device?name=a").rows("pours")}, {"0.00", "2.50"})
         self.sql("UPDATE pours SET amount_charged = 1 WHERE volume_ml = 300")
@@ -177,7 +178,7 @@ class Charges(PageCase):
         self.assertEqual(both.refusal, (403, "mixed_write_off"))
         form = {**anna.get("/pour?id=1").form(WRITE_OFF), "reason": "line cleaning"}
         preview = anna.post(WRITE_OFF, form)
-        self.assertIn("4000 ml are deducted", preview.text())
+        self.assertRegex(preview.text(), "Deducted from the keg .*: 4000 ml")
         self.assertEqual(self.sql(beer), [(before,)])
         anna.confirm(preview, WRITE_OFF)
         anna.confirm(preview, WRITE_OFF)
@@ -193,15 +194,15 @@ class Charges(PageCase):
 
         self.sql("UPDATE cards SET status = 'lost'; UPDATE guests SET balance = 3")
         self.tap.pour(2)
-        self.assertEqual(problems(), ["Flagged pours: 2 – Blocked card", "Flagged pours: 1 – Balance overdrawn"])
+        self.assertEqual(problems(), ["2 pours are flagged: Blocked card", "1 pour is flagged: Balance overdrawn"])
         self.assertIsNone(search(anna, show="unseen", tap=1).form("/pours/seen"), "it would mark other taps' pours")
-        listed = anna.get(anna.get("/").link("Flagged pours: 2"))
+        listed = anna.get(anna.get("/").link("2 pours are flagged"))
         self.tap.pour()
         anna.confirm(listed, "/pours/seen")
-        self.assertCountEqual(problems(), ["Flagged pours: 1 – Blocked card", "Flagged pours: 2 – Balance overdrawn"])
+        self.assertCountEqual(problems(), ["1 pour is flagged: Blocked card", "2 pours are flagged: Balance overdrawn"])
         anna.submit("/charge?id=a-3", "/charge/seen")
         self.assertIn("Seen by anna@page", anna.get("/charge?id=a-3").text("flags"))
-        self.assertEqual(problems(), ["Flagged pours: 1 – Balance overdrawn"])
+        self.assertEqual(problems(), ["1 pour is flagged: Balance overdrawn"])
         anna.submit("/pours?show=unseen", "/pours/seen")
 
         for ahead_s, expected in ((50, []), (3 * 86400 + 100, ["The clock of a is wrong by 3 days"])):

@@ -141,23 +141,23 @@ class People(PageCase):
         self.assertIn("quarantine: 4", anna.get("/").text())
         form = {**anna.get("/pour?id=1").form(RESOLVE), "card": CARD, "volume": "500", "reason": "he said so"}
         preview = anna.post(RESOLVE, form)
-        self.assertIn("Charged (pours: 1)", anna.confirm(preview).text())
+        self.assertIn("Charged: 1 pour", anna.confirm(preview).text())
         self.assertEqual(self.recorded()[0], ("anna", RESOLVE, "done"))
         self.assertEqual([anna.confirm(preview).refusal, anna.post(RESOLVE, form).refusal], [(403, "decided")] * 2)
         decision, = self.good("quarantine", "show", "1")["decisions"]
         self.assertEqual((decision["who"], decision["reason"]), ("anna@page", "he said so"))
         self.assertIn("quarantine: 3", anna.get("/").text(), "an action ends the cache")
 
-        self.assertIn("not charged (pours: 3)", anna.submit(KIND, "/quarantine/retry", reason="x").text())
+        self.assertIn("not charged: 3 pours", anna.submit(KIND, "/quarantine/retry", reason="x").text())
         self.assertEqual(self.recorded()[0], ("anna", "/quarantine/retry", "still_waiting"))
         self.assertEqual(["as the tap wrote it)" in anna.get(f"/pour?id={n}").text() for n in (1, 2)], [True, False])
         form = {**anna.get(KIND).form(RESOLVE), "card": CARD, "reason": "the house pays"}
         tap.pour(card_uid="came after she looked")
         self.assertEqual(anna.submit(KIND, RESOLVE, card=CARD, reason="x").refusal, (403, "mixed_pours"))
-        self.assertIn("Charged (pours: 3)", anna.confirm(anna.post(RESOLVE, form)).text())
+        self.assertIn("Charged: 3 pours", anna.confirm(anna.post(RESOLVE, form)).text())
         self.assertEqual(self.sql("SELECT (90000000 - balance)::text FROM guests"), [("11.25",)])
         preview = anna.submit("/pour?id=5", "/quarantine/dismiss", reason="x")
-        self.assertIn("Dismissed (pours: 1)", anna.confirm(preview, "/quarantine/dismiss").text())
+        self.assertIn("Dismissed: 1 pour", anna.confirm(preview, "/quarantine/dismiss").text())
         self.good("environment", "production")
         self.assertIsNone(anna.get("/pour?id=6").form("/quarantine/dismiss"))
         self.assertEqual(anna.post("/quarantine/dismiss", {**form, "id": 6}).refusal, (403, "production"))
@@ -184,7 +184,7 @@ class People(PageCase):
             self.assertEqual(self.sql("SELECT 1 FROM pours"), [], code)
             self.assertEqual(answer.refusal, (403, "mixed_pours"))
         preview = anna.submit("/pour?id=1", RESOLVE, card=CARD, reason="x")
-        self.assertIn("Charged (pours: 1)", anna.confirm(preview).text())
+        self.assertIn("Charged: 1 pour", anna.confirm(preview).text())
 
     def test_a_preview_names_who_would_pay_how_much_and_charges_nobody(self):
         furnish(self.stage.cluster, 1)
@@ -202,8 +202,8 @@ class People(PageCase):
         self.assertNotIn("shown", hopeless.form(RESOLVE))
         preview = anna.submit(kind, RESOLVE, tap="1", volume="500", reason=NASTY)
         (guest,), = self.sql("SELECT guest_id::text FROM guests")
-        self.assertEqual([list(row.values())[1:5] for row in preview.rows()], [[CARD, guest, "500", "4.50"]] * 2)
-        self.assertIn("Pours to be charged: 2. Their total: 9.00.", preview.text())
+        self.assertEqual([list(row.values())[1:5] for row in preview.rows()], [[CARD, guest, "500 ml", "4.50"]] * 2)
+        self.assertIn("2 pours would be charged, with 9.00 in all.", preview.text())
         self.assertEqual((self.sql(stored), self.recorded()[0]), (before, ("anna", RESOLVE, "previewed")))
         anna.confirm(preview)
         self.assertEqual(self.sql("SELECT (90000000 - balance)::text FROM guests"), [("9.00",)])
@@ -244,8 +244,8 @@ class People(PageCase):
         anna.confirm(anna.submit("/pour?id=1", RESOLVE, card=CARD, volume="2500", reason="x"))
         (guest, amount), = self.sql("SELECT guest_id::text, (90000000 - balance)::text FROM guests")
         facts = anna.get("/pour?id=1").facts()
-        shown = ("Guest who paid (id)", "Charged volume, ml", "Charged amount", "Card (as the tap wrote it)")
-        self.assertEqual([facts[name] for name in shown], [guest, "2500", amount, "nobody"])
+        shown = ("Guest who paid (id)", "Charged volume", "Charged amount", "Card (as the tap wrote it)")
+        self.assertEqual([facts[name] for name in shown], [guest, "2500 ml", amount, "nobody"])
 
     def test_the_result_names_the_card_volume_and_amount_of_each_charged_pour(self):
         furnish(self.stage.cluster, 1)
@@ -256,7 +256,7 @@ class People(PageCase):
         one = anna.confirm(anna.submit("/pour?id=1", RESOLVE, card=CARD, volume="2500", reason="x"))
         both = anna.confirm(anna.submit("/quarantine?code=unknown_tap", RESOLVE, tap="1", reason="x"))
         self.assertEqual([row["Remark"] for row in one.rows() + both.rows()],
-                         [f"Card {CARD}, volume {ml} ml, amount {amount}"
+                         [f"The guest with the card {CARD} pays {amount} for {ml} ml."
                           for ml, amount in ((2500, "22.50"), (250, "2.25"), (250, "2.25"))])
 
     def test_the_forms_for_a_kind_say_that_they_decide_on_all_of_its_pours(self):

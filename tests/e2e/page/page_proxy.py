@@ -54,7 +54,7 @@ class BasePath(PageCase):
         preview = anna.submit("/taps/pour?id=1", resolve, card=CARD, reason="x")
         foreign = anna.post(resolve, preview.form(resolve), {"Origin": "https://other.invalid"})
         self.assertEqual(foreign.refusal, (403, "other_origin"))
-        self.assertIn("Charged (pours: 1)", anna.confirm(preview, resolve).text())
+        self.assertIn("Charged: 1 pour", anna.confirm(preview, resolve).text())
         german = anna.get("/taps/kegs?lang=de")
         self.assertEqual(german.headers["Location"], "/taps/kegs")
         self.assertIn("; Path=/taps;", german.headers["Set-Cookie"])

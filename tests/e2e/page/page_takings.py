@@ -34,7 +34,7 @@ class Takings(PageCase):
         self.assertEqual({row["Bar"]: row["Takings"] for row in page.rows("by_bar")},
                          {"North": "27.00", HOSTILE_BAR: "36.00", "No bar set": "4.50", "All bars": "67.50"})
         self.assertEqual([row["Takings"] for row in page.rows("by_day")], ["54.00", "4.50", "9.00"])
-        self.assertIn("not counted here: 1", page.text("total"))
+        self.assertIn("1 pour waits in quarantine", page.text("total"))
         heights = [sum(int(part.get("height")) for part in column.iter("rect")) for column in page.tree.iter("g")]
         self.assertEqual((len(heights), round(heights[-1] / heights[0]), heights[1]), (18, 6, 0))
         for name, amount in ((HOSTILE_BAR, "36.00"), ("No bar set", "4.50")):

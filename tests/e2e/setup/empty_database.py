@@ -58,7 +58,9 @@ class EmptyDatabase(ExistingBar):
                    "it is sent")
 
     def assert_no_money(self, visitor):
-        texts = {target: page.text() for target, page in visitor.crawl()}
+        pages = dict(visitor.crawl())
+        self.assertEqual([code for page in pages.values() for code in page.bare_codes()], [])
+        texts = {target: page.text() for target, page in pages.items()}
         self.assertTrue(any(target.startswith("/charge?") for target in texts), list(texts))
         pour = self.cluster.one("SELECT client_tx_id FROM pour_log WHERE volume_ml = 500 LIMIT 1")
         for action, target in (("/charge/void", f"/charge?id={pour}"), ("/quarantine/write-off", "/pour?id=2")):
@@ -68,8 +70,9 @@ class EmptyDatabase(ExistingBar):
                         f"pours show {pour}", f"pours void {pour} --dry-run", "quarantine list", "quarantine show 1",
                         f"pours amend {pour} --volume 5 --dry-run", "quarantine show 2",
                         "quarantine resolve 2 --volume 5 --dry-run", "quarantine write-off 2 --dry-run",
-                        "pours list --unseen", "reconcile --journal all"):
-            texts[command] = self.shell(f"central {command} || true")
+                        "pours list --unseen", "reconcile --journal all", "reconcile", "people log"):
+            at_terminal = f"stty cols 100; tapline-central {command} --config {self.config}"
+            texts[command] = self.shell(f"script -qec '{at_terminal}' /dev/null || true")
         found = {name: re.findall(rf".{{0,30}}(?:{MONEY_WORDS}).{{0,30}}", text, re.I) for name, text in texts.items()}
         self.assertEqual({name: lines for name, lines in found.items() if lines}, {})
 
@@ -116,11 +119,17 @@ class EmptyDatabase(ExistingBar):
         self.assertEqual(left_ml(), [1000])
         self.pour(None, 1, 1200)
         self.assertEqual(left_ml(), [0])
+        self.assertEqual([pour["flags"] for pour in self.central("pours", "list")["pours"]], [[], []])
         self.assertEqual(left_ml("correct", "1", "--volume", "5l"), [3800])
+        self.central("period", "close", "--before", self.cluster.one("SELECT now()::text"), "--reason", "a year")
+        self.central("backup", "take")
+        self.central("archive", "--before", self.cluster.one("SELECT now()::text"), "--reason", "old",
+                     "--output", f"{self.home}/archive")
+        self.cluster.rows("DELETE FROM pour_log")
+        self.assertEqual(left_ml(), [3800])
         self.assertEqual(left_ml("correct", "1", "--left", "2l"), [2000])
         self.assertEqual(left_ml("tap", "1"), [5000])
         self.assertEqual(left_ml("remove", "1"), [])
-        self.assertEqual([pour["flags"] for pour in self.central("pours", "list")["pours"]], [[], []])
 
     def test_it_continues_after_a_kill_while_it_creates_the_tables(self):
         for mode, phase in (("--record-only", "setup.own_schema"), ("--record-only", "revision.statement"),

@@ -59,7 +59,7 @@ class Kegerator(ReferenceBar):
         self.type(f"sudo tapline-central pours void {ghost['client_tx_id']} --reason 'line cleaning' --yes")
         left_ml = 50_000 - second + ghost["volume_ml"]
         wait_until(lambda: self.read_page_as_staff("/kegs")
-                   and json.loads(self.dashboard("/taps.json"))["taps"]["10"]["left_ml"] == left_ml, 60, "it is shown")
+                   and json.loads(self.dashboard("/taps.json"))["taps"]["10"].get("left_ml") == left_ml, 60, "shown")
         shown = re.search(r'^tapline_keg_left_litres{tap="10",beer="Porter"} (.*)', self.dashboard("/metrics"), re.M)
         self.assertAlmostEqual(float(shown[1]), left_ml / 1000)
         example = json.loads(re.search(r"```json\n(.*?)```", read_page("reference/kegs.md"), re.S)[1])

@@ -64,6 +64,14 @@ class Answer(html.parser.HTMLParser):
         rows = self.tree.findall(f".//*[@id='{part}']//tbody/tr" if part else ".//tbody/tr")
         return [{cell.get("data-label"): text_of(cell) for cell in row} for row in rows]
 
+    def bare_codes(self):
+        """Words with an underscore and revisions' ids, unless they are set off as code or are a setting in advice."""
+        def prose(element):
+            inner = "" if element.tag in ("code", "pre") else (element.text or "") + " ".join(map(prose, element))
+            return f"{inner} {element.tail or ''}"
+
+        return re.findall(r"(?<![\w./=-])(?:[a-z]+_[a-z_]+|[jt]\d{4})\b(?! [=(])|\S+@page", prose(self.tree))
+
     def facts(self):
         return dict(zip(map(text_of, self.tree.iter("dt")), map(text_of, self.tree.iter("dd"))))
 

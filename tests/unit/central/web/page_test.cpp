@@ -2,6 +2,7 @@
 #include <catch2/catch.hpp>
 
 #include "central/web/data/exports.hpp"
+#include "central/web/text/local_csv.hpp"
 #include "central/web/views/views.hpp"
 #include "common/natural_order.hpp"
 
@@ -84,6 +85,27 @@ TEST_CASE("Words.NameEveryStateAndReasonOfARollout") {
     for (int i = 0; i <= static_cast<int>(rollout::Progress::done); ++i) {
         CHECK(english.has(std::string("progress.") + to_string(static_cast<rollout::Progress>(i))));
     }
+}
+
+TEST_CASE("A word takes the form that its number needs in each language") {
+    const auto pours = [](const char* language, std::int64_t count) {
+        const Translations& translate = translations_for(language);
+        return translate("decide.count", {translate.number(count)}).markup();
+    };
+    CHECK(pours("en", 1) == "1 pour");
+    CHECK(pours("de", 0) == "0 Zapfungen");
+    CHECK(pours("en", 1'001) == "1\u202F001 pours");
+    CHECK(pours("ru", 21) == "21 налив");
+    CHECK(pours("ru", 104) == "104 налива");
+    CHECK(pours("ru", 11) == "11 наливов");
+    CHECK(pours("ru", 15) == "15 наливов");
+}
+
+TEST_CASE("A CSV with decimal commas changes numbers and separators, and keeps text as text") {
+    CHECK(
+        with_decimal_commas("a,b\r\n-2.080,\"1.5, =x\"\"\r\n\",ab.1.2,7\r\n") ==
+        "a;b\r\n\"-2,080\";\"1.5, '=x\"\"\r\n\";ab.1.2;7\r\n"
+    );
 }
 
 TEST_CASE("Words.NeverShowADifferenceAsZero") {
