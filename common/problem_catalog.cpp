@@ -434,7 +434,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      "docs/runbooks/restore.md, or docs/runbooks/dead-disk.md if the disk is failing."},
     {"shared_tap",
      warning,
-     "One of them has the wrong TAP_ID, so its pours get another tap's keg and price. Correct it, "
+     "One of them has the wrong TAP_ID, so its pours count for another tap. Correct it, "
      "and amend those pours. To see its settings, run on each device:",
      "tapline-agent doctor"},
     {"outage",

@@ -11,7 +11,7 @@ constexpr AuditedCommand audited[] = {
     {"import", "--device"},
     {"period close", "--before --reason"},
     {"archive", "--before --reason"},
-    {"erase", "--reason"},
+    {"erase"},
     {"kegs tap", "tap --beer --volume --left"},
     {"kegs correct", "tap --beer --volume --left"},
     {"kegs remove", "tap"},
@@ -34,6 +34,7 @@ constexpr AuditedCommand audited[] = {
     {"maintainers remove", "role --reason"},
     {"accepted withdraw", "--reason"},
     {"backup remove", "id"},
+    {"backup restore", "--into"},
     {"backup key"},
     {"backup mark-verified"},
     {"rebuild"},
@@ -63,7 +64,7 @@ constexpr ExemptCommands exempt[] = {
     {"It writes only files, or another database.",
      "init, revision, merge, edit, snapshot, verify-migrations, import-alembic, export-alembic, "
      "rules start, rekey write, tls init, backup take, backup begin, backup verify, backup copy, "
-     "backup unseal, backup restore"},
+     "backup unseal"},
     {"It settles pours, which have their receipts.", "serve"},
     {"It removes the log.", "uninstall"},
     {"It changes only the results of checks.", "doctor, doctor forget, alerts test"},

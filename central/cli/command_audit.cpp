@@ -34,6 +34,7 @@ std::optional<Error> try_recording(Context context, access::AuditEntry& entry) {
         context.kept_settings.reset();
         pg::ConnectOptions options = context.connect_options();
         options.idle.reset();
+        options.connect_timeout = std::chrono::seconds(2);
         pg::Session session(options);
         access::record_command(session, entry);
         return std::nullopt;
@@ -65,9 +66,12 @@ void CommandAudit::finish(const Context& context, const std::string& outcome) {
     entry_->outcome = outcome;
     entry_->result = context.audit_result;
     const auto error = try_recording(context, *entry_);
-    if (error && error->code() == "insufficient_privilege") {
-        std::cerr << "note: the audit log lacks this, because the role may not write "
-                     "tapline.page_event\n";
+    if (error &&
+        (error->code() == "insufficient_privilege" || error->kind() == ErrorKind::unreachable)) {
+        std::cerr << "note: the audit log lacks this, because "
+                  << (error->kind() == ErrorKind::unreachable
+                          ? "the database doesn't answer\n"
+                          : "the role may not write tapline.page_event\n");
     }
 }
 

@@ -130,6 +130,7 @@ Page read_search_page(const View& view, pg::Session& session) {
             result.unseen = pours::count_unseen(session);
         }
         result.found = pours::search(store, result.filter);
+        result.archived_before = pours::archived_before(session, result.filter);
         result.places = pours::places_of(session, result.found.pours);
     } catch (const Error& error) {
         if (error.code() == "missing_grants" || error.code() == "rules_lack_section") {

@@ -108,6 +108,9 @@ void list_settled_pours(const Context& context, const PourListOptions& options) 
     }
     const pours::Store store(session);
     if (options.csv) {
+        if (const std::string day = pours::archived_before(session, filter); !day.empty()) {
+            std::cerr << "Pours before " << day << " have been archived, and are missing here.\n";
+        }
         for (pours::PoursCsv csv(filter, false); !csv.is_done() && std::cout;) {
             std::cout << csv.next_lines(store) << std::flush;
         }

@@ -222,6 +222,7 @@ void run_erase(const Context& context, const EraseOptions& options) {
     });
     request.dry_run = options.dry_run;
     const auto result = retention::erase_guest(session, request);
+    context.audit_result = "reason: " + result.reason;
     const std::string text =
         describe(result) +
         (request.dry_run

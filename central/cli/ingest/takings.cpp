@@ -80,10 +80,12 @@ std::string takings_text(const pours::TakingsReport& report, const std::string& 
     std::string text = fmt::format(
         "{} from {} to {}\n", charges ? "Takings" : "Volumes", report.from, report.until
     );
+    TextTable::Column volume{"litres", 12, TextTable::right};
+    volume.title = local_style().units == Units::metric ? volume.title : "gallons";
     const TextTable table(
         {{by, by == "beer" ? 24U : 10U},
          {"pours", 9, TextTable::right},
-         {local_style().units == Units::metric ? "litres" : "gallons", 12, TextTable::right},
+         volume,
          {charges ? "amount" : "", charges ? 12U : 0U, TextTable::right, 2},
          {"bar"}}
     );

@@ -87,14 +87,17 @@ SELECT who, address, action, detail, outcome, row_number() OVER (), to_char(at, 
     ORDER BY at DESC, detail DESC OFFSET $1 LIMIT $2) AS e
 )sql";
 
+// A command has stored "anna", "anna@host" or "root@host (anna)". {} is an account's login.
 constexpr std::string_view person_sql = R"sql(
-coalesce((SELECT nullif(a.server_user, '') FROM tapline.page_account a WHERE a.name = e.who AND e.address <> ''), e.who))sql";
+CASE WHEN e.address = '' THEN coalesce(substring(e.who FROM '[(](.*)[)]$'), split_part(e.who, '@', 1)) ELSE coalesce({}, e.who) END)sql";
+constexpr std::string_view login_sql =
+    "(SELECT nullif(a.server_user, '') FROM tapline.page_account a WHERE a.name = e.who)";
 
 // The page's entry precedes its transactions, and the page handles one form at a time.
 constexpr std::string_view amount_sql = R"sql(
 (100 * CASE WHEN e.outcome <> 'done' THEN NULL
 WHEN e.action IN ('/charge/void', '/charge/amend') THEN (
-    SELECT k.new_amount - k.old_amount FROM tapline.correction k
+    SELECT k.new_amount - CASE WHEN k.new_guest_id = k.old_guest_id THEN k.old_amount ELSE 0 END FROM tapline.correction k
     WHERE split_part(e.detail, ';', 1) = 'id: ' || concat_ws('.', k.journal_id, k.epoch, k.seq) AND k.created_at >= e.at
     ORDER BY k.number LIMIT 1)
 WHEN starts_with(e.action, '/quarantine/') THEN (
@@ -163,7 +166,7 @@ AuditLog read_audit_log(pg::Session& session, const AuditFilter& filter) {
     const std::string sql = fmt::format(
         audit_entries_sql,
         decisions,
-        may_read(session, "page_account") ? person_sql : "e.who",
+        fmt::format(person_sql, may_read(session, "page_account") ? login_sql : "NULL"),
         may_read(session, "correction quarantine_decision receipt") ? amount_sql : "NULL::bigint"
     );
     log.entries = pg::decode_all<AuditEntry>(

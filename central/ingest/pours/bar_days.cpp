@@ -173,7 +173,8 @@ std::vector<BarDay> searched_days(pg::Session& session, const TypedPeriod& perio
     for (std::size_t i = 0; i < days.size(); ++i) {
         days[i].time.until_us = has_last_day ? ends.at(i).time.until_us : ends.at(i).time.from_us;
     }
-    if (has_last_day && span_of(days).until_us <= span_of(days).from_us) {
+    const auto is_empty = [](const BarDay& day) { return day.time.until_us <= day.time.from_us; };
+    if (has_last_day && std::ranges::all_of(days, is_empty)) {
         throw Error(
             ErrorKind::usage,
             "bad_period",

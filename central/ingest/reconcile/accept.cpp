@@ -1,5 +1,6 @@
 #include "central/ingest/reconcile/accept.hpp"
 
+#include <cstdlib>
 #include <string_view>
 
 #include "central/ingest/reconcile/read_accounts.hpp"
@@ -57,7 +58,7 @@ Acceptance accept_differences(
                 accept_account(session, account, justification);
                 (summary.subject == Subject::guest ? accepted.difference_cents
                                                    : accepted.difference_ml) +=
-                    account.opening ? account.difference() : 0;
+                    account.opening ? std::abs(account.difference()) : 0;
             }
         }
     }

@@ -14,7 +14,7 @@ struct Acceptance {
     std::int64_t guests = 0;
     std::int64_t kegs = 0;
     std::int64_t pours = 0;
-    std::int64_t difference_cents = 0;  ///< of all these guests
+    std::int64_t difference_cents = 0;  ///< of all these guests, without signs
     std::int64_t difference_ml = 0;     ///< of all these kegs
 };
 

@@ -1,5 +1,6 @@
 #include "central/ingest/retention/erase.hpp"
 
+#include <algorithm>
 #include <set>
 #include <string_view>
 #include <tuple>
@@ -16,6 +17,7 @@
 #include "common/card_uid.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::retention {
@@ -214,17 +216,30 @@ void erase_added_values(const pours::Store& store, const std::string& guest_id, 
 
 void erase_mentions(
     pg::Session& session,
-    const std::string& guest_id,
+    const EraseRequest& request,
     const std::set<std::string>& cards,
     EraseResult& result
 ) {
     pg::ArrayBuilder words, card_list;
-    words.text(guest_id);
-    words.text(result.name);
+    words.text(request.guest_id);
+    // People write the last name first or last.
+    std::vector<std::string> parts = split_at(result.name, ' ');
+    for (std::size_t i = 0; i < parts.size(); ++i) {
+        words.text(joined(parts, " "));
+        std::ranges::rotate(parts, parts.begin() + 1);
+    }
     for (const std::string& card : cards) {
         card_list.text(card);
     }
     const auto pattern = session.query(mention_pattern_sql, words, card_list)[0].optional_text(0);
+    result.reason =
+        session
+            .query(
+                "SELECT coalesce(regexp_replace($1::text, $2::text, '[erased]', 'gi'), $1)",
+                request.justification.reason,
+                pattern
+            )[0]
+            .text(0);
     for (const auto& [table, column] : free_text_columns) {
         const std::string sql = fmt::format(
             "UPDATE tapline.{0} SET {1} = regexp_replace({1}, $1::text, '[erased]', 'gi') WHERE "
@@ -268,7 +283,7 @@ EraseResult erase_guest(pg::Session& session, const EraseRequest& request) {
             insert_erasure_sql, guest_id, request.justification.who, request.justification.reason
         );
     }
-    erase_mentions(session, guest_id, cards, result);
+    erase_mentions(session, request, cards, result);
     if (!request.dry_run) {
         test_stop_at("erase.commit");
         transaction.commit();

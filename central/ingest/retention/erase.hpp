@@ -22,8 +22,9 @@ struct EraseRequest {
 using RowsByTable = std::map<std::string, std::int64_t>;
 
 struct EraseResult {
-    std::string name;  ///< empty if the bar's tables don't tell
-    RowsByTable rows;  ///< changed or deleted; empty if there was nothing left to erase
+    std::string name;    ///< empty if the bar's tables don't tell
+    RowsByTable rows;    ///< changed or deleted; empty if there was nothing left to erase
+    std::string reason;  ///< of the request, without the guest
 };
 
 /// Runs in one transaction and is safe to repeat. Throws Error{usage, "unknown_guest"},

@@ -39,7 +39,7 @@ constexpr auto kind_table = std::to_array<Kind>({
      "outages",
      "Pours didn't reach central for {2}. The backend or staff booked {0} of them; {1} of those "
      "differ from what tapline would have charged."},
-    {"quarantine", "quarantine", "{0} {0:pour waits|pours wait} in quarantine: {1}", "quarantined"},
+    {"quarantine", "quarantine", "{0} {0:pour|pours} in quarantine: {1}", "quarantined"},
     {"flagged", "flags", "{0} {0:pour is|pours are} flagged: {1}."},
     {"gap", "gaps", "The database may have lost what was entered between {0} and {1}."},
     {"no_rules", "rules", "No pour can be settled: {0}"},

@@ -1,5 +1,5 @@
 // The page's texts and numbers in one language. Each file in i18n/ is a language, with one
-// "key = text" a line. Texts put counts after a colon, so that none needs plural forms. The
+// "key = text" a line. A word after a count has its forms as in common/plurals.hpp. The
 // English texts of problems, need.KIND and help.KIND, are those that the commands print. Pure.
 #pragma once
 

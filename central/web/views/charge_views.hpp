@@ -16,6 +16,7 @@ namespace tapline::page {
 
 struct SearchResult {
     std::vector<std::string> bars;
+    std::string archived_before;  ///< a day, or empty
     pours::Filter filter;
     pours::SearchPage found;
     std::vector<pours::PourPlace> places;

@@ -68,7 +68,9 @@ Html audit_remark(const View& view, const AuditEntry& entry) {
                     ? view.translate("field.charged", {view.money(*entry.amount_cents)})
                     : Html();
     while (!rest.empty()) {
-        const Html field = audit_field(view, trimmed(take_until(rest, ';')));
+        // The reason comes last, and may have semicolons of its own.
+        const char end = trimmed(rest).starts_with("reason: ") ? '\0' : ';';
+        const Html field = audit_field(view, trimmed(take_until(rest, end)));
         text += Html(text.empty() || field.empty() ? "" : "; ") + field;
     }
     return text.empty() ? text : note(text);

@@ -58,7 +58,7 @@ Html approvals(const View& view, const ChangeSummary& summary, const ChangeDetai
                                                      : Html();
     Html facts;
     for (const auto& [role, who] : details.people) {
-        Html value = who.empty() ? translate("change.nobody") : Html(who);
+        Html value = who.empty() ? translate("change.nobody") : person_name(who);
         if (waits && obstacle.empty() && who.empty() &&
             (role != "reviewer" || summary.state != "planned")) {
             const Html fields =
@@ -123,7 +123,9 @@ Page change_page(const View& view, const ChangeSummary& summary, const ChangeDet
     Html facts =
         fact(translate("column.state"), state_text(view, summary) + verbatim(details.failure));
     if (!details.rejection.empty()) {
-        facts += fact(translate("change.rejected_by"), details.rejection);
+        std::string_view comment = details.rejection;
+        const Html who = person_name(take_until(comment, ':'));
+        facts += fact(translate("change.rejected_by"), who + ":" + comment);
     }
     if (summary.state != "rejected" && summary.state != "abandoned" && summary.state != "split") {
         facts += fact(translate("change.way_back"), translate.term("way_back.", details.way_back));

@@ -110,7 +110,7 @@ Html rollout_progress(const View& view, const rollout::Overview& overview) {
     if (const auto& pause = overview.pause) {
         body += paragraph(warning(
             pause->failed_device.empty()
-                ? view.translate("rollout.paused_by", {pause->by})
+                ? view.translate("rollout.paused_by", {person_name(pause->by)})
                 : view.translate("rollout.stopped_by", {device_link(pause->failed_device)})
         ));
         body += verbatim(pause->reason) +

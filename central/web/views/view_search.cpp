@@ -172,6 +172,9 @@ Page search_page(const View& view, const SearchResult& result) {
         const Html until = time_of(result.labels.times.at(*result.filter.until_us));
         about = translate("search.period", {from, until}) + " " + about;
     }
+    if (!result.archived_before.empty()) {
+        about += " " + warning(translate("search.archived", {result.archived_before}));
+    }
     about += " " + csv_link(view, "/pours.csv" + view.query.query_with("after", ""), "search.csv");
     page.body += section(
         view, "found", note(about) + found_pours_table(view, result) + mark_all_form(view, result)

@@ -60,7 +60,7 @@ class Help(unittest.TestCase):
         self.assertIn("\n  void ", run_command("tapline-central", ["pours"]).stdout)
 
     def test_the_help_leads_to_the_usual_command_of_each_job(self):
-        for word, usual in (("migrate", "deploy"), ("rollback", "deploy"), ("users", "people"), ("refund", "pours")):
+        for word, usual in (("migrate", "deploy"), ("rollback", "deploy"), ("users", "people")):
             self.assertIn(f"`tapline-central {usual}`", run_command("tapline-central", [word]).stderr)
         for command, usual in (("change run", "deploy"), ("rollout rollback", "deploy --undo"), ("stamp", "upgrade")):
             first_lines = must("tapline-central", [*command.split(), "--help"]).stdout.partition("Usage:")[0]

@@ -36,7 +36,7 @@ class Audit(PageCase):
         self.good("pours", "amend", pour, "--amount", "1.50", "--reason", "flat")
         self.sql(f"UPDATE guests SET balance = balance + 70 WHERE guest_id = '{boris}'")
         self.good("reconcile", "--accept-repair", "--reason", "a gift for Berg Boris")
-        self.good("erase", "--guest", boris, "--reason", "Berg Boris asked")
+        self.good("erase", "--guest", boris, "--reason", "Boris Berg asked")
         self.stage.verb("settings", "set", "alerts.ping_url", "https://127.0.0.1/secret", "--config", self.new_config())
         lines = [row["Action"] for row in owner.get("/record").rows()]
         for line, words in zip(lines, ("changes settings.alerts.ping_url", r"erases a guest.reason: \[erased\] asked",
@@ -45,6 +45,8 @@ class Audit(PageCase):
             self.assertRegex(line, words)
         self.assertNotRegex(str(self.good("people", "log")), f"Berg|secret|{boris}")
         self.assertIn(("owner@example.org", "/quarantine/resolve", "done"), self.recorded())
+        self.assertEqual({entry["person"] for entry in self.good("people", "log")["events"]},
+                         {"anna", "ben", self.recorded()[0][0]})
         self.assertNotIn("@page", owner.get("/pour?id=1").text())
 
     def new_config(self):
@@ -86,6 +88,12 @@ class Audit(PageCase):
             sheet = csv.DictReader(io.StringIO(german.get(link).body), delimiter=";")
             self.assertEqual(sum(int(row["litres"].replace(",", "")) for row in sheet), 100_100, page)
         self.assertEqual(german.get("/pours.csv" + query).body[:999], exported.body[:999])
+
+        self.good("reconcile", "--accept-repair", "--reason", "the start")
+        self.sql("UPDATE pours SET volume_ml = 150 WHERE client_tx_id = 'a-3'")
+        self.good("reconcile", "--accept-repair", "--reason", "measured again")
+        edited = csv.DictReader(io.StringIO(self.text("pours", "list", *period, "--csv")))
+        self.assertEqual(sum(int(row["volume_ml"]) for row in edited), 100_150)
 
     def text(self, *arguments):
         return must("tapline-central", arguments, env={"DATABASE_URL": self.stage.database_url}).stdout

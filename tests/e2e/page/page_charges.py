@@ -88,7 +88,8 @@ class Charges(PageCase):
         for outcome in ("done", "unchanged"):
             self.assertEqual(anna.confirm(preview, VOID).headers["Location"], large)
             self.assertEqual((self.spent(), self.recorded()[0]), ("4.50", ("anna", VOID, outcome)))
-        self.assertRegex(vera.get(large).text(), "voided. Refunded: 86.40.*anna@page.*86.40 → 0.00.*<script>")
+        self.assertIn("<script>", anna.get(large).text())
+        self.assertRegex(vera.get(large).text(), "voided. Refunded: 86.40.*anna.*86.40 → 0.00Reason…")
 
         outdated = anna.submit(small, VOID, reason="x")
         keg = anna.get(small).tree.find(".//option[@label='Tap 2: Жигулёвское']").get("value")
@@ -141,7 +142,7 @@ class Charges(PageCase):
         self.assertEqual((anna.confirm(preview).status, anna.confirm(preview).refusal), (200, (403, "decided")))
         self.assertEqual(self.spent(), "2.25")
         charge = anna.get("/pour?id=1").link("See the charge")
-        self.assertRegex(anna.get(charge).text("explanation"), "waited in quarantine.*anna@page.*she was here")
+        self.assertRegex(anna.get(charge).text("explanation"), "waited in quarantine.*anna.*she was here")
 
         def sees_names(visitor):
             shown = {"Chain" in visitor.get(target).body for target in ("/pours", charge, "/pour?id=1", "/pour?id=2")}
@@ -201,7 +202,7 @@ class Charges(PageCase):
         anna.confirm(listed, "/pours/seen")
         self.assertCountEqual(problems(), ["1 pour is flagged: Blocked card", "2 pours are flagged: Balance overdrawn"])
         anna.submit("/charge?id=a-3", "/charge/seen")
-        self.assertIn("Seen by anna@page", anna.get("/charge?id=a-3").text("flags"))
+        self.assertIn("Seen by anna", anna.get("/charge?id=a-3").text("flags"))
         self.assertEqual(problems(), ["1 pour is flagged: Balance overdrawn"])
         anna.submit("/pours?show=unseen", "/pours/seen")
 
@@ -220,7 +221,7 @@ class Charges(PageCase):
         self.assertIn("Not sent again yet: 4", anna.get(gap).text())
         anna.submit(gap, "/gap/seen")
         self.assertEqual(problems(), [])
-        self.assertIn("Seen by anna@page", anna.get(gap).text())
+        self.assertIn("Seen by anna", anna.get(gap).text())
 
     def test_the_audit_log_has_the_same_entry_for_a_command_as_for_the_page(self):
         for hour in (12, 13):

@@ -54,7 +54,7 @@ class Fleet(PageCase):
         for action, state in (("/rollout/resume", "running"), ("/rollout/pause", "paused")):
             anna.submit("/rollout", action)
             self.assertEqual(self.good("rollout", "status")["state"], state)
-        self.assertIn("Paused by anna@page", anna.get("/rollout").text())
+        self.assertIn("Paused by anna.", anna.get("/rollout").text())
         for update in ("user_revision SET body = ''", "rollout SET target = ''", "rollout SET all_devices = true"):
             with self.assertRaises(psycopg2.errors.InsufficientPrivilege):
                 self.sql(f"SET ROLE {PAGE_ROLE}; UPDATE tapline.{update}")

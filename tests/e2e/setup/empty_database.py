@@ -127,6 +127,7 @@ class EmptyDatabase(ExistingBar):
                      "--output", f"{self.home}/archive")
         self.cluster.rows("DELETE FROM pour_log")
         self.assertEqual(left_ml(), [3800])
+        self.assertIn("have been archived", self.shell("central pours list --csv 2>&1"))
         self.assertEqual(left_ml("correct", "1", "--left", "2l"), [2000])
         self.assertEqual(left_ml("tap", "1"), [5000])
         self.assertEqual(left_ml("remove", "1"), [])
@@ -188,6 +189,7 @@ class EmptyDatabase(ExistingBar):
         self.shell("""git init -q .; central init migrations; central revision --add-column glass:text
             git add migrations; git -c user.name=owner -c user.email=owner@example.org commit -qm glass
             central deploy --confirm bar-PROD-OK""")
+        self.assertEqual([one["beer"] for one in self.central("kegs")["kegs"]], [keg["beer"]])
         sql(self.journal, "INSERT INTO pours (client_tx_id, tap_id, volume_ml, glass) VALUES ('a', 0, 568, 'pint')")
         wait_until(lambda: self.cluster.rows("SELECT 1 FROM pour_log WHERE glass = 'pint'"), 60, "the value arrives")
         self.assertEqual(run_command("tapline-agent", ["journal", "check", str(self.journal)]).returncode, 0)

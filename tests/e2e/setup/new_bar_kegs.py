@@ -13,6 +13,7 @@ from lab.reference_bar import ReferenceBar
 
 class Kegerator(ReferenceBar):
     zone, setup_options = "America/Chicago", "--units us"
+    keeps_keg = True
 
     def kegs(self):
         return json.loads(self.server.run("tapline-central", "kegs", "--all", "--json"))
@@ -64,12 +65,6 @@ class Kegerator(ReferenceBar):
         self.assertAlmostEqual(float(shown[1]), left_ml / 1000)
         example = json.loads(re.search(r"```json\n(.*?)```", read_page("reference/kegs.md"), re.S)[1])
         self.assertEqual(list(json.loads(self.dashboard("/taps.json"))["taps"]["10"]), list(example["taps"]["1"]))
-
-        self.type("sudo -i")
-        self.type("cd bar && tapline-central deploy --undo --taps-updated --widen --timeout 1min")
-        self.type("exit")
-        self.assertEqual(self.rows("SELECT FROM information_schema.columns WHERE column_name = 'pulses'"), [])
-        self.assertEqual(self.kegs()["kegs"][1]["left_ml"], left_ml)
 
 
 if __name__ == "__main__":

@@ -350,12 +350,15 @@ TEST_CASE("Pages give each of a busy card's pours once, newest first", "[pours]"
         filter.after = page.next;
     } while (!filter.after.empty() && times.size() < 20'000);
     std::string exported;
-    for (pours::PoursCsv csv(filter, false); !csv.is_done();) {
+    for (pours::PoursCsv csv(filter, false, std::ssize(ids)); !csv.is_done();) {
         const std::string lines = csv.next_lines(store);
         CHECK(std::ranges::count(lines, '\n') <= pours::max_page_size + 1);
         exported += lines;
     }
     CHECK(std::ranges::count(exported, '\n') == std::ssize(ids) + 1);
+    CHECK(error_of([&] {
+              return pours::PoursCsv(filter, false, 999).next_lines(store);
+          }) == "too_many_pours");
     CHECK_THAT(
         split_at(exported, '\r').at(1),
         Catch::Matches(R"(\n.*,\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d+\.\d{3},\d+\.\d\d,"8C:5E:FC:0C")")

@@ -59,6 +59,7 @@ class ReferenceBar(unittest.TestCase):
     """The quick form. tests/packages/recovery.py boots the same bar with the packages."""
 
     zone, setup_options = "Europe/Berlin", ""
+    keeps_keg = False  # These taps empty it within seconds, which is a problem for `status`.
 
     def setUp(self) -> None:
         if not possible():
@@ -142,6 +143,7 @@ class ReferenceBar(unittest.TestCase):
                                  answers=answers)
         if not charges:
             self.take_step(tap_keg)
+            self.type("true" if self.keeps_keg else "sudo tapline-central kegs remove 1")
         if charges:
             with closing(connect(self.server, DATABASE_URL)) as connection:
                 self.bar.seed(connection)

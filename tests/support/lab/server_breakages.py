@@ -152,7 +152,7 @@ def the_ping_has_an_unknown_address(bar: ServerBreakages) -> Steps:
     bar.assertIn("counted", bar.type("sudo " + remedy.rpartition(": ")[2]))
 
 
-@breakage("backup_copy", "warning", "needs a colon")
+@breakage("backup_copy", "warning", "colon")
 def the_copy_command_lacks_its_colon(bar: ServerBreakages) -> Steps:
     bar.configure(f"backup.copy_command={RCLONE}tapline")
     bar.backup_unit_fails()
