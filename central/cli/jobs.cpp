@@ -14,6 +14,8 @@ struct Job {
     std::string_view usual;    ///< the first is the one that `parts` and `rare` point to
     std::string_view parts{};  ///< steps that it takes itself
     std::string_view rare{};
+
+    [[nodiscard]] std::string_view first() const { return usual.substr(0, usual.find(',')); }
 };
 
 constexpr Job jobs[] = {
@@ -72,34 +74,36 @@ CommandInfo* find_command(Command& parent, std::string_view path) {
     return nullptr;
 }
 
+/// An empty `mark` is for the job's usual commands.
+void arrange(
+    Command& program, const Job& job, std::string_view paths, const std::string& mark, int& place
+) {
+    for (const std::string& path : split_at(paths, ',')) {
+        CommandInfo* info = find_command(program, path);
+        if (info == nullptr) {
+            continue;
+        }
+        if (path.find(' ') == std::string::npos) {
+            info->heading = fmt::format("Commands to {}", job.task);
+            info->place = ++place;
+        }
+        info->mark = mark;
+        if (!mark.empty()) {
+            info->pointer = fmt::format(
+                "To {}, most people want `{} {}`.", job.task, program.name(), job.first()
+            );
+        }
+    }
+}
+
 }  // namespace
 
 void arrange_by_job(Command& program) {
     int place = 0;
     for (const Job& job : jobs) {
-        const std::string_view usual = job.usual.substr(0, job.usual.find(','));
-        const auto arrange = [&](std::string_view paths, const std::string& mark) {
-            for (const std::string& path : split_at(paths, ',')) {
-                CommandInfo* info = find_command(program, path);
-                if (info == nullptr) {
-                    continue;
-                }
-                if (path.find(' ') == std::string::npos) {
-                    info->heading = fmt::format("Commands to {}", job.task);
-                    info->place = ++place;
-                }
-                info->mark = mark;
-                info->pointer =
-                    mark.empty()
-                        ? ""
-                        : fmt::format(
-                              "To {}, most people want `{} {}`.", job.task, program.name(), usual
-                          );
-            }
-        };
-        arrange(job.usual, "");
-        arrange(job.parts, fmt::format("part of {}", usual));
-        arrange(job.rare, "rare");
+        arrange(program, job, job.usual, "", place);
+        arrange(program, job, job.parts, fmt::format("part of {}", job.first()), place);
+        arrange(program, job, job.rare, "rare", place);
     }
     for (const auto& [path, words] : synonyms) {
         if (CommandInfo* info = find_command(program, path)) {

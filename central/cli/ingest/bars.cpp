@@ -265,8 +265,7 @@ void add_bars_commands(Command& app, Context& context) {
     family->footer(
         {.examples =
              {"tapline-central bars set 'Old Town' --time-zone Europe/Berlin --device tap-1 tap-2",
-              "tapline-central bars set 'Old Town' --hours 'mon-thu 17:00-01:00; fri,sat "
-              "17:00-04:00'",
+              "tapline-central bars set Pub --hours 'mon-thu 17:00-01:00; fri,sat 17:00-04:00'",
               "tapline-central bars list",
               "tapline-central bars rename 'Old Town' Altstadt",
               "tapline-central bars remove Harbour"}}

@@ -120,7 +120,7 @@ std::string takings_text(const pours::TakingsReport& report, const std::string& 
         text += "\nThe bar's own table of pours has besides:\n";
         for (const auto& [day, bar, cause, sum] : report.differences) {
             const std::string why = english_view().translate("difference." + cause).plain_text();
-            text += line(day, {"", bar + (bar.empty() ? "" : ": ") + why, sum});
+            text += line(day, {"", fmt::format("{}{}{}", bar, bar.empty() ? "" : ": ", why), sum});
         }
         text += line("total", {"", "(with the takings)", report.total_in_bar_table()});
     }

@@ -279,6 +279,23 @@ void run_deploy(Context& context, DeployOptions options) {
     }
 }
 
+/// Returns --undo.
+const Option* add_undo_options(Command& command, DeployOptions& options) {
+    const Option* undo = command.add_flag("--undo", options.undo, "reverse the last deployment");
+    command
+        .add_option("--lose", options.lose, "data that you accept to lose, as named in the error")
+        ->type_name("NAME")
+        ->needs(undo);
+    command
+        .add_flag(
+            "--downgrade",
+            options.by_downgrade,
+            "run the downgrade even if it doesn't bring all data back"
+        )
+        ->needs(undo);
+    return undo;
+}
+
 }  // namespace
 
 void add_deploy_command(Command& app, Context& context) {
@@ -304,18 +321,7 @@ void add_deploy_command(Command& app, Context& context) {
     command.add_flag(
         "--dry-run", options->dry_run, "only check the files, and print and rehearse the plan"
     );
-    const Option* undo = command.add_flag("--undo", options->undo, "reverse the last deployment");
-    command
-        .add_option("--lose", options->lose, "data that you accept to lose, as named in the error")
-        ->type_name("NAME")
-        ->needs(undo);
-    command
-        .add_flag(
-            "--downgrade",
-            options->by_downgrade,
-            "run the downgrade even if it doesn't bring all data back"
-        )
-        ->needs(undo);
+    const Option* undo = add_undo_options(command, *options);
     command.add_flag("--widen", options->widen, "widen the stages without waiting for pours")
         ->excludes(undo);
     command

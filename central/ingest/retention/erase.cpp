@@ -226,7 +226,7 @@ void erase_mentions(
     std::vector<std::string> parts = split_at(result.name, ' ');
     for (std::size_t i = 0; i < parts.size(); ++i) {
         words.text(joined(parts, " "));
-        std::ranges::rotate(parts, parts.begin() + 1);
+        std::rotate(parts.begin(), parts.begin() + 1, parts.end());
     }
     for (const std::string& card : cards) {
         card_list.text(card);

@@ -19,9 +19,10 @@ http::Response back_to_device(const Action& action) {
 
 std::string chosen_bar(const Action& action) {
     const std::string typed = action.fields.trimmed("new_bar");
-    const std::string name = typed.empty() ? action.fields.trimmed("bar") : typed;
+    std::string name = typed.empty() ? action.fields.trimmed("bar") : typed;
     const auto [is_new, similar] = actions::check_new_bar(action.session, name);
-    if (is_new && action.fields.text("create").empty()) {
+    // The menu has only existing bars. A script may name a new one there, as at the terminal.
+    if (is_new && (!typed.empty() || !similar.empty()) && action.fields.text("create").empty()) {
         throw Error(ErrorKind::usage, "new_bar", similar);
     }
     return name;

@@ -27,7 +27,7 @@ Html compared_charges(
         const bool same = old.markup() == now.markup();
         return fact(translate(key), same ? now : html("{} → <b>{}</b>", {old, now}));
     };
-    const Html volume =
+    Html volume =
         line("column.ml", translate.serving(before.volume_ml), translate.serving(after.volume_ml));
     if (!view.charges()) {
         return volume;

@@ -155,6 +155,26 @@ Html write_off_effect(const View& view, const settle::MoveResult& result, const 
                  );
 }
 
+Html charge_facts(const View& view, const Charges& charges, const Labels& labels) {
+    const auto& translate = view.translate;
+    Html facts;
+    for (const auto& [id, charge] : charges) {
+        const Html volume = fact(translate("charged.ml"), translate.serving(charge.volume_ml));
+        facts +=
+            !view.charges()
+                ? volume
+                : fact(translate("charged.guest"), name_and_id(labels, view.card(charge.guest))) +
+                      volume + fact(translate("charged.money"), view.money(charge.cents));
+        if (!charge.receipt.empty()) {
+            facts += fact(
+                translate("part.corrections"),
+                link_to(charge_address(charge.receipt), translate("charged.open"))
+            );
+        }
+    }
+    return facts;
+}
+
 Html amount_fact(const View& view, const std::vector<std::int64_t>& cents) {
     if (cents.empty() || !view.charges()) {
         return {};
@@ -269,20 +289,7 @@ Page pour_page(const View& view, const PourStory& story, bool production) {
     const std::string state =
         std::ranges::any_of(decisions, is_write_off) ? "written_off" : item.state;
     Html facts = fact(translate("column.state"), translate.term("outcome.", state));
-    for (const auto& [id, charge] : charges) {
-        const Html volume = fact(translate("charged.ml"), translate.serving(charge.volume_ml));
-        facts +=
-            !view.charges()
-                ? volume
-                : fact(translate("charged.guest"), name_and_id(labels, view.card(charge.guest))) +
-                      volume + fact(translate("charged.money"), view.money(charge.cents));
-        if (!charge.receipt.empty()) {
-            facts += fact(
-                translate("part.corrections"),
-                link_to(charge_address(charge.receipt), translate("charged.open"))
-            );
-        }
-    }
+    facts += charge_facts(view, charges, labels);
     facts += fact(
         translate(waits ? "column.why" : "column.had_waited"),
         why_it_waits(view, item.code) + (candidates.empty() && !view.hides_cards()

@@ -35,7 +35,8 @@ class Problems(PageCase):
                          {"backup": None, "quarantine": None, "silent": "pi-3", "certificate": "pi-7",
                           "pending": "pi-8", "clock": "pi-9", "room": "pi-25", "fork": "pi-44"})
         for one in problems:
-            for shown in (f"{one['severity']}: {one['summary']}".replace("_", " "), one["remedy"]):
+            summary = one["summary"].replace("unknown_card", "The guest's card is not known.")
+            for shown in (f"{one['severity']}: {summary}", one["remedy"]):
                 self.assertIn(shown, " ".join(text.split()))
             if one["kind"] != "quarantine":
                 self.assertIn(one["summary"], page[one["kind"]])

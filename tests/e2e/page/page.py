@@ -28,14 +28,14 @@ class Overview(PageCase):
         furnish(self.stage.cluster, 60, 3000)
         self.good("backup", "mark-verified", self.good("backup", "begin")["backup"])
         site = self.serve()
-        self.assertRegex(site.get("/").text("needs"), "No problem was found.*Not checked: .*devices' own.*have accepted")
+        self.assertRegex(site.get("/").text("needs"), "No problem was found.*Not checked: .*devices' own.*accepted")
         self.sql("DELETE FROM tapline.backup")
         plant_seven_problems(self.stage)
         needs = site.get("/").needs()
         expected = {
             "silent": "pi-3 is silent. Critical Old Town.*20 h ago.*tapline-agent doctor",
             "fork": "pi-44.*Critical Невский.*5 h ago.*tapline-central devices forks",
-            "quarantine": "quarantine: 3 – The guest's card is not known.*Add the card",
+            "quarantine": "3 pours in quarantine: The guest's card is not known.*Add the card",
             "backup": "Warning.*3 days ago.*tapline-central backup take",
             "keg_empty": "Tap 12 is empty.*Old Town.*Change the keg",
             "room": "pi-25.*80 MiB.*Hafen.*never delete a journal",
@@ -141,7 +141,7 @@ class Overview(PageCase):
         rest = (page.rows() + site.get(page.link("Next")).rows())[5:-1]
         self.assertEqual({row["State"] for row in rest}, {"online"})
         self.assertEqual([(row["Device"], row["Agent version"], row["Revision"]) for row in rest],
-                         [(f"pi-{n}", "0.1.0", "j0001") for n in range(1, 61) if n not in (44, 3, 9, 25, 7)])
+                         [(f"pi-{n}", "0.1.0", "standard") for n in range(1, 61) if n not in (44, 3, 9, 25, 7)])
         self.assertEqual([one["controller"] for one in self.good("fleet")["fleet"][:3]], ["pi-1", "pi-2", "pi-3"])
         self.assertRegex(site.get("/bars").rows("devices")[0]["Which"], "^pi-3.*pi-9.*pi-7: [^;]*; its last day is 2")
 

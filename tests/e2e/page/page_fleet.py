@@ -21,7 +21,7 @@ class Fleet(PageCase):
         self.enrol_from_image("new-1", "new-2", "twin-1", "twin-2")
         self.sql("INSERT INTO tapline.controller_tap (controller, tap_id) VALUES ('twin-1', 7), ('twin-2', 7)")
         start = anna.get("/")
-        self.assertEqual([text.partition(": ")[2][:1] for kind, text in start.needs() if kind == "pending"], ["4"])
+        self.assertEqual([text[:1] for kind, text in start.needs() if kind == "pending"], ["4"])
         shown = anna.get(start.link("Approve")).form("/approve")
         self.enrol_from_image("late")
         for action in ("/approve", "/device/approve", "/device/move", "/device/revoke", "/rollout/resume"):

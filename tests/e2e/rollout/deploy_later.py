@@ -155,9 +155,13 @@ class SecondYear(PouringCase):
         sql(card, "ALTER TABLE pours ADD COLUMN glass TEXT")
         self.pour(1, glass="early")
         self.assertIn("no rule copies", self.shell("tapline-central status --json || true"))
-        self.rows("INSERT INTO tapline.controller (name, status) VALUES ('garden', 'pending')")
+        self.rows("INSERT INTO tapline.controller (name, status) VALUES ('garden', 'pending'), ('unused', 'pending');"
+                  "INSERT INTO tapline.certificate (fingerprint, controller, serial, key_hash, not_after, state,"
+                  " origin, pem) SELECT sha256('garden'), 'garden', '77', sha256('garden'), not_after, 'pending',"
+                  " origin, pem FROM tapline.certificate LIMIT 1")
         self.add_glass()
         self.assertIn("devices approve garden", self.stderr)
+        self.assertNotIn("unused", self.stderr)
         self.assertEqual(self.rows("SELECT glass FROM pours"), [("early",)])
 
         self.pour(1, 20)

@@ -37,7 +37,7 @@ constexpr std::string_view follow_key_sql = R"sql(
 // 1. A reused key with another time is a new pour. The old entry stays, under another key.
 // 2. A person decides on any other row that may be a new pour. A mere correction is only noted.
 // 3. An unlisted row is copied, unless it equals a listed one. What isn't copied becomes doubtful.
-constexpr std::string_view copy_row_sql = R"sql(
+constexpr std::string_view copy_source_row_sql = R"sql(
     UPDATE _tapline_source_row SET _tapline_key = lower(hex(randomblob(16))), _tapline_is_absent = 2
     WHERE _tapline_key = {new_key} AND EXISTS (SELECT 1 {complete_row} AND {has_time} AND NOT {same_time}
         AND (_tapline_is_absent = 2 OR _tapline_is_absent = 1 AND _tapline_values NOT GLOB '*|' || {volume}));
@@ -207,7 +207,7 @@ std::map<std::string, std::string> SourceSql::triggers() const {
         const std::string name = std::string(source_trigger_prefix) + suffix;
         triggers[name] = fmt::format("CREATE TRIGGER {} {} BEGIN{}END", name, event, body);
     };
-    const std::string copy_row = in_trigger(copy_row_sql);
+    const std::string copy_row = in_trigger(copy_source_row_sql);
     const std::string finish_new = fmt::format(finish_insert_sql, key_of("NEW"));
     const std::string finish_old = fmt::format(finish_insert_sql, key_of("OLD"));
     add("reuse", "BEFORE INSERT ON " + table_, in_trigger(before_insert_sql));

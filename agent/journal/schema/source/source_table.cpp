@@ -131,36 +131,10 @@ void update_ledger_or_warn(Database& database) {
     }
 }
 
-std::optional<SourceProblem> problem_of(
+std::optional<SourceProblem> problem_of_rows(
     Database& database, const Source& source, const std::string& command
 ) {
     const std::string table = printable(source.table);
-    if (const std::string misfit = misfit_of(database, source); !misfit.empty()) {
-        return SourceProblem{
-            fmt::format("the pours in the table {} may no longer be sent: {}", table, misfit),
-            fmt::format(
-                "If pours has lost a column that your revisions add, run `journal upgrade --dir "
-                "DIR`. "
-                "If the program has changed its tables, connect it again with what has changed, "
-                "such "
-                "as --table NAME or --value volume_ml=EXPRESSION, and the missed rows are copied: "
-                "{}",
-                command
-            )};
-    }
-    if (!is_connected(database, source)) {
-        return SourceProblem{
-            fmt::format(
-                "the table {} has lost its triggers, or has older ones, so its new pours may not "
-                "be sent",
-                table
-            ),
-            fmt::format(
-                "A running agent restores them within seconds. If it doesn't, stop the tap's "
-                "program and run: {} --writer-stopped",
-                command
-            )};
-    }
     if (const auto rows = find_rows(database, sql_doubtful_keys); rows.count > 0) {
         return SourceProblem{
             fmt::format(
@@ -204,6 +178,39 @@ std::optional<SourceProblem> problem_of(
             "source_changed"};
     }
     return std::nullopt;
+}
+
+std::optional<SourceProblem> problem_of(
+    Database& database, const Source& source, const std::string& command
+) {
+    const std::string table = printable(source.table);
+    if (const std::string misfit = misfit_of(database, source); !misfit.empty()) {
+        return SourceProblem{
+            fmt::format("the pours in the table {} may no longer be sent: {}", table, misfit),
+            fmt::format(
+                "If pours has lost a column that your revisions add, run `journal upgrade --dir "
+                "DIR`. "
+                "If the program has changed its tables, connect it again with what has changed, "
+                "such "
+                "as --table NAME or --value volume_ml=EXPRESSION, and the missed rows are copied: "
+                "{}",
+                command
+            )};
+    }
+    if (!is_connected(database, source)) {
+        return SourceProblem{
+            fmt::format(
+                "the table {} has lost its triggers, or has older ones, so its new pours may not "
+                "be sent",
+                table
+            ),
+            fmt::format(
+                "A running agent restores them within seconds. If it doesn't, stop the tap's "
+                "program and run: {} --writer-stopped",
+                command
+            )};
+    }
+    return problem_of_rows(database, source, command);
 }
 
 }  // namespace

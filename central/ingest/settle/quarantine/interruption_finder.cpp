@@ -127,6 +127,7 @@ std::vector<OpenEnd> read_open_ends(pg::Session& session, const bar::Rules& rule
         end.has_silent_journal = end.has_silent_journal || (journal.is_silent && !journal.is_gone);
     }
     std::vector<OpenEnd> ends;
+    ends.reserve(by_authorisation.size());
     for (auto& [key, end] : by_authorisation) {
         ends.push_back(std::move(end));
     }

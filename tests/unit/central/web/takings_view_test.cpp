@@ -28,7 +28,7 @@ TEST_CASE("TakingsPage.NamesTenDevicesThatMayHoldPoursAndMarksTheirDays") {
     }
     const std::string body = takings_page(View{translations_for("en")}, report).body.markup();
     CHECK_THAT(body, Catch::Contains("pi-10") && !Catch::Contains("pi-11"));
-    CHECK_THAT(body, Catch::Contains("More devices that may still hold pours: 2."));
+    CHECK_THAT(body, Catch::Contains("2 more devices may still hold pours."));
     CHECK(body.find("<time>2026-11-20") < body.find("incomplete"));
     CHECK(body.rfind("incomplete") < body.find("<time>2026-11-19"));
 }
