@@ -31,6 +31,8 @@ class TextTable {
     TextTable(std::initializer_list<Column> columns, std::size_t indent = 0)
         : columns_(columns), indent_(indent) {}
 
+    explicit TextTable(std::vector<Column> columns) : columns_(std::move(columns)), indent_(0) {}
+
     /// Returns the line of titles, with its line break.
     [[nodiscard]] std::string header() const;
 

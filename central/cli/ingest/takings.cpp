@@ -80,15 +80,16 @@ std::string takings_text(const pours::TakingsReport& report, const std::string& 
     std::string text = fmt::format(
         "{} from {} to {}\n", charges ? "Takings" : "Volumes", report.from, report.until
     );
-    TextTable::Column volume{"litres", 12, TextTable::right};
-    volume.title = local_style().units == Units::metric ? volume.title : "gallons";
-    const TextTable table(
-        {{by, by == "beer" ? 24U : 10U},
-         {"pours", 9, TextTable::right},
-         volume,
-         {charges ? "amount" : "", charges ? 12U : 0U, TextTable::right, 2},
-         {"bar"}}
-    );
+    std::vector<TextTable::Column> columns{
+        {by, by == "beer" ? 24U : 10U},
+        {"pours", 9, TextTable::right},
+        {"litres", 12, TextTable::right},
+        {charges ? "amount" : "", charges ? 12U : 0U, TextTable::right, 2},
+        {"bar"}};
+    if (local_style().units != Units::metric) {
+        columns.at(2).title = "gallons";
+    }
+    const TextTable table(std::move(columns));
     const auto line = [&](std::string_view day, const pours::TakingsRow& row) {
         return table.row(
             day,
