@@ -191,6 +191,9 @@ Actions::Answer Actions::answer(RequestContext& context, pg::Session& session) {
             throw;
         }
         entry.outcome = error.code();
+        if (entry.who.empty()) {
+            entry.who = context.named_by_proxy;
+        }
         if (entry.id == 0) {
             record_refusal(session, entry);
         } else {

@@ -89,7 +89,7 @@ class Charges(PageCase):
             self.assertEqual(anna.confirm(preview, VOID).headers["Location"], large)
             self.assertEqual((self.spent(), self.recorded()[0]), ("4.50", ("anna", VOID, outcome)))
         self.assertIn("<script>", anna.get(large).text())
-        self.assertRegex(vera.get(large).text(), "voided. Refunded: 86.40.*anna.*86.40 → 0.00Reason…")
+        self.assertRegex(vera.get(large).text(), "voided. Refunded: 86.40.*anna.*86.40 → 0.00.*Reason…")
 
         outdated = anna.submit(small, VOID, reason="x")
         keg = anna.get(small).tree.find(".//option[@label='Tap 2: Жигулёвское']").get("value")
@@ -99,7 +99,8 @@ class Charges(PageCase):
         page = anna.get("/")
         self.assertEqual(list(page.rows("yesterday")[0].values()),
                          ["All bars", "0.30 L", "0.30 L", "2.50", "0.30 L", "0.00 L", "2 pours were corrected."])
-        self.assertEqual({row["Remark"] for row in anna.get(page.link("Corrected")).rows()}, {"Voided", "Corrected"})
+        corrected = anna.get(page.link("2 pours were corrected")).rows()
+        self.assertEqual({row["Remark"] for row in corrected}, {"Voided", "Corrected"})
         self.assertEqual({row["Amount"] for row in anna.get("/device?name=a").rows("pours")}, {"0.00", "2.50"})
         self.sql("UPDATE pours SET amount_charged = 1 WHERE volume_ml = 300")
         self.assertIn("altered", dict(anna.get("/").needs()))
@@ -218,7 +219,7 @@ class Charges(PageCase):
 
         Sender(self.stage.central, "b").report_lost_pours(4)
         gap = anna.get("/").link("The database may have lost")
-        self.assertIn("Not sent again yet: 4", anna.get(gap).text())
+        self.assertIn("4 haven't been sent again yet", anna.get(gap).text())
         anna.submit(gap, "/gap/seen")
         self.assertEqual(problems(), [])
         self.assertIn("Seen by anna", anna.get(gap).text())

@@ -35,10 +35,10 @@ class Fleet(PageCase):
             ("late", "pending", None), ("new-1", "enrolled", "Süd"), ("new-2", "revoked", "Süd"),
             ("twin-1", "enrolled", "Süd"), ("twin-2", "pending", None)])
 
-        refused = anna.submit("/device?name=new-1", "/device/move", bar=HOSTILE * 9)
+        refused = anna.submit("/device?name=new-1", "/device/move", new_bar=HOSTILE * 9, create="1")
         self.assertEqual(refused.refusal, (400, "bad_bar_name"))
         self.assertIsNotNone(refused.tree.find(".//details[@open]/form//*[@id='error']"))
-        self.assertEqual(refused.form("/device/move")["bar"], HOSTILE * 9)
+        self.assertEqual(refused.form("/device/move")["new_bar"], HOSTILE * 9)
         self.assertEqual(anna.submit("/enrol", "/enrol", name=HOSTILE).form("/enrol")["name"], HOSTILE)
         log = anna.get("/record")
         self.assertIn("anna approves new-1, new-2.", log.text())

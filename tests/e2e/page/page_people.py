@@ -146,7 +146,7 @@ class People(PageCase):
         self.assertEqual([anna.confirm(preview).refusal, anna.post(RESOLVE, form).refusal], [(403, "decided")] * 2)
         decision, = self.good("quarantine", "show", "1")["decisions"]
         self.assertEqual((decision["who"], decision["reason"]), ("anna@page", "he said so"))
-        self.assertIn("quarantine: 3", anna.get("/").text(), "an action ends the cache")
+        self.assertIn("3 pours in quarantine", anna.get("/").text(), "an action ends the cache")
 
         self.assertIn("not charged: 3 pours", anna.submit(KIND, "/quarantine/retry", reason="x").text())
         self.assertEqual(self.recorded()[0], ("anna", "/quarantine/retry", "still_waiting"))
@@ -332,15 +332,16 @@ class People(PageCase):
         self.assertEqual(anna.log_in("anna@example.org", "").refusal, (403, "wrong_password"))
         self.assertEqual(anna.get("/password").refusal, (403, "no_password"))
         shown = anna.submit("/enrol", "/enrol", name="bar-3", taps="3, 4", bar="'><script>")
-        self.assertIn("A device that had the name before is refused", shown.text())
+        self.assertNotIn("exists already", shown.text())
         token = shown.text("token")
         must("tapline-agent", ["enroll", self.central.url, "--state-dir", self.stage.path("state")], stdin=token + "\n")
         facts = anna.get("/device?name=bar-3").facts()
         self.assertEqual((facts["Access"], facts["May report for taps"]), ("enrolled", "3, 4"))
         self.assertEqual(anna.get("/devices").rows()[0]["Bar"], "'><script>")
-        self.assertEqual(anna.get("/enrol").tree.find(".//option").get("value"), "'><script>")
+        self.assertIn("'><script>", [option.get("value") for option in anna.get("/enrol").tree.iter("option")])
         self.assertEqual(self.recorded()[0], ("anna@example.org", "/enrol", "done"))
         self.assertEqual(anna.get("/device?name=bar-3").needs(), [])
+        self.assertIn("A device named bar-3 exists already", anna.submit("/enrol", "/enrol", name="bar-3").text())
         self.sql("UPDATE tapline.controller SET status_at = now() - interval '31 minutes' WHERE name = 'bar-3'")
         self.assertEqual([kind for kind, _ in anna.get("/device?name=bar-3").needs()], ["unheard"])
 
