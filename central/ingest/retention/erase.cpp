@@ -129,7 +129,7 @@ constexpr std::string_view insert_erasure_sql =
 // such as 7 is left out, because it would match amounts and tap numbers.
 constexpr std::string_view mention_pattern_sql = R"sql(
 SELECT '(?<![[:alnum:]])(' || string_agg(w.pattern, '|') || ')(?![[:alnum:]])' FROM (
-    SELECT regexp_replace(t.word, '([][\\^$.|?*+(){}])', '\\\1', 'g') FROM unnest($1::text[]) AS t (word) WHERE length(t.word) >= 6
+    SELECT replace(regexp_replace(t.word, '([][\\^$.|?*+(){}])', '\\\1', 'g'), ' ', '[ ,]+') FROM unnest($1::text[]) AS t (word) WHERE length(t.word) >= 6
     UNION ALL
     SELECT array_to_string(string_to_array(c.card, NULL), '[ :-]?') FROM unnest($2::text[]) AS c (card) WHERE length(c.card) >= 6
 ) AS w (pattern)
@@ -145,12 +145,14 @@ constexpr TextColumn free_text_columns[] = {
     {"accepted_pour", "detail"},
     {"accepted_pour", "reason"},
     {"change_copy", "details"},
+    {"controller_event", "detail"},
     {"correction", "reason"},
     {"erasure", "reason"},
     {"page_event", "detail"},
     {"period", "reason"},
     {"quarantine", "detail"},
     {"quarantine_decision", "reason"},
+    {"rollout_event", "detail"},
     {"write_off", "reason"},
 };
 
@@ -241,6 +243,9 @@ void erase_mentions(
             )[0]
             .text(0);
     for (const auto& [table, column] : free_text_columns) {
+        if (table == "rollout_event" && !level::has(session, level::Feature::rollouts)) {
+            continue;
+        }
         const std::string sql = fmt::format(
             "UPDATE tapline.{0} SET {1} = regexp_replace({1}, $1::text, '[erased]', 'gi') WHERE "
             "{1} ~* $1::text",

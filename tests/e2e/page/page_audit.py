@@ -33,6 +33,8 @@ class Audit(PageCase):
 
         owner.confirm(owner.submit("/pour?id=1", "/quarantine/resolve", card=CARD, reason="asked"))
         pour = self.sql("SELECT client_tx_id FROM pours WHERE volume_ml = 500")[0][0]
+        self.sql("INSERT INTO tapline.controller_event (controller, at, action, who, detail)"
+                 " VALUES ('b', now() - interval '1 day', 'revoked', 'anna', 'stolen by Berg, Boris')")
         self.good("pours", "amend", pour, "--amount", "1.50", "--reason", "flat")
         self.sql(f"UPDATE guests SET balance = balance + 70 WHERE guest_id = '{boris}'")
         self.good("reconcile", "--accept-repair", "--reason", "a gift for Berg Boris")
