@@ -27,7 +27,7 @@ SELECT s.ord - 1, s.sold_ml, (s.sold_amount * 100)::bigint FROM (
 )sql";
 
 constexpr std::string_view archived_before_sql = R"sql(
-SELECT to_char(max(p.ends_at), 'YYYY-MM-DD') FROM tapline.period p JOIN tapline.archive_file f USING (period_id)
+SELECT replace(to_char(max(p.ends_at), 'YYYY-MM-DD HH24:MI'), ' 00:00', '') FROM tapline.period p JOIN tapline.archive_file f USING (period_id)
 WHERE f.row_count > 0 HAVING extract(epoch FROM max(p.ends_at)) > {}
 )sql";
 
