@@ -136,7 +136,8 @@ class SqliteJournal final : public Journal {
     }
 
     Counts counts() override;
-    std::int64_t data_version() override;
+
+    std::int64_t data_version() override { return first_integer(data_version_) + copied_rows_; }
 
     Seq max_seq() override { return rows_.max_seq(); }
 
@@ -157,8 +158,12 @@ class SqliteJournal final : public Journal {
 
     bool left_wal_mode() const override { return left_wal_mode_; }
 
-    bool swapped() override {
+    void drop_broken_triggers() override {
         unless_busy([this] { protect_program(); });
+    }
+
+    bool maintain_file() override {
+        drop_broken_triggers();
         const FileState state = replacement_.poll();
         if (state == FileState::in_place) {
             unless_busy([this] { keep_guards(); });
@@ -170,7 +175,7 @@ class SqliteJournal final : public Journal {
 
     std::string keep_unsent(Seq acked) override { return replacement_.save_unsent(acked); }
 
-    void set_spare_directory(const std::filesystem::path& directory) override {
+    void set_spare_directory(const std::filesystem::path& directory) {
         replacement_.set_spare_directory(directory);
     }
 
@@ -372,12 +377,6 @@ Counts SqliteJournal::counts() {
     counts.free_bytes = free_bytes.value_or(0);
     counts.free_bytes_known = free_bytes.has_value();
     return counts;
-}
-
-std::int64_t SqliteJournal::data_version() {
-    const std::int64_t version = first_integer(data_version_) + copied_rows_;
-    unless_busy([this] { protect_program(); });
-    return version;
 }
 
 std::optional<wire::Batch> SqliteJournal::next_batch(
@@ -686,10 +685,13 @@ std::unique_ptr<SqliteJournal> open_as(
 
 }  // namespace
 
-std::unique_ptr<Journal> Journal::open(const std::filesystem::path& file) {
+std::unique_ptr<Journal> Journal::open(
+    const std::filesystem::path& file, const std::filesystem::path& spare_directory
+) {
     // On a full card there is no room for the -shm either.
     Reserve reserve(real_journal_path(file));
     auto journal = reserve.help([&] { return open_as(file, SqliteJournal::Access::work); });
+    journal->set_spare_directory(spare_directory);
     if (is_in_memory(file)) {
         spdlog::warn("{} is in memory. {}", file.string(), out_of_memory_advice);
     }

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/journal/pour_log.hpp"
 #include "agent/journal/pours/clock_reading.hpp"
 #include "agent/journal/pours/values.hpp"
 #include "common/pour.hpp"
@@ -37,53 +38,56 @@ class JournalReader {
     [[nodiscard]] virtual Identity identity() = 0;
     [[nodiscard]] virtual Counts counts() = 0;
 
-    /// Rows with seq > after, ascending, within the limits and with hashes chained from `previous`
-    /// (the chain at `after`); nullopt when there are none. A row over limits.bytes comes alone,
-    /// cut, with truncated set. All other members of the batch are filled too.
+    /// As PourLog::next_batch.
     [[nodiscard]] virtual std::optional<wire::Batch> next_batch(
         Seq after, const RowHash& previous, BatchLimits limits
     ) = 0;
 
     /// The journal's user revisions, for a hello. Pours after `acked` count as unacknowledged.
-    [[nodiscard]] virtual wire::UserRevisionReport user_revisions(Seq /*acked*/) { return {}; }
+    [[nodiscard]] virtual wire::UserRevisionReport user_revisions(Seq acked) = 0;
 
     /// The taps of the newest 200 pours, ascending. `only_unsettled` leaves out those whose pours
     /// central has all settled.
-    [[nodiscard]] virtual std::vector<std::int64_t> newest_taps(bool /*only_unsettled*/) {
-        return {};
-    }
+    [[nodiscard]] virtual std::vector<std::int64_t> newest_taps(bool only_unsettled) = 0;
 
     /// The chain at `seq`, from stored hashes and the rows between; nullopt when rows that are
     /// needed for it have been pruned, or seq > max_seq.
     [[nodiscard]] virtual std::optional<RowHash> hash_at(Seq seq) = 0;
 };
 
-class Journal : public JournalReader {
+class Journal : public JournalReader, public PourLog {
   public:
+    using PourLog::next_batch;
+
     /// Opens a journal that is at j0001 or later; takes the lock `<realpath>.tapline.lock` first.
     /// Throws refused/"not_adopted" (run `tapline-agent journal adopt`), refused/"wrong_owner",
     /// refused/"locked" (another agent), storage_corrupt/….
-    [[nodiscard]] static std::unique_ptr<Journal> open(const std::filesystem::path& file);
+    /// keep_unsent puts its copy into `spare_directory` if the journal's own takes none.
+    [[nodiscard]] static std::unique_ptr<Journal> open(
+        const std::filesystem::path& file, const std::filesystem::path& spare_directory = {}
+    );
 
     /// Whoever worked with it last was killed, or lost power; or a statement of the tap's fails
     /// (docs/reference/salvage.md).
-    [[nodiscard]] virtual bool needs_check() { return false; }
+    [[nodiscard]] virtual bool needs_check() = 0;
 
     /// Changes whenever another connection has committed (PRAGMA data_version), or this one has
     /// copied pours from the program's own table; no disk write.
     [[nodiscard]] virtual std::int64_t data_version() = 0;
 
     /// The process that has a write transaction open now (lock_holder.hpp); no disk write.
-    [[nodiscard]] virtual std::optional<std::int64_t> writer() { return std::nullopt; }
+    [[nodiscard]] virtual std::optional<std::int64_t> writer() = 0;
 
     /// Another journal mode was found when it was opened, and WAL set again.
-    [[nodiscard]] virtual bool left_wal_mode() const { return false; }
+    [[nodiscard]] virtual bool left_wal_mode() const = 0;
 
-    /// Of the newest pour; 0 without any.
-    [[nodiscard]] virtual Seq max_seq() = 0;
-    /// True when the path no longer names the file that is open: somebody swapped it; or its -wal,
-    /// and all pours of ours are acked. It also restores tapline's triggers after a schema change.
-    [[nodiscard]] virtual bool swapped() = 0;
+    /// Drops triggers of ours that make the program's writes fail since it changed its schema.
+    virtual void drop_broken_triggers() = 0;
+
+    /// Saves the pours of a file that was removed, or restores tapline's triggers after a schema
+    /// change. Returns true if the journal must be reopened: the path names another file, or its
+    /// -wal does and all pours of ours are acked.
+    [[nodiscard]] virtual bool maintain_file() = 0;
     /// Its name, or that of its -wal, no longer leads to what is open.
     [[nodiscard]] virtual bool is_displaced() const = 0;
 
@@ -91,19 +95,11 @@ class Journal : public JournalReader {
     /// one that is open, and go with it. They are kept in a copy of it beside the path; its name,
     /// or
     /// "" when there was nothing to keep. Throws storage*: keep it open and try again.
-    [[nodiscard]] virtual std::string keep_unsent(Seq) { return {}; }
-
-    /// Where keep_unsent puts its copy when the journal's own directory is gone or takes none.
-    virtual void set_spare_directory(const std::filesystem::path&) {}
+    [[nodiscard]] virtual std::string keep_unsent(Seq acked) = 0;
 
     /// The kernel has given up writing to the file's card (mount.hpp): nothing tells an agent that
     /// has nothing to write.
-    [[nodiscard]] virtual bool read_only() const { return false; }
-
-    /// `new` -> `held` for rows after the acked ones, at most `limit` rows under one lock, the
-    /// newest ones first. Looks at a bounded number of rows. Rows with seq > `through` are left
-    /// alone.
-    virtual Marked mark_held(Seq through, std::int64_t limit) = 0;
+    [[nodiscard]] virtual bool read_only() const = 0;
 
     /// A technician who wants a pour sent again sets it to `new`; when it is settled already, that
     /// only makes the tap refuse the next guest. Confirms such rows again: the newest when the file
@@ -112,17 +108,10 @@ class Journal : public JournalReader {
 
     /// Writes a pour and takes it back, which reaches no disk: meets a page that keeps the tap from
     /// pouring, while nothing else reads it. Throws as the tap would.
-    virtual void try_pour() {}
+    virtual void try_pour() = 0;
 
     /// heal_settled begins anew with the next call: somebody has changed rows.
-    virtual void look_again() {}
-
-    /// The cursor, the batch's hash, the statuses (`confirmed`, `quarantined`) and the evidence,
-    /// in one transaction.
-    virtual void record_ack(const AckRecord& ack) = 0;
-
-    /// Central's cursor moved back (a restored centre) or forward (a restored card), same hash.
-    virtual void move_cursor(Seq cursor, const RowHash& hash) = 0;
+    virtual void look_again() = 0;
 
     /// Places of this file's chain by which central finds the last pour in common: stored ones, the
     /// acked one, and some rows after it. Ascending, at most `limit`.

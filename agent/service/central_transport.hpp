@@ -21,7 +21,7 @@ class CentralTransport final : public sync::Transport {
         http::Request request, std::chrono::milliseconds deadline
     ) override;
 
-    void abandon() { https_->abandon(); }
+    void abandon() override { https_->abandon(); }
 
   private:
     void note_request(bool answered);

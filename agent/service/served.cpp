@@ -5,31 +5,10 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/file/file_key.hpp"
 #include "agent/journal/file/opened_files.hpp"
-#include "agent/journal/file/restored.hpp"
 #include "common/error.hpp"
 
 namespace tapline::service {
-
-namespace {
-
-sync::SyncOptions with_callbacks(
-    sync::SyncOptions options, Served& served, identity::Renewer* renewer
-) {
-    if (renewer != nullptr) {
-        options.trust_report = [renewer] { return renewer->report(); };
-        options.trust_update = [renewer](const wire::TrustUpdate& update) {
-            renewer->update(update);
-        };
-    }
-    options.reopening.is_missing = [&served] { return !journal::key_of(served.file); };
-    options.reopening.is_whole_copy = [&served] { return journal::is_whole_copy(served.file); };
-    options.reopening.abandon_request = [&served] { served.transport.abandon(); };
-    return options;
-}
-
-}  // namespace
 
 Served::Served(const std::string& named, Wiring wiring, sync::SyncOptions options)
     : file(named),
@@ -38,15 +17,11 @@ Served::Served(const std::string& named, Wiring wiring, sync::SyncOptions option
           std::move(wiring.storage),
           [named, spare = wiring.state_dir] {
               journal::refuse_removed_companions_in_use(named);
-              auto opened = journal::Journal::open(named);
-              opened->set_spare_directory(spare);
-              return opened;
+              return journal::Journal::open(named, spare);
           }
       ),
-      syncer(
-          with_callbacks(std::move(options), *this, wiring.renewer),
-          sync::Syncer::Seams{wiring.clock, transport, store}
-      ) {}
+      maintenance(std::move(wiring.maintenance)),
+      syncer(std::move(options), {wiring.clock, transport, store, maintenance, wiring.identity}) {}
 
 Trust::Trust(const Settings& settings, identity::Identity identity, Clock& clock)
     : proxy(settings.proxy),

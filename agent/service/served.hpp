@@ -8,6 +8,7 @@
 #include "agent/identity/central_clock.hpp"
 #include "agent/identity/renewer.hpp"
 #include "agent/service/central_transport.hpp"
+#include "agent/service/file_maintenance.hpp"
 #include "agent/service/settings.hpp"
 #include "agent/sync/link/https_transport.hpp"
 #include "agent/sync/store.hpp"
@@ -21,8 +22,10 @@ struct Served {
         sync::TransportTrust trust;
         boost::asio::any_io_executor storage;
         Clock& clock;
+        MaintenanceSettings maintenance;
         std::string state_dir{};
-        identity::Renewer* renewer = nullptr;  ///< null without TLS
+        identity::Renewer* renewer = nullptr;      ///< null without TLS
+        sync::DeviceIdentity* identity = nullptr;  ///< the same
     };
 
     Served(const std::string& file, Wiring wiring, sync::SyncOptions options);
@@ -30,6 +33,7 @@ struct Served {
     std::string file;  ///< as the settings name it
     CentralTransport transport;
     sync::Store store;
+    FileMaintenance maintenance;
     sync::Syncer syncer;
     int generation = 0;    ///< of the settings that it runs by
     bool leaving = false;  ///< told to end, the agent stays
@@ -39,10 +43,18 @@ struct Served {
 };
 
 /// This device's certificate and what keeps it alive; its own connection to central.
-struct Trust {
+struct Trust final : sync::DeviceIdentity {
     Trust(const Settings& settings, identity::Identity identity, Clock& clock);
 
     [[nodiscard]] sync::TransportTrust for_transport();
+
+    [[nodiscard]] wire::TrustReport trust_report() const override { return renewer.report(); }
+
+    void update_trust(const wire::TrustUpdate& update) override { renewer.update(update); }
+
+    void set_central_time(std::int64_t utc_ms) override { time.heard(utc_ms); }
+
+    void request_renewal() override { renewer.wanted(); }
 
     sync::ProxySettings proxy;
     identity::CentralClock time;

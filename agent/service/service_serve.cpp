@@ -7,9 +7,6 @@
 #include <boost/asio/post.hpp>
 
 #include "agent/journal/pours/identity.hpp"
-#include "agent/journal/pours/side_files.hpp"
-#include "agent/service/mending.hpp"
-#include "agent/service/raising.hpp"
 #include "agent/service/service.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -181,36 +178,24 @@ sync::SyncOptions Service::sync_options(const std::string& file) {
     options.offline = offline_;
     options.seed = std::random_device{}();
     options.first_pause = first_pause_;
-    options.raising = raising_of(file, settings_.writer_statements, raising_.get_executor());
-    if (settings_.is_partial) {
-        options.raising.target = [](const std::string&, const std::string&) {
-            return std::string();
-        };
-    }
     options.orders = sync::OrderSettings{
         settings_.remote_revisions, settings_.revision_probation, settings_.writer_statements};
-    options.mending = mending_of(file, settings_.custody, raising_.get_executor());
-    options.hold_changed = [file = options.file](bool on_hold) {
-        std::error_code missing;
-        if (!journal::set_hold_marker(std::filesystem::weakly_canonical(file, missing), on_hold)) {
-            spdlog::warn("can't update {}.tapline.hold, which the endpoint reads", file);
-        }
-    };
-    if (notifier_.is_heard()) {
-        options.fresh_start_wanted = [this, file] { start_anew(file); };
-    }
-    if (trust_) {
-        options.renewal_wanted = [this] { trust_->renewer.wanted(); };
-        options.central_time = [this](std::int64_t utc_ms) { trust_->time.heard(utc_ms); };
-    }
     return options;
 }
 
 void Service::serve(const std::string& file) {
     const auto central =
         offline_ ? sync::CentralAddress{} : sync::parse_central_url(settings_.central);
-    Served::Wiring wiring{central, {}, storage_.get_executor(), clock_};
+    Served::Wiring wiring{
+        central, {}, storage_.get_executor(), clock_, {file, raising_.get_executor()}};
+    wiring.maintenance.writer_statements = settings_.writer_statements;
+    wiring.maintenance.may_upgrade = !settings_.is_partial;
+    wiring.maintenance.mark_held = settings_.custody;
+    if (notifier_.is_heard()) {
+        wiring.maintenance.restart = [this, file] { start_anew(file); };
+    }
     if (trust_) {
+        wiring.identity = trust_.get();
         wiring.trust = trust_->for_transport();
         wiring.renewer = &trust_->renewer;
     }

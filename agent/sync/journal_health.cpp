@@ -17,6 +17,10 @@ namespace tapline::sync {
 
 namespace {
 
+constexpr std::chrono::milliseconds maintenance_retry = 1h;
+/// A card also fails under a running agent, and SQLite notices only the pages that it reads.
+constexpr std::chrono::milliseconds first_damage_check = 10min;
+constexpr std::chrono::milliseconds damage_check_period = 24h;
 /// A salvage checks the free space before it writes, so such a retry is cheap.
 constexpr std::chrono::milliseconds free_space_retry = 60s;
 constexpr std::chrono::milliseconds card_check_period = 60s;
@@ -38,15 +42,12 @@ bool JournalHealth::suggests_damage(const Error& failure) {
     if (!schema || now < odd_check_at_) {
         return false;
     }
-    odd_check_at_ = now + context_.options.mending.again_after;
+    odd_check_at_ = now + maintenance_retry;
     return true;
 }
 
 asio::awaitable<std::string> JournalHealth::find_damage() {
     std::string found;
-    if (!context_.options.mending.check) {
-        co_return found;
-    }
     try {
         if (context_.states.has_file()) {
             // The check opens the path, which would be another file than the one that we serve.
@@ -56,8 +57,8 @@ asio::awaitable<std::string> JournalHealth::find_damage() {
                 co_return found;
             }
         }
-        auto job = [&mending = context_.options.mending] { return mending.check(); };
-        found = co_await run_on(context_.options.mending.thread, job);
+        auto job = [this] { return context_.maintenance.find_damage(); };
+        found = co_await run_on(context_.maintenance.thread(), job);
     } catch (const Error& failure) {
         // The rounds meet the same trouble and report it.
         spdlog::debug(
@@ -73,7 +74,7 @@ asio::awaitable<void> JournalHealth::run() {
     while (context_.states.running()) {
         const auto now = context_.clock.now_mono();
         if (!context_.states.has_file() || context_.states.is(FileState::replaced) ||
-            !context_.options.mending.check || now < check_at_) {
+            now < check_at_) {
             auto pause = forever;
             if (now < check_at_) {
                 pause = std::min(pause, check_at_ - now);
@@ -81,7 +82,7 @@ asio::awaitable<void> JournalHealth::run() {
             static_cast<void>(co_await check_.wait(pause));
             continue;
         }
-        check_at_ = now + context_.options.mending.check_period;
+        check_at_ = now + damage_check_period;
         const auto next = check_at_;
         const std::string found = co_await find_damage();
         // Another opening asks for a check of its own.
@@ -95,18 +96,17 @@ asio::awaitable<void> JournalHealth::run() {
 /// Pours wait in the file meanwhile: what SQLite can still read of it may leave some out.
 asio::awaitable<void> JournalHealth::salvage(Error damage) {
     context_.loop.report_error(SyncState::damaged, salvage_.failure.value_or(damage));
-    context_.progress.step("mend the journal", context_.options.mending.limit);
+    context_.progress.step("mend the journal", maintenance_limit);
     damage_.clear();
     co_await context_.loop.close_file();
     const auto now = context_.clock.now_mono();
-    const bool may_try = context_.options.mending.run && now >= salvage_.not_before;
-    if (may_try) {
+    if (now >= salvage_.not_before) {
         bool missing = false;
         salvage_.failure.reset();
-        salvage_.not_before = now + context_.options.mending.again_after;
+        salvage_.not_before = now + maintenance_retry;
         try {
-            auto job = [&mending = context_.options.mending] { return mending.run(); };
-            const std::string done = co_await run_on(context_.options.mending.thread, job);
+            auto job = [this] { return context_.maintenance.salvage(); };
+            const std::string done = co_await run_on(context_.maintenance.thread(), job);
             spdlog::warn("{}: {}", context_.options.file, printable(done));
         } catch (const Error& caught) {
             // Its -wal waits for somebody to put the file back: at once then.
@@ -131,12 +131,12 @@ asio::awaitable<void> JournalHealth::salvage(Error damage) {
 }
 
 asio::awaitable<std::optional<Error>> JournalHealth::take_table_back(Error unknown) {
-    context_.progress.step("take the table back", context_.options.mending.limit);
+    context_.progress.step("take the table back", maintenance_limit);
     co_await context_.loop.close_file();
     bool taken = false;
     try {
-        auto job = [&mending = context_.options.mending] { return mending.take_back(); };
-        taken = co_await run_on(context_.options.mending.thread, job);
+        auto job = [this] { return context_.maintenance.take_table_back(); };
+        taken = co_await run_on(context_.maintenance.thread(), job);
     } catch (const Error& caught) {
         unknown = caught;
     }
@@ -160,33 +160,30 @@ asio::awaitable<void> JournalHealth::upgrade(std::string target) {
         target
     );
     co_await context_.loop.close_file();
-    context_.progress.step("raise the journal", context_.options.raising.limit);
+    context_.progress.step("raise the journal", maintenance_limit);
     std::optional<Error> failure;
     try {
-        const Raising& raising = context_.options.raising;
-        auto job = [&raising, target] { raising.run(target); };
-        co_await run_on(raising.thread, job);
+        auto job = [this, target] { context_.maintenance.upgrade(target); };
+        co_await run_on(context_.maintenance.thread(), job);
     } catch (const Error& caught) {
         failure = caught;
     }
     if (failure) {
         // The old shape is served on; a tap that is busy now may be quiet in an hour.
-        migration_.not_before = context_.clock.now_mono() + context_.options.raising.again_after;
+        migration_.not_before = context_.clock.now_mono() + maintenance_retry;
         context_.loop.report_error(context_.status.state, *failure);
     }
 }
 
 /// Until it is open again a tap of newer releases refuses its next guest.
 asio::awaitable<void> JournalHealth::downgrade(Error newer) {
-    const bool may_try =
-        context_.options.raising.lower && context_.clock.now_mono() >= migration_.not_before;
-    if (may_try) {
+    if (may_migrate()) {
         context_.loop.report_error(SyncState::refused, newer);
-        context_.progress.step("step the journal down", context_.options.raising.limit);
+        context_.progress.step("step the journal down", maintenance_limit);
         migration_.failure.reset();
         try {
-            auto job = [&raising = context_.options.raising] { return raising.lower(); };
-            const std::string revision = co_await run_on(context_.options.raising.thread, job);
+            auto job = [this] { return context_.maintenance.downgrade(); };
+            const std::string revision = co_await run_on(context_.maintenance.thread(), job);
             spdlog::warn(
                 "{}: downgraded to {}, the newest revision that this agent knows",
                 context_.options.file,
@@ -194,8 +191,7 @@ asio::awaitable<void> JournalHealth::downgrade(Error newer) {
             );
         } catch (const Error& caught) {
             migration_.failure = caught;
-            migration_.not_before =
-                context_.clock.now_mono() + context_.options.raising.again_after;
+            migration_.not_before = context_.clock.now_mono() + maintenance_retry;
         }
         if (!migration_.failure) {
             co_return;
@@ -258,20 +254,17 @@ void JournalHealth::throw_if_damaged() const {
 void JournalHealth::opened(bool check_now) {
     damage_.clear();
     write_refused_ = false;
-    check_at_ =
-        context_.clock.now_mono() + (check_now ? 0ms : context_.options.mending.first_check);
+    check_at_ = context_.clock.now_mono() + (check_now ? 0ms : first_damage_check);
     check_.notify();
 }
 
 void JournalHealth::interrupt() {
     check_.notify();
-    if (context_.options.mending.stop_check) {
-        context_.options.mending.stop_check();
-    }
+    context_.maintenance.cancel();
 }
 
 asio::awaitable<std::optional<Error>> JournalHealth::repair(Error failure) {
-    if (failure.code() == "unknown_shape" && context_.options.mending.take_back) {
+    if (failure.code() == "unknown_shape") {
         std::optional<Error> remaining = co_await take_table_back(std::move(failure));
         if (!remaining) {
             co_return std::nullopt;

@@ -49,7 +49,7 @@ asio::awaitable<void> OrderFollower::stop() {
         runner->cancel();
     }
     while (running_) {
-        context_.progress.step("interrupt a revision", context_.options.raising.limit);
+        context_.progress.step("interrupt a revision", maintenance_limit);
         static_cast<void>(co_await ended_.wait(forever));
     }
 }
@@ -143,8 +143,7 @@ asio::awaitable<OrderRunner::Pause> OrderFollower::advance() {
         ::malloc_trim(0);
         return rest;
     };
-    const OrderRunner::Pause rest =
-        co_await run_on(context_.options.raising.thread, std::move(job));
+    const OrderRunner::Pause rest = co_await run_on(context_.maintenance.thread(), std::move(job));
     const auto& outcome = runner.outcome();
     const bool changed = outcome_key(outcome) != outcome_key(context_.status.revision_order);
     context_.status.revision_order = outcome;

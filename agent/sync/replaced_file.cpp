@@ -28,20 +28,19 @@ constexpr int most_keep_tries = 5;
 
 asio::awaitable<void> ReplacedFile::run() {
     while (context_.states.running()) {
-        if (!context_.states.is(FileState::replaced) ||
-            !context_.options.reopening.abandon_request) {
+        if (!context_.states.is(FileState::replaced)) {
             static_cast<void>(co_await changed_.wait(forever));
             continue;
         }
         static_cast<void>(co_await changed_.wait(last_answer_patience));
         if (context_.states.running() && context_.states.is(FileState::replaced)) {
-            context_.options.reopening.abandon_request();
+            transport_.abandon();
         }
     }
 }
 
 asio::awaitable<bool> ReplacedFile::save_unsent(Seq acked) {
-    context_.progress.step("keep what wasn't sent", context_.options.mending.limit);
+    context_.progress.step("keep what wasn't sent", maintenance_limit);
     auto work = [acked](journal::Journal& journal) { return journal.keep_unsent(acked); };
     std::string copy;
     std::optional<Error> failure;
@@ -77,11 +76,9 @@ asio::awaitable<bool> ReplacedFile::save_unsent(Seq acked) {
 }
 
 asio::awaitable<void> ReplacedFile::before_open() {
-    if (context_.options.reopening.is_missing) {
-        auto look = [this] { return context_.options.reopening.is_missing(); };
-        awaits_copy_ = co_await run_on(context_.store.executor(), look);
-        was_missing_ = was_missing_ || awaits_copy_;
-    }
+    auto look = [this] { return context_.maintenance.is_missing(); };
+    awaits_copy_ = co_await run_on(context_.store.executor(), look);
+    was_missing_ = was_missing_ || awaits_copy_;
 }
 
 void ReplacedFile::open_failed(const Error& failure) {
@@ -92,8 +89,8 @@ void ReplacedFile::open_failed(const Error& failure) {
     const bool shut_out = failure.code() == "shut_out";
     const auto now = context_.clock.now_mono();
     fresh_start_at_ = std::min(fresh_start_at_, shut_out ? now + shut_out_patience : now);
-    if (shut_out && now >= fresh_start_at_ && context_.options.fresh_start_wanted) {
-        context_.options.fresh_start_wanted();
+    if (shut_out && now >= fresh_start_at_) {
+        context_.maintenance.request_restart();
     }
 }
 
@@ -107,7 +104,7 @@ void ReplacedFile::opened() {
 asio::awaitable<void> ReplacedFile::wait_for_copy(MonoTime until, Signal& stop) {
     // Closing a second descriptor of an open journal would drop SQLite's locks.
     auto look = [this] {
-        return context_.store.peek() == nullptr && context_.options.reopening.is_whole_copy();
+        return context_.store.peek() == nullptr && context_.maintenance.is_whole_copy();
     };
     int looks = 0;
     while (context_.states.running() && looks < looks_at_whole_copy &&

@@ -1,6 +1,7 @@
 // Handles a journal that somebody removes, replaces or puts back under a running agent.
 #pragma once
 
+#include "agent/sync/link/transport.hpp"
 #include "agent/sync/signal.hpp"
 #include "agent/sync/sync_part.hpp"
 
@@ -8,7 +9,8 @@ namespace tapline::sync {
 
 class ReplacedFile {
   public:
-    explicit ReplacedFile(const SyncContext& context) : context_(context) {}
+    ReplacedFile(const SyncContext& context, Transport& transport)
+        : context_(context), transport_(transport) {}
 
     /// Runs beside the sending loop, and ends a request that keeps it at the old file.
     boost::asio::awaitable<void> run();
@@ -33,6 +35,7 @@ class ReplacedFile {
 
   private:
     SyncContext context_;
+    Transport& transport_;
     Signal changed_{context_.clock};
     int keep_tries_ = 0;
     bool was_missing_ = false;

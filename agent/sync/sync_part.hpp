@@ -5,6 +5,7 @@
 
 #include <boost/asio/awaitable.hpp>
 
+#include "agent/sync/journal_maintenance.hpp"
 #include "agent/sync/progress.hpp"
 #include "agent/sync/states.hpp"
 #include "agent/sync/store.hpp"
@@ -37,6 +38,7 @@ struct SyncContext {
     const SyncOptions& options;
     Clock& clock;
     Store& store;
+    JournalMaintenance& maintenance;
     SyncStatus& status;
     SyncStates& states;
     Progress& progress;

@@ -55,6 +55,8 @@ Syncer::Syncer(SyncOptions options, Seams seams)
     : options_(std::move(options)),
       clock_(seams.clock),
       store_(seams.store),
+      maintenance_(seams.maintenance),
+      identity_(seams.identity),
       client_(seams.transport, options_.controller, options_.agent_version),
       progress_(seams.clock),
       upkeep_(options_.upkeep, seams.clock, seams.store, status_),
@@ -62,7 +64,8 @@ Syncer::Syncer(SyncOptions options, Seams seams)
       stop_(seams.clock),
       backoff_(options_.backoff, options_.seed),
       storage_backoff_(storage_backoff, options_.seed + 1),
-      on_change_([] {}) {
+      on_change_([] {}),
+      replaced_(context(), seams.transport) {
     status_.file = options_.file;
     status_.remote_revisions = options_.orders && options_.orders->accept;
     upkeep_.on_failure([this](const Error& failure) { health_.note_failure(failure); });
@@ -98,6 +101,10 @@ void Syncer::stop() {
     replaced_.wake();
     orders_.interrupt();
     health_.interrupt();
+    // Without a file nothing else wakes it, should the rounds end by an exception.
+    if (!states_.has_file()) {
+        upkeep_.stop();
+    }
 }
 
 void Syncer::wake() {
@@ -161,10 +168,31 @@ asio::awaitable<void> Syncer::run_rounds() {
 }
 
 asio::awaitable<void> Syncer::round() {
+    const bool ready = co_await ensure_open();
+    if (!ready) {
+        co_return;
+    }
+    if (options_.offline) {
+        const Error& why = *options_.offline;
+        throw Error(ErrorKind::unreachable, why.code(), why.what(), why.hint());
+    }
+    if (states_.needs_hello()) {
+        co_await greet();
+    }
+    if (states_.needs_hello()) {
+        co_return;
+    }
+    co_await drain();
+    if (!states_.needs_hello() && !health_.is_damaged()) {
+        co_await wait_for_rows();
+    }
+}
+
+asio::awaitable<bool> Syncer::ensure_open() {
     if (states_.is(FileState::replaced)) {
-        const bool kept = co_await replaced_.save_unsent(position_.seq);
+        const bool kept = co_await replaced_.save_unsent(sender_.position().seq);
         if (!kept) {
-            co_return;
+            co_return false;
         }
         spdlog::warn(
             "{}: the journal file was replaced or overwritten; reopening it", options_.file
@@ -185,23 +213,10 @@ asio::awaitable<void> Syncer::round() {
         const auto rest = std::exchange(options_.first_pause, {});
         upkeep_.expect_ack(false);
         co_await pause(rest);
-        co_return;
+        co_return false;
     }
     health_.throw_if_damaged();
-    if (options_.offline) {
-        const Error& why = *options_.offline;
-        throw Error(ErrorKind::unreachable, why.code(), why.what(), why.hint());
-    }
-    if (states_.needs_hello()) {
-        co_await greet();
-    }
-    if (states_.needs_hello()) {
-        co_return;
-    }
-    co_await drain();
-    if (!states_.needs_hello() && !health_.is_damaged()) {
-        co_await wait_for_rows();
-    }
+    co_return true;
 }
 
 asio::awaitable<void> Syncer::recover(Error failure) {
@@ -255,7 +270,7 @@ asio::awaitable<void> Syncer::wait_for_central(Error failure) {
         report_error(SyncState::away, failure);
     }
     upkeep_.expect_ack(false);
-    co_await write_down();
+    co_await sender_.persist();
     const RetryCost cost = is_handshake_failure(failure) ? RetryCost::high : RetryCost::low;
     co_await pause_before_retry(backoff_.next(), cost);
 }
@@ -283,7 +298,7 @@ asio::awaitable<void> Syncer::pause_before_retry(std::chrono::milliseconds rest,
 asio::awaitable<void> Syncer::close_file() {
     co_await orders_.stop();
     states_.on(SyncEvent::closed);
-    unwritten_.reset();
+    sender_.reset(sender_.position());
     upkeep_.closed();
     co_await store_.close();
 }
@@ -307,12 +322,9 @@ asio::awaitable<void> Syncer::open() {
         spdlog::error("{}: {} ({})", options_.file, left_wal_text, problem_remedy("journal_mode"));
     }
     replaced_.opened();
-    position_ = Position{identity.acked_through, identity.acked_hash};
-    ready_.reset();
-    unmoved_.reset();
-    unwritten_.reset();
+    sender_.reset({identity.acked_through, identity.acked_hash});
     prunable_through_ = identity.prunable_through;
-    target_ = pours_target(identity.journal_id, identity.epoch);
+    sender_.set_target(identity.journal_id, identity.epoch);
     status_.journal_id = identity.journal_id;
     status_.epoch = identity.epoch;
     status_.revision = identity.revision;
@@ -335,7 +347,7 @@ asio::awaitable<void> Syncer::leave() {
     // The file may have been removed a moment ago.
     if (states_.has_file() && !states_.is(RunState::left)) {
         states_.on(SyncEvent::leaving);
-        static_cast<void>(co_await replaced_.save_unsent(position_.seq));
+        static_cast<void>(co_await replaced_.save_unsent(sender_.position().seq));
     }
 }
 
@@ -345,7 +357,7 @@ asio::awaitable<void> Syncer::close() {
     co_await orders_.stop();
     progress_.step("close", disk_limit);
     try {
-        co_await write_down();
+        co_await sender_.persist();
         const auto running = upkeep_.running();
         auto work = [running](journal::Journal& journal) {
             journal.note_running(running);
@@ -370,12 +382,12 @@ asio::awaitable<void> Syncer::wait_for_rows() {
     }
     if (states_.running() && states_.is(FileState::open)) {
         // Acks that don't fit on the disk are a matter for the technician, though all is sent.
-        const bool trouble = unmoved_ || unwritten_ || health_.is_read_only();
+        const bool trouble = sender_.has_pending_writes() || health_.is_read_only();
         const SyncState rest = trouble ? SyncState::storage_error : SyncState::idle;
         enter(states_.is(LinkState::held) ? SyncState::held : rest);
     }
     auto limit = std::chrono::milliseconds(std::min(hello_at, health_.next_card_check()) - now);
-    if (unmoved_ || unwritten_) {
+    if (sender_.has_pending_writes()) {
         limit = std::min<std::chrono::milliseconds>(limit, full_disk_retry);
     }
     progress_.step("wait for pours", limit);

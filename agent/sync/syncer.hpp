@@ -2,10 +2,9 @@
 //
 //   open -> hello -> (read -> send -> ack) ... -> idle -> (rows | heartbeat) -> ...
 //
-// While a batch is on the wire the marks of the one before are written and the next one is read and
-// encoded; one request per journal is in flight at a time. Every failure ends the round; what to do
-// then is decided in one place (recover, or the answer's advice). states.hpp has the states
-// and their transitions.
+// BatchSender reads, sends and stores the acks; one request per journal is in flight at a time.
+// Every failure ends the round; what to do then is decided in one place (recover, or the answer's
+// advice). states.hpp has the states and their transitions.
 #pragma once
 
 #include <functional>
@@ -16,6 +15,8 @@
 
 #include <boost/asio/awaitable.hpp>
 
+#include "agent/sync/batch_sender.hpp"
+#include "agent/sync/device_identity.hpp"
 #include "agent/sync/journal_health.hpp"
 #include "agent/sync/link/client.hpp"
 #include "agent/sync/link/link_pace.hpp"
@@ -33,13 +34,15 @@
 
 namespace tapline::sync {
 
-class Syncer final : private SyncLoop {
+class Syncer final : private SyncLoop, private BatchSender::Listener {
   public:
     /// What it works with; all outlive it.
     struct Seams {
         Clock& clock;
         Transport& transport;
         Store& store;
+        JournalMaintenance& maintenance;
+        DeviceIdentity* identity = nullptr;  ///< null without TLS
     };
 
     Syncer(SyncOptions options, Seams seams);
@@ -68,37 +71,10 @@ class Syncer final : private SyncLoop {
     void on_change(std::function<void()> handler) { on_change_ = std::move(handler); }
 
   private:
-    /// A batch is not made smaller than this by 413: below it only the row itself can be cut.
-    static constexpr std::int64_t fewest_bytes = std::int64_t{16} * 1024;
-
-    /// A batch as it goes over the wire; its rows are in the body only.
-    struct Parcel {
-        Seq first_seq = 0;
-        Seq last_seq = 0;
-        RowHash hash{};
-        std::int64_t rows = 0;
-        bool more = false;  ///< rows wait behind it
-        MonoTime read_at;   ///< when its clock sample was taken
-        std::string body;
-    };
-
-    struct Answered {
-        std::optional<PoursAnswer> answer;
-        std::optional<Error> failure;
-    };
-
-    struct Prepared {
-        std::optional<Parcel> ahead;
-        std::optional<Error> failure;
-    };
-
-    struct Position {
-        Seq seq = 0;
-        RowHash hash{};
-    };
-
     boost::asio::awaitable<void> run_rounds();
     boost::asio::awaitable<void> round();
+    /// Returns false if the round has to begin again.
+    [[nodiscard]] boost::asio::awaitable<bool> ensure_open();
     boost::asio::awaitable<void> recover(Error failure);
     boost::asio::awaitable<void> wait_for_file(Error failure);
     boost::asio::awaitable<void> wait_for_central(Error failure);
@@ -109,8 +85,6 @@ class Syncer final : private SyncLoop {
     boost::asio::awaitable<void> greet();
     [[nodiscard]] boost::asio::awaitable<wire::Hello> compose_hello();
     boost::asio::awaitable<void> take_cursor(wire::HelloReply reply);
-    boost::asio::awaitable<void> move_cursor(Position to);
-    boost::asio::awaitable<void> write_move();
     boost::asio::awaitable<void> heed(
         std::string central, std::string minimum, std::optional<wire::UserRevisionDirectives> user
     );
@@ -127,13 +101,11 @@ class Syncer final : private SyncLoop {
     boost::asio::awaitable<void> take_new_id(wire::Problem refusal);
 
     boost::asio::awaitable<void> drain();
-    [[nodiscard]] boost::asio::awaitable<std::optional<Parcel>> read_after(Position position);
-    [[nodiscard]] boost::asio::awaitable<Answered> send(Parcel parcel);
-    [[nodiscard]] boost::asio::awaitable<Prepared> prepare(std::optional<Position> next);
-    boost::asio::awaitable<void> write_down();
-    void accept(const Parcel& sent, const wire::Ack& ack);
-    /// Central repeats a release until it hears that it was written down.
-    void add_released(journal::AckRecord& record, const std::vector<wire::Released>& released);
+    void accept(const BatchSender::Result& sent, const wire::Ack& ack);
+    void note_released(const std::vector<wire::Released>& released);
+    void write_began() override;
+    void write_succeeded() override;
+    void write_found_disk_full(const Error& failure) override;
     boost::asio::awaitable<void> obey(wire::Problem problem);
     /// The journal and central have different histories; `finding` says how.
     boost::asio::awaitable<void> resolve_fork(std::string reason, Error finding);
@@ -142,7 +114,6 @@ class Syncer final : private SyncLoop {
     boost::asio::awaitable<void> back_off(
         SyncState state, Error why, std::chrono::milliseconds rest
     );
-    [[nodiscard]] bool split();
 
     boost::asio::awaitable<void> wait_for_rows();
     boost::asio::awaitable<void> pause(std::chrono::milliseconds duration) override;
@@ -163,12 +134,23 @@ class Syncer final : private SyncLoop {
     }
 
     [[nodiscard]] SyncContext context() {
-        return {*this, options_, clock_, store_, status_, states_, progress_, storage_backoff_};
+        return {
+            *this,
+            options_,
+            clock_,
+            store_,
+            maintenance_,
+            status_,
+            states_,
+            progress_,
+            storage_backoff_};
     }
 
     SyncOptions options_;
     Clock& clock_;
     Store& store_;
+    JournalMaintenance& maintenance_;
+    DeviceIdentity* identity_;
     Client client_;
     SyncStatus status_;
     Progress progress_;
@@ -182,12 +164,7 @@ class Syncer final : private SyncLoop {
     SyncStates states_;
 
     // The exchange with central.
-    std::string target_;
-    Position position_;
-    std::optional<Parcel> ready_;
-    journal::BatchLimits limits_;
-    journal::BatchLimits limits_of_central_;
-    BatchSize batch_size_;
+    BatchSender sender_{options_, clock_, store_, client_, *this};
     MonoTime heartbeat_at_;
     MonoTime quiet_until_;  ///< a metered link skips heartbeats until then
     std::optional<MonoTime> failing_since_;
@@ -195,13 +172,10 @@ class Syncer final : private SyncLoop {
     int resyncs_ = 0;  ///< in a row, without an ack between them
     int repairs_ = 0;  ///< in a row, without an agreement on the cursor between them
 
-    // What central said and the file doesn't have yet; write_down() stores it in this order.
-    std::optional<Position> unmoved_;
-    std::optional<journal::AckRecord> unwritten_;
     Seq prunable_through_ = 0;  ///< as the file has it
 
     JournalHealth health_{context()};
-    ReplacedFile replaced_{context()};
+    ReplacedFile replaced_;
     OrderFollower orders_{context(), client_};
 };
 

@@ -28,7 +28,7 @@ Error fork_finding(const char* code, const std::string& what) {
 }  // namespace
 
 asio::awaitable<wire::Hello> Syncer::compose_hello() {
-    const Position position = position_;
+    const Position position = sender_.position();
     auto work = [position](journal::Journal& journal) {
         return hello_of(journal, position.seq, position.hash);
     };
@@ -44,8 +44,8 @@ asio::awaitable<wire::Hello> Syncer::compose_hello() {
     hello.fingerprint = options_.fingerprint;
     hello.capabilities.emplace_back(wire::new_journal_capability);
     hello.heartbeat_s = options_.idle_heartbeat.count();
-    if (options_.trust_report) {
-        hello.trust = options_.trust_report();
+    if (identity_ != nullptr) {
+        hello.trust = identity_->trust_report();
     }
     hello.clock.utc_ms = clock_.now_utc().time_since_epoch().count();
     hello.clock.boot_id = options_.upkeep.boot.id();
@@ -82,8 +82,9 @@ asio::awaitable<void> Syncer::greet() {
     if (const auto measured = journal::measure_clock(sent_at, clock_.now_mono(), central_ms)) {
         co_await upkeep_.clock_measured(*measured);
     }
-    if (options_.trust_update) {
-        options_.trust_update(std::get<wire::HelloReply>(answer).trust.value_or(wire::TrustUpdate{})
+    if (identity_ != nullptr) {
+        identity_->update_trust(
+            std::get<wire::HelloReply>(answer).trust.value_or(wire::TrustUpdate{})
         );
     }
     if (states_.is(LinkState::epoch_due)) {
@@ -118,30 +119,21 @@ asio::awaitable<void> Syncer::take_cursor(wire::HelloReply reply) {
         co_await resolve_fork("fork", std::move(finding));
         co_return;
     }
-    limits_of_central_.rows = std::clamp<std::int64_t>(reply.batch_rows, 1, wire::max_batch_rows);
-    limits_of_central_.bytes =
-        std::clamp<std::int64_t>(reply.batch_bytes, fewest_bytes, wire::max_batch_bytes);
-    limits_ = limits_of_central_;
+    sender_.set_central_limits(reply.batch_rows, reply.batch_bytes);
+    const Seq acked = sender_.position().seq;
     // Answers were lost, maybe with the process: sending the same pours again also brings back what
     // became of each, which the cursor alone doesn't tell.
-    const bool answers_lost =
-        cursor > position_.seq && cursor - position_.seq <= most_unheard && resyncs_ == 0;
-    if (cursor != position_.seq && !answers_lost) {
-        spdlog::info(
-            "{}: cursor {} -> {}, as reported by central", options_.file, position_.seq, cursor
-        );
-        ready_.reset();
-        auto moving = move_cursor(Position{cursor, *ours});
+    const bool answers_lost = cursor > acked && cursor - acked <= most_unheard && resyncs_ == 0;
+    if (cursor != acked && !answers_lost) {
+        spdlog::info("{}: cursor {} -> {}, as reported by central", options_.file, acked, cursor);
+        status_.acked_through = cursor;
+        auto moving = sender_.move_cursor(Position{cursor, *ours});
         co_await std::move(moving);
     }
-    if (!reply.released.empty()) {
-        journal::AckRecord record = unwritten_.value_or(journal::AckRecord{
-            position_.seq + 1, position_.seq, position_.hash, {}, {}, reply.prunable_through});
-        add_released(record, reply.released);
-        unwritten_ = std::move(record);
-    }
-    if (options_.central_time) {
-        options_.central_time(reply.server_utc_ms);
+    sender_.add_released(reply.released, reply.prunable_through);
+    note_released(reply.released);
+    if (identity_ != nullptr) {
+        identity_->set_central_time(reply.server_utc_ms);
     }
     co_await note_prunable(reply.prunable_through);
     repairs_ = 0;
@@ -166,7 +158,7 @@ asio::awaitable<void> Syncer::take_cursor(wire::HelloReply reply) {
 
 /// An idle journal hears of a verified backup by hello only.
 asio::awaitable<void> Syncer::note_prunable(Seq through) {
-    const Seq allowed = std::min(through, position_.seq);
+    const Seq allowed = std::min(through, sender_.position().seq);
     if (allowed == prunable_through_) {
         co_return;
     }
@@ -184,33 +176,8 @@ asio::awaitable<void> Syncer::note_prunable(Seq through) {
     }
 }
 
-asio::awaitable<void> Syncer::move_cursor(Position to) {
-    unmoved_ = to;
-    position_ = to;
-    status_.acked_through = to.seq;
-    co_await write_move();
-}
-
-asio::awaitable<void> Syncer::write_move() {
-    const Position to = *unmoved_;
-    auto work = [to](journal::Journal& journal) { journal.move_cursor(to.seq, to.hash); };
-    try {
-        co_await store_.with(work);
-        upkeep_.wrote();
-    } catch (const Error& failure) {
-        if (failure.kind() != ErrorKind::storage_full) {
-            throw;
-        }
-        // Sending what can still be read is the best that can be done for a full disk.
-        report_error(SyncState::storage_error, failure);
-        upkeep_.found_full();
-        co_return;
-    }
-    unmoved_.reset();
-}
-
 asio::awaitable<wire::EpochRequest> Syncer::compose_epoch_request() {
-    const Position position = position_;
+    const Position position = sender_.position();
     auto work = [position](journal::Journal& journal) {
         const journal::Identity identity = journal.identity();
         const journal::Counts counts = journal.counts();
@@ -236,7 +203,7 @@ asio::awaitable<wire::EpochRequest> Syncer::compose_epoch_request() {
 
 asio::awaitable<std::optional<wire::Problem>> Syncer::repair(std::string reason) {
     // What central has acked belongs to the old epoch.
-    co_await write_down();
+    co_await sender_.persist();
     progress_.step("epoch", request_limit());
     wire::EpochRequest request = co_await compose_epoch_request();
     request.reason = std::move(reason);
@@ -284,12 +251,9 @@ asio::awaitable<void> Syncer::take_epoch(wire::EpochGrant grant) {
         grant.epoch,
         grant.cursor
     );
-    ready_.reset();
-    unmoved_.reset();
-    unwritten_.reset();
-    position_ = Position{grant.cursor, grant.hash};
+    sender_.reset({grant.cursor, grant.hash});
     prunable_through_ = std::min(grant.prunable_through, grant.cursor);
-    target_ = pours_target(status_.journal_id, grant.epoch);
+    sender_.set_target(status_.journal_id, grant.epoch);
     status_.epoch = grant.epoch;
     status_.acked_through = grant.cursor;
     states_.on(SyncEvent::epoch_begun);
@@ -303,7 +267,7 @@ asio::awaitable<void> Syncer::take_new_id(wire::Problem refusal) {
         co_await obey(std::move(refusal));
         co_return;
     }
-    co_await write_down();
+    co_await sender_.persist();
     progress_.step("take a new id", disk_limit);
     test_stop_at("new_id.answered");
     const wire::NewJournal granted = *refusal.new_journal;
@@ -317,8 +281,7 @@ asio::awaitable<void> Syncer::take_new_id(wire::Problem refusal) {
         status_.journal_id,
         granted.journal_id
     );
-    ready_.reset();
-    target_ = pours_target(granted.journal_id, granted.epoch);
+    sender_.set_target(granted.journal_id, granted.epoch);
     status_.journal_id = granted.journal_id;
     status_.epoch = granted.epoch;
     upkeep_.wrote();
@@ -329,25 +292,21 @@ asio::awaitable<void> Syncer::heed(
 ) {
     auto taking = orders_.take_order(user ? user->order : std::nullopt);
     co_await std::move(taking);
-    const Raising& raising = options_.raising;
-    if (!raising.run) {
-        co_return;
-    }
-    auto work = [&raising, central, minimum, user](journal::Journal& journal) {
+    auto work = [this, central, minimum, user](journal::Journal& journal) {
         // Both this and a migration go by the path, whose directory may be gone.
         const bool at_its_path = !journal.is_displaced();
         if (at_its_path) {
-            raising.remember(central, minimum, user);
+            maintenance_.remember_central(central, minimum, user);
         }
         return at_its_path;
     };
     const bool in_place = co_await store_.with(work);
     const bool may_try = in_place && health_.may_migrate();
-    std::string target = raising.target(status_.revision, central);
+    std::string target = maintenance_.upgrade_target(status_.revision, central);
     if (target.empty() || !may_try || !states_.running()) {
         co_return;
     }
-    co_await write_down();
+    co_await sender_.persist();
     co_await health_.upgrade(std::move(target));
 }
 

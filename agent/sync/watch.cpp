@@ -281,6 +281,7 @@ bool Watch::ask(Entry& entry) {
     std::int64_t version = 0;
     try {
         version = journal->data_version();
+        journal->drop_broken_triggers();
     } catch (const Error&) {
         // The syncer's own calls meet the same trouble and report it; it is told to look.
         tell(entry, entry.handlers.changed);
@@ -314,7 +315,7 @@ void Watch::ask_swapped(Entry& entry) {
         return;
     }
     try {
-        entry.swap_told = journal->swapped();
+        entry.swap_told = journal->maintain_file();
     } catch (const Error&) {
         entry.swap_told = true;  // opening it anew tells what is wrong
     }

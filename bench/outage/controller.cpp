@@ -78,7 +78,7 @@ wire::Hello SimulatedController::compose_hello() const {
 }
 
 wire::Batch SimulatedController::next_batch() const {
-    journal::BatchBuilder builder(acked_, acked_hash_, {.rows = batch_size_.rows()});
+    journal::BatchBuilder builder(acked_, acked_hash_, batch_size_.limits());
     for (Seq seq = acked_ + 1; seq <= std::ssize(poured_at_); ++seq) {
         if (!builder.add(chain_pour(tap_, seq, poured_at_[static_cast<std::size_t>(seq - 1)]))) {
             break;

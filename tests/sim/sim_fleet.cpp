@@ -66,8 +66,10 @@ SimAgent& SimFleet::add(int number) {
     options.controller = sim_controller(number);
     options.agent_version = "simulation";
     options.seed = random();
+    agent.maintenance = std::make_unique<IdleMaintenance>(io.get_executor());
     agent.syncer = std::make_unique<sync::Syncer>(
-        std::move(options), sync::Syncer::Seams{clock, *agent.transport, *agent.store}
+        std::move(options),
+        sync::Syncer::Seams{clock, *agent.transport, *agent.store, *agent.maintenance}
     );
     return agent;
 }

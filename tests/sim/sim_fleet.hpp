@@ -14,6 +14,7 @@
 #include "agent/sync/syncer.hpp"
 #include "central/ingest/gateway/routes.hpp"
 #include "tests/sim/sim_clock.hpp"
+#include "tests/support/idle_maintenance.hpp"
 #include "tests/support/memory_journal.hpp"
 
 namespace tapline::test {
@@ -34,6 +35,8 @@ struct SimTraffic {
 
 class SimTransport final : public sync::Transport {
   public:
+    void abandon() override {}
+
     using Handler = std::function<boost::asio::awaitable<http::Response>(http::Request)>;
     /// Called with each hello that arrives at central.
     using Arrival = std::function<void()>;
@@ -61,6 +64,7 @@ struct SimAgent {
     MemoryFile file;
     std::unique_ptr<SimTransport> transport;
     std::unique_ptr<sync::Store> store;
+    std::unique_ptr<IdleMaintenance> maintenance;
     std::unique_ptr<sync::Syncer> syncer;
     bool ended = false;
 

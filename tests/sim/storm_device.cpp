@@ -13,7 +13,7 @@
 #include <sqlite3.h>
 
 #include "agent/journal/schema/adoption/adopt.hpp"
-#include "agent/service/mending.hpp"
+#include "agent/service/file_maintenance.hpp"
 #include "tests/pg/ingest/bar.hpp"
 #include "tests/sim/sim_fleet.hpp"
 
@@ -27,9 +27,23 @@ namespace {
 
 using Note = std::function<void(const std::string& what)>;
 
-sync::SyncOptions options_of(
-    const Device& device, asio::any_io_executor io, std::uint64_t seed, Note note
-) {
+/// Writes each salvage into the storm's log.
+class NotedMaintenance final : public service::FileMaintenance {
+  public:
+    NotedMaintenance(const fs::path& file, asio::any_io_executor io, Note note)
+        : FileMaintenance({file.string(), std::move(io)}), note_(std::move(note)) {}
+
+    std::string salvage() override {
+        const auto done = FileMaintenance::salvage();
+        note_(done);
+        return done;
+    }
+
+  private:
+    Note note_;
+};
+
+sync::SyncOptions options_of(const Device& device, std::uint64_t seed) {
     sync::SyncOptions options;
     options.file = device.file().string();
     options.controller = sim_controller(device.number());
@@ -37,12 +51,6 @@ sync::SyncOptions options_of(
     options.fingerprint = fmt::format("device {}", device.number());
     options.seed = seed;
     options.upkeep.boot = device.clock.this_boot();
-    options.mending = service::mending_of(device.file().string(), true, std::move(io));
-    options.mending.run = [run = options.mending.run, note] {
-        const auto done = run();
-        note(done);
-        return done;
-    };
     return options;
 }
 
@@ -68,18 +76,15 @@ Device::Run::Run(Device& device, std::uint64_t seed)
           device.parts_.io.get_executor(),
           [file = device.file_] { return journal::Journal::open(file); }
       ),
-      syncer(
-          options_of(
-              device,
-              device.parts_.io.get_executor(),
-              seed,
-              [&device](const std::string& done) {
-                  device.parts_.log.fault(device.number_, "salvage");
-                  device.parts_.log.note(device.number_, done.substr(0, done.find(" The damaged")));
-              }
-          ),
-          sync::Syncer::Seams{device.clock, transport, store}
-      ) {}
+      maintenance(std::make_unique<NotedMaintenance>(
+          device.file_,
+          device.parts_.io.get_executor(),
+          [&device](const std::string& done) {
+              device.parts_.log.fault(device.number_, "salvage");
+              device.parts_.log.note(device.number_, done.substr(0, done.find(" The damaged")));
+          }
+      )),
+      syncer(options_of(device, seed), {device.clock, transport, store, *maintenance}) {}
 
 Device::Device(Parts parts, int number, fs::path file, StormTap::Habit habit)
     : card(file),

@@ -122,6 +122,7 @@ class Device {
 
         StormTransport transport;
         sync::Store store;
+        std::unique_ptr<sync::JournalMaintenance> maintenance;
         sync::Syncer syncer;
         boost::asio::cancellation_signal kill;
         bool killed = false;

@@ -90,7 +90,7 @@ class StormTransport final : public sync::Transport {
     ) override;
 
     /// Its agent is killed.
-    void abandon();
+    void abandon() override;
 
   private:
     StormNet& net_;

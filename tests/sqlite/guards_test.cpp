@@ -31,8 +31,8 @@ TEST_CASE("triggers that the tap drops beside a running agent are back after its
     const auto file = dir / "local_journal.db";
     make_known_journal(file, {20, 10, 10});
     const auto opened = journal::Journal::open(file);
-    CHECK_FALSE(opened->swapped());
+    CHECK_FALSE(opened->maintain_file());
     Plain(file).exec("DROP TRIGGER tapline_pour_is_kept");
-    CHECK_FALSE(opened->swapped());
+    CHECK_FALSE(opened->maintain_file());
     CHECK(Plain(file).run("DELETE FROM pours WHERE seq = 20") != 0);
 }

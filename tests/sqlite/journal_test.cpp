@@ -388,10 +388,10 @@ TEST_CASE("data_version changes with other programs' commits only, and swapping 
     CHECK(opened->data_version() == version);
     pour(file, 6, 6);
     CHECK(opened->data_version() != version);
-    CHECK_FALSE(opened->swapped());
+    CHECK_FALSE(opened->maintain_file());
     fs::copy_file(file, dir / "other.db");
     fs::rename(dir / "other.db", file);
-    CHECK(opened->swapped());
+    CHECK(opened->maintain_file());
 }
 
 TEST_CASE("a checkpoint copies the WAL back, counts what is left, and gives way to a writer") {

@@ -101,7 +101,7 @@ TEST_CASE("A checkpoint that a reader has cut short is finished before a removed
         journal::Database(file).exec("INSERT INTO pours (client_tx_id) VALUES ('after the reader')"
         );
         fs::remove(file.string() + "-wal");
-        CHECK_FALSE(journal->swapped());
+        CHECK_FALSE(journal->maintain_file());
         CHECK_FALSE(journal->keep_unsent(20).empty());  // It doesn't wait for ever.
     }
     static_cast<void>(journal->keep_unsent(20));
@@ -117,9 +117,9 @@ TEST_CASE("a -wal that somebody removed is another file, once all that was seen 
     const auto file = dir / "local_journal.db";
     make_known_journal(file, {in_the_file, 20, 20});
     const auto journal = journal::Journal::open(file);
-    CHECK_FALSE(journal->swapped());
+    CHECK_FALSE(journal->maintain_file());
     fs::remove(file.string() + "-wal");
-    CHECK_FALSE(journal->swapped());
+    CHECK_FALSE(journal->maintain_file());
     RowHash hash = journal->identity().acked_hash;
     const auto batch = journal->next_batch(20, hash, {});
     REQUIRE(batch);
@@ -128,5 +128,5 @@ TEST_CASE("a -wal that somebody removed is another file, once all that was seen 
     ack.acked_through = batch->last_seq;
     ack.hash = batch->hash;
     journal->record_ack(ack);
-    CHECK(journal->swapped());
+    CHECK(journal->maintain_file());
 }

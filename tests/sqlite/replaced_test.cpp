@@ -92,7 +92,7 @@ TEST_CASE("pours of a journal that was written over aren't taken for those of be
           }) == "replaced");
     CHECK(refusal_text_of([&] { bar.opened->record_ack(ack_whole(later)); }) == "replaced");
     CHECK(bar.unsettled() == "12");
-    CHECK(bar.opened->swapped() == acked);
+    CHECK(bar.opened->maintain_file() == acked);
     bar.opened.reset();
     const auto again = Journal::open(bar.file);
     CHECK(again->identity().acked_through == 30);
@@ -109,7 +109,7 @@ TEST_CASE("A deleted journal takes acks, so that its last pours can be sent") {
     fs::rename(bar.copy, bar.file);
     bar.opened->record_ack(ack_whole(batch));
     CHECK(bar.opened->identity().acked_through == 35);
-    CHECK(bar.opened->swapped());
+    CHECK(bar.opened->maintain_file());
     bar.opened.reset();
     CHECK(Journal::open(bar.file)->identity().acked_through == 30);
 }
@@ -118,7 +118,7 @@ TEST_CASE("nothing is written beside a -shm that was removed") {
     Bar bar;
     fs::remove(bar.file.string() + "-shm");
     pour_into(bar.file, 1001, 1005);
-    CHECK(bar.opened->swapped());
+    CHECK(bar.opened->maintain_file());
     CHECK(refusal_text_of([&] { bar.opened->note_prunable(1); }) == "replaced");
     bar.opened.reset();
     const auto again = Journal::open(bar.file);
@@ -130,7 +130,7 @@ TEST_CASE("nothing is written beside a -shm that was removed") {
 TEST_CASE("a journal that lost its newest pours isn't gone on with: their numbers count as sent") {
     Bar bar;
     Plain(bar.file).exec("UPDATE tapline_journal SET acked_through = 66");
-    CHECK(bar.opened->swapped());
+    CHECK(bar.opened->maintain_file());
     bar.opened.reset();
     CHECK(refusal_text_of([&] { static_cast<void>(Journal::open(bar.file)); }) == "damaged");
 }

@@ -27,6 +27,8 @@ enum class Fault {
 
 class FakeCentral final : public sync::Transport {
   public:
+    void abandon() override {}
+
     explicit FakeCentral(Clock& clock) : clock_(clock) {}
 
     // What happens to the next requests for pours, then to all further ones.

@@ -105,7 +105,23 @@ class MemoryJournal final : public journal::Journal {
 
     bool is_displaced() const override { return false; }
 
-    [[nodiscard]] bool swapped() override { return file_.swapped; }
+    [[nodiscard]] bool maintain_file() override { return file_.swapped; }
+
+    wire::UserRevisionReport user_revisions(Seq) override { return {}; }
+
+    std::vector<std::int64_t> newest_taps(bool) override { return {}; }
+
+    std::optional<std::int64_t> writer() override { return std::nullopt; }
+
+    bool left_wal_mode() const override { return false; }
+
+    void drop_broken_triggers() override {}
+
+    std::string keep_unsent(Seq) override { return {}; }
+
+    void try_pour() override {}
+
+    void look_again() override {}
 
     [[nodiscard]] bool read_only() const override { return file_.read_only; }
 

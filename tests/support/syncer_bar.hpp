@@ -9,6 +9,7 @@
 #include "agent/sync/syncer.hpp"
 #include "tests/support/fake_central.hpp"
 #include "tests/support/fake_clock.hpp"
+#include "tests/support/idle_maintenance.hpp"
 #include "tests/support/memory_journal.hpp"
 
 namespace tapline::test {
@@ -28,7 +29,7 @@ inline sync::SyncOptions options() {
 
 /// One journal, one syncer, one central; all on one thread under a clock that the test moves.
 struct Bar {
-    explicit Bar(sync::SyncOptions with = options())
+    explicit Bar(sync::SyncOptions with = options(), sync::JournalMaintenance* own = nullptr)
         : store(
               io.get_executor(),
               [this]() -> std::unique_ptr<journal::Journal> {
@@ -39,7 +40,9 @@ struct Bar {
               }
           ),
           central(clock),
-          syncer(std::move(with), sync::Syncer::Seams{clock, central, store}) {}
+          syncer(
+              std::move(with), sync::Syncer::Seams{clock, central, store, own ? *own : maintenance}
+          ) {}
 
     ~Bar() {
         if (!ended) {
@@ -98,6 +101,7 @@ struct Bar {
     MemoryFile file;
     sync::Store store;
     FakeCentral central;
+    IdleMaintenance maintenance{io.get_executor()};
     sync::Syncer syncer;
     bool ended = false;
 };

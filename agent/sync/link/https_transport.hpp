@@ -68,7 +68,7 @@ class HttpsTransport final : public Transport {
 
     /// Breaks the connection, so that a request in flight fails now instead of at its deadline.
     /// A name lookup isn't interrupted.
-    void abandon();
+    void abandon() override;
 
   private:
     class Connection;

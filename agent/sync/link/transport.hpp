@@ -30,6 +30,9 @@ class Transport {
     [[nodiscard]] virtual boost::asio::awaitable<http::Response> send(
         http::Request request, std::chrono::milliseconds deadline
     ) = 0;
+
+    /// Makes a request in flight fail now instead of at its deadline.
+    virtual void abandon() = 0;
 };
 
 }  // namespace tapline::sync

@@ -9,25 +9,41 @@ namespace tapline::test {
 TEST_CASE("BatchSize: it falls to one row while batches are lost, and grows back to 500") {
     sync::BatchSize size;
     for (const int expected : {125, 31, 7, 1, 1}) {
-        size.lost(size.rows());
-        CHECK(size.rows() == expected);
+        size.lost(size.limits().rows);
+        CHECK(size.limits().rows == expected);
     }
     for (const int expected : {2, 4, 8, 16, 32, 64, 128, 256, 500, 500}) {
-        size.acked(size.rows(), 0ms);
-        CHECK(size.rows() == expected);
+        size.acked(size.limits().rows, 0ms);
+        CHECK(size.limits().rows == expected);
     }
 }
 
 TEST_CASE("BatchSize: a slow link gets batches of five seconds, but latency doesn't starve it") {
     sync::BatchSize size;
     size.acked(1, 100ms);
-    CHECK(size.rows() == 500);
+    CHECK(size.limits().rows == 500);
     size.acked(500, 25s);
-    CHECK(size.rows() == 100);
+    CHECK(size.limits().rows == 100);
     size.acked(100, 4s);
-    CHECK(size.rows() == 125);
+    CHECK(size.limits().rows == 125);
     size.acked(1, 20s);
-    CHECK(size.rows() == 32);
+    CHECK(size.limits().rows == 32);
+}
+
+TEST_CASE("BatchSize: a refusal halves it down to its floor, and acks restore central's limits") {
+    sync::BatchSize size;
+    size.set_central_limits(4, 65'536);
+    for (const int expected : {2, 1}) {
+        CHECK(size.halve(size.limits().rows));
+        CHECK(size.limits().rows == expected);
+    }
+    CHECK(size.limits().bytes == 16'384);
+    CHECK_FALSE(size.halve(1));
+    for (const int expected : {2, 4, 4}) {
+        size.acked(1, 0ms);
+        CHECK(size.limits().rows == expected);
+    }
+    CHECK(size.limits().bytes == 65'536);
 }
 
 TEST_CASE("outage_pause: it grows with the outage up to its limit") {

@@ -14,25 +14,23 @@ Error damage() {
 }
 
 /// What the mending of a test does, and how often it was asked.
-struct Mender {
+struct Mender : IdleMaintenance {
+    using IdleMaintenance::IdleMaintenance;
+
     int mended = 0;
     int checked = 0;
     std::string finding;
     std::function<void()> work;
 
-    [[nodiscard]] sync::SyncOptions options_on(boost::asio::io_context& io) {
-        auto made = options();
-        made.mending.run = [this] {
-            ++mended;
-            work();
-            return std::string("salvaged");
-        };
-        made.mending.check = [this] {
-            ++checked;
-            return finding;
-        };
-        made.mending.thread = io.get_executor();
-        return made;
+    std::string salvage() override {
+        ++mended;
+        work();
+        return "salvaged";
+    }
+
+    std::string find_damage() override {
+        ++checked;
+        return finding;
     }
 };
 
@@ -46,8 +44,8 @@ wire::EpochGrant grant() {
 
 TEST_CASE("a journal that turns out damaged is mended and goes on in an epoch of its own") {
     boost::asio::io_context io;
-    Mender mender;
-    Bar bar(mender.options_on(io));
+    Mender mender(io.get_executor());
+    Bar bar(options(), &mender);
     mender.work = [&] {
         bar.file.read_failure.reset();
         bar.file.identity.salvaged = true;
@@ -75,8 +73,8 @@ TEST_CASE("a journal that turns out damaged is mended and goes on in an epoch of
 
 TEST_CASE("what can't be mended is tried again in an hour, and no pour is sent meanwhile") {
     boost::asio::io_context io;
-    Mender mender;
-    Bar bar(mender.options_on(io));
+    Mender mender(io.get_executor());
+    Bar bar(options(), &mender);
     const bool full = GENERATE(false, true);  // a card may have room in a minute
     const auto kind = full ? ErrorKind::storage_full : ErrorKind::storage;
     mender.work = [kind] { throw Error(kind, "failed", "no room", "make some"); };
@@ -101,8 +99,8 @@ TEST_CASE("what can't be mended is tried again in an hour, and no pour is sent m
 
 TEST_CASE("after an unclean stop the check runs beside sending") {
     boost::asio::io_context io;
-    Mender mender;
-    Bar bar(mender.options_on(io));
+    Mender mender(io.get_executor());
+    Bar bar(options(), &mender);
     mender.work = [&] { bar.file.identity.salvaged = true; };
     bar.central.grant = grant();
     bar.file.pour_many(3);
@@ -149,8 +147,8 @@ TEST_CASE("after an unclean stop the check runs beside sending") {
 
 TEST_CASE("a statement that fails all at once has the file looked at, once an hour") {
     boost::asio::io_context io;
-    Mender mender;
-    Bar bar(mender.options_on(io));
+    Mender mender(io.get_executor());
+    Bar bar(options(), &mender);
     mender.work = [&] { bar.file.read_failure.reset(); };
     const auto hours = [&](int count) {
         for (int minute = 0; minute < 60 * count; ++minute) {

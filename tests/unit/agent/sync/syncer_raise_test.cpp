@@ -11,32 +11,37 @@ using tapline::test::problem;
 namespace {
 
 /// What the syncer asked of its raising, and a file that takes the revision it is raised to.
-struct Ladder {
+struct Ladder : tapline::test::IdleMaintenance {
+    using IdleMaintenance::IdleMaintenance;
+
     tapline::test::MemoryFile* file = nullptr;
     std::vector<std::string> runs;
     std::vector<std::string> remembered;
     std::optional<tapline::Error> failure;
+    std::function<std::string()> lower;
 
-    [[nodiscard]] tapline::sync::SyncOptions options_with(boost::asio::any_io_executor thread) {
-        auto made = options();
-        made.raising.target = [](const std::string& current, const std::string& central) {
-            return current == "j0001" && central == "t2" ? std::string("j0002") : std::string();
-        };
-        made.raising.remember =
-            [this](const std::string& central, const std::string& minimum, const auto&) {
-                remembered.push_back(central + " " + minimum);
-            };
-        made.raising.run = [this](const std::string& target) {
-            runs.push_back(target);
-            if (failure) {
-                throw tapline::Error(*failure);
-            }
-            file->identity.revision = target;
-        };
-        made.raising.thread = std::move(thread);
-        made.raising.again_after = 10min;
-        return made;
+    std::string upgrade_target(const std::string& current, const std::string& central)
+        const override {
+        return current == "j0001" && central == "t2" ? "j0002" : "";
     }
+
+    void remember_central(
+        const std::string& central,
+        const std::string& minimum,
+        const std::optional<tapline::wire::UserRevisionDirectives>& /*user*/
+    ) override {
+        remembered.push_back(central + " " + minimum);
+    }
+
+    void upgrade(const std::string& target) override {
+        runs.push_back(target);
+        if (failure) {
+            throw tapline::Error(*failure);
+        }
+        file->identity.revision = target;
+    }
+
+    std::string downgrade() override { return lower(); }
 };
 
 /// With the thread on which journals are raised.
@@ -52,9 +57,9 @@ void run_both(Bar& bar, boost::asio::io_context& elsewhere, std::chrono::millise
 }  // namespace
 
 TEST_CASE("Syncer: the journal is raised once central is ready, while closed, and sends on") {
-    Ladder ladder;
     boost::asio::io_context elsewhere;
-    Bar bar(ladder.options_with(elsewhere.get_executor()));
+    Ladder ladder(elsewhere.get_executor());
+    Bar bar(options(), &ladder);
     ladder.file = &bar.file;
     bar.central.revision = "t1";
     bar.start();
@@ -78,9 +83,9 @@ TEST_CASE("Syncer: the journal is raised once central is ready, while closed, an
 }
 
 TEST_CASE("Syncer: a raise that fails is tried again later, and the old shape is served on") {
-    Ladder ladder;
     boost::asio::io_context elsewhere;
-    Bar bar(ladder.options_with(elsewhere.get_executor()));
+    Ladder ladder(elsewhere.get_executor());
+    Bar bar(options(), &ladder);
     ladder.file = &bar.file;
     ladder.failure =
         tapline::Error(tapline::ErrorKind::storage_busy, "too_slow", "the tap is busy", "wait");
@@ -92,15 +97,15 @@ TEST_CASE("Syncer: a raise that fails is tried again later, and the old shape is
     CHECK(bar.all_stored_once());
     CHECK(bar.syncer.status().revision == "j0001");
     ladder.failure.reset();
-    run_both(bar, elsewhere, 10min);
+    run_both(bar, elsewhere, 1h);
     CHECK(ladder.runs.size() == 2);
     CHECK(bar.syncer.status().revision == "j0002");
 }
 
 TEST_CASE("Syncer: a journal that is refused for its age is raised, and then served") {
-    Ladder ladder;
     boost::asio::io_context elsewhere;
-    Bar bar(ladder.options_with(elsewhere.get_executor()));
+    Ladder ladder(elsewhere.get_executor());
+    Bar bar(options(), &ladder);
     ladder.file = &bar.file;
     bar.central.refusal = problem(426, "journal_too_old", "upgrade");
     bar.central.refusal.central_revision = "t2";
@@ -121,13 +126,12 @@ TEST_CASE("Syncer: a journal that is refused for its age is raised, and then ser
 TEST_CASE(
     "Syncer: the journal of a newer agent is stepped down, at most once in a while, and served"
 ) {
-    Ladder ladder;
     boost::asio::io_context elsewhere;
+    Ladder ladder(elsewhere.get_executor());
     int lowered = 0;
-    auto made = ladder.options_with(elsewhere.get_executor());
     const tapline::Error newer(tapline::ErrorKind::refused, "newer_revision", "is at j0009", "");
     Bar* place = nullptr;
-    made.raising.lower = [&] {
+    ladder.lower = [&] {
         if (++lowered == 1) {
             throw tapline::Error(
                 tapline::ErrorKind::refused, "below_minimum", "a contract", "newer"
@@ -136,7 +140,7 @@ TEST_CASE(
         place->file.open_failure.reset();
         return std::string("j0001");
     };
-    Bar bar(std::move(made));
+    Bar bar(options(), &ladder);
     place = &bar;
     bar.file.open_failure = newer;
     bar.start();
@@ -144,7 +148,7 @@ TEST_CASE(
     CHECK(lowered == 1);
     CHECK(bar.state() == SyncState::refused);
     CHECK(bar.syncer.status().last_error == "a contract");
-    run_both(bar, elsewhere, 10min);
+    run_both(bar, elsewhere, 1h);
     CHECK(lowered == 2);
     bar.pour();
     CHECK(bar.all_stored_once());

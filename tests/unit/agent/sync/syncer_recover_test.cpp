@@ -95,12 +95,10 @@ TEST_CASE("Syncer: a cursor that doesn't fit on a full disk is written once ther
 
 TEST_CASE("Syncer: a sandbox that shuts it out is a reason to start anew once the journal was there"
 ) {
-    int asked = 0;
-    auto options = tapline::test::options();
-    options.fresh_start_wanted = [&asked] { ++asked; };
+    Bar bar;
+    const int& asked = bar.maintenance.restarts;
     const Error shut_out(ErrorKind::storage, "shut_out", "not in this sandbox", "");
     SECTION("from the start on: another start may find the same, so not at once") {
-        Bar bar(options);
         bar.file.open_failure = shut_out;
         bar.start();
         bar.run(60s, 100ms);
@@ -110,7 +108,6 @@ TEST_CASE("Syncer: a sandbox that shuts it out is a reason to start anew once th
         CHECK(asked > 0);
     }
     SECTION("it was open") {
-        Bar bar(options);
         bar.start();
         bar.file.open_failure = shut_out;
         bar.syncer.swapped();
@@ -118,7 +115,6 @@ TEST_CASE("Syncer: a sandbox that shuts it out is a reason to start anew once th
         CHECK(asked == 1);
     }
     SECTION("its directory was missing") {
-        Bar bar(options);
         bar.file.open_failure = Error(ErrorKind::usage, "no_such_directory", "missing", "");
         bar.start();
         CHECK(asked == 0);
@@ -129,17 +125,24 @@ TEST_CASE("Syncer: a sandbox that shuts it out is a reason to start anew once th
 }
 
 TEST_CASE("Syncer: a copy that is put back is opened as soon as it is whole") {
-    bool whole = false;
-    auto with = tapline::test::options();
-    with.reopening.is_missing = [&whole] { return !whole; };
-    with.reopening.is_whole_copy = [&whole] { return whole; };
-    Bar bar(with);
+    struct Copy : tapline::test::IdleMaintenance {
+        using IdleMaintenance::IdleMaintenance;
+        bool whole = false;
+
+        bool is_missing() const override { return !whole; }
+
+        bool is_whole_copy() const override { return whole; }
+    };
+
+    boost::asio::io_context elsewhere;
+    Copy copy(elsewhere.get_executor());
+    Bar bar(tapline::test::options(), &copy);
     bar.file.open_failure.emplace(ErrorKind::refused, "not_adopted", "no such journal", "");
     bar.start();
     bar.file.open_failure.reset();
     bar.run(1s);
     CHECK(bar.file.opens == 0);
-    whole = true;
+    copy.whole = true;
     bar.run(250ms);
     CHECK(bar.file.opens == 1);
 }

@@ -88,6 +88,8 @@ struct Lab {
 /// Answers renewals, or doesn't.
 class Renewing final : public tapline::sync::Transport {
   public:
+    void abandon() override {}
+
     explicit Renewing(Lab& lab) : lab_(lab) {}
 
     int asked = 0;

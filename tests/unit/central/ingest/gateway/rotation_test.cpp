@@ -43,6 +43,8 @@ struct TlsDirectory {
 };
 
 struct NoCentral final : sync::Transport {
+    void abandon() override {}
+
     boost::asio::awaitable<http::Response>
     send(http::Request /*request*/, std::chrono::milliseconds /*deadline*/) override {
         throw Error(ErrorKind::unreachable, "central_unreachable", "no answer");

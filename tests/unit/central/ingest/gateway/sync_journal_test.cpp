@@ -22,6 +22,7 @@
 #include "central/ingest/gateway/routes.hpp"
 #include "central/ingest/gateway/server.hpp"
 #include "tests/support/fake_backend.hpp"
+#include "tests/support/idle_maintenance.hpp"
 #include "tests/support/within.hpp"
 
 using namespace std::chrono_literals;
@@ -144,7 +145,7 @@ struct Machine {
               tapline::sync::parse_central_url("http://127.0.0.1:" + std::to_string(server.port()))
           ),
           store(storage.get_executor(), [file] { return tapline::journal::Journal::open(file); }),
-          syncer(options(), tapline::sync::Syncer::Seams{clock, transport, store}),
+          syncer(options(), tapline::sync::Syncer::Seams{clock, transport, store, maintenance}),
           watch(storage.get_executor(), tick_period),
           storage_work(boost::asio::make_work_guard(storage)) {
         tapline::sync::Watch::Handlers handlers;
@@ -191,6 +192,7 @@ struct Machine {
     tapline::gateway::Server server;
     tapline::sync::HttpsTransport transport;
     tapline::sync::Store store;
+    tapline::test::IdleMaintenance maintenance{storage.get_executor()};
     tapline::sync::Syncer syncer;
     tapline::sync::Watch watch;
     boost::asio::executor_work_guard<boost::asio::io_context::executor_type> storage_work;
