@@ -20,12 +20,14 @@
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/file/mount.hpp"
 #include "agent/journal/file/owner.hpp"
+#include "agent/journal/file/proc.hpp"
 #include "agent/journal/pours/test_pour.hpp"
 #include "agent/journal/schema/adoption/adopt.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
+#include "common/system/scoped_path.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace fs = std::filesystem;
@@ -117,6 +119,7 @@ class Place {
                 "Wait for that run to finish: two at once give meaningless results."
             );
         }
+        removal_.emplace(path_, ScopedPath::Kind::tree);
         for (const auto& left : fs::directory_iterator(path_, missing)) {
             if (left.path().filename() != "lock") {
                 fs::remove_all(left.path(), missing);
@@ -124,19 +127,12 @@ class Place {
         }
     }
 
-    ~Place() {
-        std::error_code missing;
-        fs::remove_all(path_, missing);
-    }
-
-    Place(const Place&) = delete;
-    Place& operator=(const Place&) = delete;
-
     [[nodiscard]] const fs::path& path() const noexcept { return path_; }
 
   private:
     fs::path path_;
     std::unique_ptr<File> lock_;
+    std::optional<ScopedPath> removal_;  ///< only once the lock is ours
 };
 
 /// Bytes that no controller can pack.
@@ -225,23 +221,13 @@ std::string first_line_of_file(const fs::path& path) {
     return printable(text.substr(0, text.find('\n')), 60);
 }
 
-/// /proc/self/mountinfo (proc(5)): id, parent, device, root, mount point, options, …, "-", type,
-/// source. The last one on the device is the one on top.
+/// The last mount on the device is the one on top.
 std::string file_system_of(const std::string& device) {
-    std::ifstream mounts("/proc/self/mountinfo");
     std::string found = "an unknown file system";
-    for (std::string line; std::getline(mounts, line);) {
-        std::istringstream words(line);
-        std::string word;
-        std::string seen_device;
-        words >> word >> word >> seen_device;
-        const auto rest = line.find(" - ");
-        if (seen_device == device && rest != std::string::npos) {
-            std::istringstream tail(line.substr(rest + 3));
-            std::string type;
-            std::string source;
-            tail >> type >> source;
-            found = fmt::format("{} on {}", printable(type, 40), printable(source, 100));
+    for (const auto& mount : journal::parse_mounts(journal::read_mountinfo())) {
+        if (mount.device == device) {
+            found =
+                fmt::format("{} on {}", printable(mount.type, 40), printable(mount.source, 100));
         }
     }
     return found;

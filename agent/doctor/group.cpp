@@ -19,6 +19,7 @@
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/strings.hpp"
+#include "common/system/child.hpp"
 #include "common/system/files.hpp"
 #include "common/system/pipe.hpp"
 
@@ -57,7 +58,7 @@ void send_check(int descriptor, const char* kind, const Check& check) {
 }
 
 /// The child's whole life.
-[[noreturn]] void live(const Group& group, int words) {
+int live(const Group& group, int words) {
     ::setpgid(0, 0);
     // It outlives its parent by no more than this, also as another user.
     const auto limit_s = std::chrono::duration_cast<std::chrono::seconds>(group.limit).count();
@@ -70,7 +71,7 @@ void send_check(int descriptor, const char* kind, const Check& check) {
         error.what_to_do = busy ? "" : failure.hint();
         send_check(words, "error", error);
     }
-    ::_exit(0);
+    return 0;
 }
 
 std::chrono::milliseconds until(Moment end) {
@@ -265,11 +266,10 @@ Report look_at(const Group& group, const Report& before, Moment end) {
         how.died = std::strerror(errno);
         return complete(group, {}, how, "");
     }
-    const pid_t child = ::fork();
-    if (child == 0) {
+    const pid_t child = fork_child([&] {
         pipe.reader.reset();
-        live(group, pipe.writer.get());
-    }
+        return live(group, pipe.writer.get());
+    });
     pipe.writer.reset();
     if (child < 0) {
         how.died = "lack of memory or processes";

@@ -13,6 +13,7 @@
 #include "agent/doctor/problems.hpp"
 #include "agent/doctor/removed.hpp"
 #include "agent/journal/file/backup.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/opened_files.hpp"
 #include "agent/journal/file/owner.hpp"
@@ -118,7 +119,7 @@ void check_agent_progress(JournalStatus& status) {
 
 /// An agent may write its status to a file that we don't know.
 void check_stopped_agent(const Look& look, JournalStatus& status) {
-    const auto lock = journal::real_journal_path(status.file).string() + ".tapline.lock";
+    const auto lock = journal::JournalPaths(journal::real_journal_path(status.file)).lock();
 
     struct stat lock_file {};
 

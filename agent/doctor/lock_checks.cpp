@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "agent/doctor/looks.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "common/strings.hpp"
@@ -30,7 +31,7 @@ struct LockSnapshot {
 };
 
 LockSnapshot locks_of(const Look& look, const std::string& journal) {
-    return {locks_on(look, journal), locks_on(look, journal + "-shm")};
+    return {locks_on(look, journal), locks_on(look, journal::JournalPaths(journal).shm())};
 }
 
 /// The process that holds one now and did before.

@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/lock_holder.hpp"
-#include "common/parse_integer.hpp"
+#include "agent/journal/file/proc.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
 
@@ -23,26 +23,9 @@ namespace {
 
 constexpr std::size_t max_bytes = std::size_t{64} * 1024;
 constexpr std::size_t max_entries = 64;
-constexpr std::size_t max_processes = 4'096;
-constexpr std::size_t max_descriptors = 1'024;  ///< of one process
-
-/// The entries of a process's `fd` directory; none if it can't be read.
-std::vector<fs::path> open_descriptors(const fs::path& directory) {
-    std::vector<fs::path> found;
-    std::error_code unreadable;
-    for (const auto& entry : fs::directory_iterator(directory, unreadable)) {
-        found.push_back(entry.path());
-        if (found.size() == max_descriptors) {
-            break;
-        }
-    }
-    return found;
-}
 
 bool holds_another(const fs::path& process, const fs::path& file, ino_t inode) {
-    std::error_code unreadable;
-    for (const auto& link : open_descriptors(process / "fd")) {
-        const auto target = fs::read_symlink(link, unreadable).string();
+    for (const auto& [link, target] : journal::list_descriptors(process)) {
         if (target == file.string() + " (deleted)") {
             return true;
         }
@@ -123,39 +106,21 @@ std::vector<FileLockSeen> Look::locks(const struct stat& file) const {
 }
 
 bool Look::has_open(std::int64_t pid, const struct stat& file) const {
-    for (const auto& link : open_descriptors(at(fmt::format("/proc/{}/fd", pid)))) {
-        struct stat open {};
-
-        if (::stat(link.c_str(), &open) == 0 && open.st_ino == file.st_ino &&
-            open.st_dev == file.st_dev) {
-            return true;
-        }
-    }
-    return false;
+    return journal::has_open(at(fmt::format("/proc/{}", pid)), {file.st_dev, file.st_ino});
 }
 
 std::optional<std::string> Look::removed_file(std::int64_t pid, const fs::path& file) const {
-    const auto descriptors = fmt::format("/proc/{}/fd", pid);
-    std::error_code unreadable;
-    for (const auto& link : open_descriptors(at(descriptors))) {
-        if (fs::read_symlink(link, unreadable).string() == file.string() + " (deleted)") {
-            return descriptors + "/" + link.filename().string();
+    const auto process = fmt::format("/proc/{}", pid);
+    for (const auto& [link, target] : journal::list_descriptors(at(process))) {
+        if (target == file.string() + " (deleted)") {
+            return process + "/fd/" + link.filename().string();
         }
     }
     return std::nullopt;
 }
 
 std::vector<std::int64_t> Look::processes() const {
-    std::vector<std::int64_t> found;
-    std::error_code unreadable;
-    for (const auto& entry : fs::directory_iterator(at("/proc"), unreadable)) {
-        const auto pid = parse_integer(entry.path().filename().string());
-        if (pid && found.size() < max_processes) {
-            found.push_back(*pid);
-        }
-    }
-    std::sort(found.begin(), found.end());
-    return found;
+    return journal::list_processes(at("/proc"));
 }
 
 std::string Look::process(std::int64_t pid) const {

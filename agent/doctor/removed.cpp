@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/journal_paths.hpp"
 #include "common/system/shell.hpp"
 
 namespace tapline::doctor {
@@ -18,14 +19,14 @@ std::optional<RemovedJournal> find_removed(const Look& look, const std::filesyst
             pid,
             fmt::format("sudo test ! -e {1} && sudo cp -p {0} {1}", *main, in_shell_quotes(saved))};
         // The newest pours are in the -wal, whether or not it was removed too.
-        const auto beside = journal.string() + "-wal";
+        const auto beside = journal::JournalPaths(journal).wal();
         const auto removed_wal = look.removed_file(pid, beside);
         std::error_code unreadable;
         if (removed_wal || std::filesystem::exists(beside, unreadable)) {
             found.save += fmt::format(
                 " && sudo cp -p {} {}",
                 removed_wal.value_or(in_shell_quotes(beside)),
-                in_shell_quotes(saved + "-wal")
+                in_shell_quotes(journal::JournalPaths(saved).wal())
             );
         }
         found.save += " || echo NOT saved: move any earlier .saved files away";

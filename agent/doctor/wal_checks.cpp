@@ -8,6 +8,7 @@
 
 #include "agent/doctor/looks.hpp"
 #include "agent/doctor/removed.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/wal_file.hpp"
@@ -55,9 +56,9 @@ std::string lasting_readers(const Look& look, const std::string& shm) {
 
 void look_at_wal(const Look& look, const std::string& named, const Tell& tell) {
     const auto journal = journal::real_journal_path(named);
-    const auto pages = journal::wal_position(journal.string() + "-wal").frames;
+    const auto pages = journal::wal_position(journal::JournalPaths(journal).wal()).frames;
     const bool large = pages > wal_limit_pages;
-    const auto names = lasting_readers(look, journal.string() + "-shm");
+    const auto names = lasting_readers(look, journal::JournalPaths(journal).shm());
     tell(warn_if(large, "wal_size", counted(pages, "page")));
     const bool pinned = large && !names.empty();
     tell(warn_if(pinned, "wal_pinned", names.empty() ? "by nobody" : names));

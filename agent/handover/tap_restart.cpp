@@ -42,8 +42,7 @@ class ScopedPause {
         if (!pipe.open()) {
             return;
         }
-        child_ = ::fork();
-        if (child_ == 0) {
+        child_ = fork_child([&] {
             sigset_t all;
             ::sigfillset(&all);
             ::sigprocmask(SIG_BLOCK, &all, nullptr);
@@ -53,8 +52,8 @@ class ScopedPause {
             for (char byte = 0; ::read(pipe.reader.get(), &byte, 1) < 0 && errno == EINTR;) {
             }
             ::kill(pid, SIGCONT);
-            ::_exit(0);
-        }
+            return 0;
+        });
         writer_ = std::move(pipe.writer);
     }
 

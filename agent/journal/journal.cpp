@@ -14,6 +14,7 @@
 #include "agent/journal/file/file_key.hpp"
 #include "agent/journal/file/file_lock.hpp"
 #include "agent/journal/file/first_column.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/mount.hpp"
 #include "agent/journal/file/owner.hpp"
@@ -367,7 +368,7 @@ Counts SqliteJournal::counts() {
         counts.oldest_recorded_at = oldest_recorded_at(rows_, identity, counts.max_seq);
     }
     counts.wal_pages = checkpointer_ ? checkpointer_->pages_left()
-                                     : wal_position(database_.file().string() + "-wal").frames;
+                                     : wal_position(JournalPaths(database_.file()).wal()).frames;
 
     const auto page_bytes = database_.integer(sql_page_size);
     counts.file_bytes = database_.integer(sql_page_count) * page_bytes;
@@ -675,7 +676,7 @@ std::unique_ptr<SqliteJournal> open_as(
     const std::filesystem::path& file, SqliteJournal::Access access
 ) {
     const auto real = real_journal_path(file);
-    if (!std::filesystem::exists(real)) {
+    if (!file_exists(real)) {
         refuse_orphaned_wal(real, real);
         throw missing_journal(real);
     }

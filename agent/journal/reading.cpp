@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/backup.hpp"
+#include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/file_key.hpp"
 #include "agent/journal/file/first_column.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/opened_files.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/wal_file.hpp"
@@ -82,7 +84,7 @@ std::string put_back_advice(const std::filesystem::path& copy, const std::filesy
         "because nothing is copied if a new journal is already there.",
         in_shell_quotes(copy.string()),
         in_shell_quotes(file.string()),
-        in_shell_quotes(file.string() + "-wal")
+        in_shell_quotes(JournalPaths(file).wal())
     );
 }
 
@@ -242,7 +244,7 @@ Database open_to_look(const std::filesystem::path& real_journal) {
 
 Reading open_for_reading(const std::filesystem::path& file, bool to_stay) {
     const auto real = real_journal_path(file);
-    if (!std::filesystem::exists(real)) {
+    if (!file_exists(real)) {
         refuse_orphaned_wal(real, real);
         throw missing_journal(real);
     }

@@ -4,6 +4,7 @@
 #include <limits>
 
 #include "agent/journal/file/file_facts.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/pours/clock_notes.hpp"
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/rows.hpp"
@@ -53,7 +54,7 @@ Sum sum_after(Database& database, Seq seq) {
 
 void read_sizes(const fs::path& file, Stats& stats) {
     stats.file_bytes = size_or_zero(file);
-    stats.wal_bytes = size_or_zero(file.string() + "-wal");
+    stats.wal_bytes = size_or_zero(JournalPaths(file).wal());
     stats.free_bytes = free_bytes_beside(file).value_or(0);
 }
 

@@ -8,10 +8,12 @@
 #include <sys/stat.h>
 
 #include "agent/journal/file/backup.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/split_file_detector.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
+#include "common/system/scoped_path.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::journal {
@@ -30,28 +32,6 @@ std::filesystem::perms permissions_of_journal(const std::filesystem::path& file)
 }
 
 constexpr std::string_view sql_newest_pour = "SELECT max(seq) FROM pours";
-
-/// The name of a journal's bytes on their way into a backup. It is fixed, so that what a kill
-/// leaves is overwritten the next time.
-class ScratchCopy {
-  public:
-    explicit ScratchCopy(const std::filesystem::path& journal)
-        : path_(journal.string() + ".tapline-removed") {}
-
-    ~ScratchCopy() {
-        std::error_code ignored;
-        std::filesystem::remove(path_.string() + "-wal", ignored);
-        std::filesystem::remove(path_, ignored);
-    }
-
-    ScratchCopy(const ScratchCopy&) = delete;
-    ScratchCopy& operator=(const ScratchCopy&) = delete;
-
-    [[nodiscard]] const std::filesystem::path& path() const { return path_; }
-
-  private:
-    std::filesystem::path path_;
-};
 
 }  // namespace
 
@@ -105,7 +85,9 @@ std::string UnsentBackup::save_from_bytes(Seq acked) {
         return saved_;
     }
     replace_copy([&](const std::filesystem::path& journal) {
-        const ScratchCopy bytes(journal);
+        // The name is fixed, so that what a kill leaves is overwritten the next time.
+        const ScopedPath bytes(JournalPaths(journal).removed_copy());
+        const ScopedPath wal(JournalPaths(bytes.path()).wal());
         files_.copy_bytes(bytes.path());
         OpenOptions options;
         options.alone = true;

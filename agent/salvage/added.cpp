@@ -8,6 +8,7 @@
 
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/file/first_column.hpp"
+#include "agent/journal/file/schema_queries.hpp"
 #include "agent/journal/pours/evidence_tables.hpp"
 #include "agent/journal/schema/source/source_table.hpp"
 #include "agent/journal/schema/sql/extras.hpp"
@@ -21,7 +22,6 @@ namespace {
 
 /// A statement that fails must be undone, which journal_mode=OFF doesn't do.
 constexpr std::string_view sql_undoable = "PRAGMA journal_mode=MEMORY; PRAGMA synchronous=OFF";
-constexpr std::string_view sql_added_columns = "SELECT name FROM pragma_table_info(?1)";
 constexpr std::string_view sql_key_without_rowid = R"sql(
 SELECT c.name FROM pragma_table_list(?1) AS t, pragma_table_info(?1) AS c WHERE t.wr AND c.pk ORDER BY c.pk)sql";
 constexpr std::string_view sql_root_page =
@@ -30,8 +30,6 @@ constexpr std::string_view sql_root_page =
 constexpr std::string_view sql_is_shadow =
     "SELECT 1 FROM pragma_table_list WHERE name = ?1 AND type = 'shadow'";
 
-constexpr std::string_view sql_has_counters =
-    "SELECT count(*) FROM sqlite_schema WHERE name = 'sqlite_sequence'";
 constexpr std::string_view sql_counter = "SELECT seq FROM sqlite_sequence WHERE name = ?1";
 constexpr std::string_view sql_drop_lower_counter =
     "DELETE FROM sqlite_sequence WHERE name = ?1 AND seq < ?2";
@@ -56,7 +54,7 @@ class RowCopier {
   public:
     RowCopier(journal::Database& into, journal::Database& from, const std::string& table)
         : into_(into), from_(from), table_(table), name_(journal::quote_name(table)) {
-        for (const auto& name : all_texts(into.prepare(sql_added_columns).bind(1, table))) {
+        for (const auto& name : journal::column_names(into, table)) {
             // SQLite takes an unknown name in double quotes for a text, unless it is qualified.
             columns_.push_back("t." + journal::quote_name(name));
         }
@@ -134,7 +132,7 @@ bool copy_table_rows(
 
 /// AUTOINCREMENT never gives a key twice, and a tap may build its pours' ids from those keys.
 void copy_counter(journal::Database& into, journal::Database& from, std::string_view table) {
-    if (into.integer(sql_has_counters) == 0) {
+    if (!journal::has_table(into, "sqlite_sequence")) {
         return;
     }
     auto counter = from.prepare(sql_counter);

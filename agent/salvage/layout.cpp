@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/database.hpp"
+#include "agent/journal/file/schema_queries.hpp"
 #include "agent/journal/schema/flipped.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/schema.hpp"
@@ -31,8 +32,6 @@ constexpr std::string_view sql_seq_is_key =
     "SELECT pk FROM pragma_table_info('pours') WHERE lower(name) = 'seq'";
 constexpr std::string_view sql_no_checks = "PRAGMA ignore_check_constraints=ON";
 constexpr std::string_view sql_usual_row = "INSERT INTO pours DEFAULT VALUES";
-constexpr std::string_view sql_has_pours_table =
-    "SELECT count(*) FROM sqlite_schema WHERE name = 'pours'";
 
 std::vector<PourLayout::Place> columns_at(std::string_view revision) {
     auto scratch = journal::Database::scratch();
@@ -162,7 +161,7 @@ PourLayout with_added_columns(PourLayout layout, const std::string& create) {
         layout.added.clear();
         layout.order.clear();
     }
-    const bool told = !create.empty() && scratch.integer(sql_has_pours_table) != 0;
+    const bool told = !create.empty() && journal::has_object(scratch, "pours");
     layout.unknown = told ? 0 : most_unknown;
     return layout;
 }

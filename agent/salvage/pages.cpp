@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/file_facts.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 
@@ -35,9 +36,9 @@ std::uint32_t big_endian_32(Bytes bytes, std::size_t at) noexcept {
 
 Pages::Pages(const fs::path& main)
     : main_(main, std::ios::binary),
-      wal_file_(main.string() + "-wal", std::ios::binary),
+      wal_file_(journal::JournalPaths(main).wal(), std::ios::binary),
       main_bytes_(journal::size_or_zero(main)) {
-    const fs::path wal = main.string() + "-wal";
+    const fs::path wal = journal::JournalPaths(main).wal();
     choose_page_size(main, wal);
     const auto size = static_cast<std::int64_t>(page_size_);
     const auto in_file = (main_bytes_ + size - 1) / size;

@@ -21,6 +21,7 @@
 #include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/file_lock.hpp"
 #include "agent/journal/file/integrity.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/probe.hpp"
 #include "agent/journal/file/reserve.hpp"
@@ -32,6 +33,7 @@
 #include "agent/salvage/scan.hpp"
 #include "common/error.hpp"
 #include "common/sha256.hpp"
+#include "common/system/scoped_path.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::salvage {
@@ -55,7 +57,8 @@ void tell(const SalvageOptions& options, std::string_view stage) {
 }
 
 void check_room(const fs::path& file) {
-    const auto bytes = journal::size_or_zero(file) + journal::size_or_zero(file.string() + "-wal");
+    const auto bytes =
+        journal::size_or_zero(file) + journal::size_or_zero(journal::JournalPaths(file).wal());
     journal::require_free_space(file, copies_needed * bytes + spare_bytes);
 }
 
@@ -123,29 +126,6 @@ std::vector<std::string> find_damage(
         return {error.what()};
     }
 }
-
-/// One run of a killed salvage after the other would fill the card.
-class Discard {
-  public:
-    explicit Discard(fs::path path) : path_(std::move(path)) {}
-
-    ~Discard() {
-        std::error_code ignored;
-        if (!path_.empty()) {
-            fs::remove_all(path_, ignored);
-        }
-    }
-
-    Discard(const Discard&) = delete;
-    Discard& operator=(const Discard&) = delete;
-
-    void keep() { path_.clear(); }
-
-    [[nodiscard]] const fs::path& path() const { return path_; }
-
-  private:
-    fs::path path_;
-};
 
 /// SQLite deletes a -wal beside an empty file, and takes it where the file has one page, whatever
 /// stands on it. A page of zeros loses nothing, and a kill behind it leaves less to be lost.
@@ -258,8 +238,8 @@ bool loses_no_pour(const Examined& examined, const journal::StableCopy& copy, co
 struct Made {
     std::unique_ptr<journal::StableCopy> copy;
     SalvageReport report;
-    std::unique_ptr<Discard> scratch;  ///< the new journal; none when there is nothing to do
-    std::unique_ptr<Discard> kept;     ///< the damaged files, until they are to stay
+    std::unique_ptr<ScopedPath> scratch;  ///< the new journal; none when there is nothing to do
+    std::unique_ptr<ScopedPath> kept;     ///< the damaged files, until they are to stay
     fs::path kept_at;
     std::chrono::milliseconds took{0};
     /// Frames of the -wal are broken: what stands behind them is in the first copy only, because
@@ -286,7 +266,7 @@ struct Made {
 std::optional<journal::Database> hold_wal(const fs::path& file) {
     try {
         journal::Database reader(file);
-        const auto wal = file.string() + "-wal";
+        const auto wal = journal::JournalPaths(file).wal();
         if (reader.text("PRAGMA journal_mode") == "wal" && journal::size_or_zero(wal) == 0) {
             // Appended, so that a tap's first frames, should they come now, stay whole.
             std::ofstream(wal, std::ios::binary | std::ios::app).put('\0');
@@ -370,7 +350,7 @@ std::optional<SalvageReport> Salvage::attempt(bool last) {
         }
         return std::nullopt;
     }
-    made.kept->keep();
+    made.kept->keep_as(made.kept->path());
     journal::mark_done(made.kept_at);
     test_stop_at("salvage.replaced");
     finish();
@@ -388,7 +368,7 @@ Made Salvage::make(std::string_view name) {
     give_first_page(copy.main());
     tell(options_, "check");
     const auto findings = find_damage(copy.main(), file_, options_);
-    fs::remove(copy.main().string() + "-shm");
+    fs::remove(journal::JournalPaths(copy.main()).shm());
     tell(options_, "look at every page");
     Pages pages(copy.main());
     if (findings.empty() && pages.findings().empty()) {
@@ -410,10 +390,9 @@ Made Salvage::make(std::string_view name) {
     report.kept_sha256 = sha256_of(copy.main());
     tell(options_, "write the new journal");
     // What a killed run leaves is removed by a later StableCopy.
-    const auto into =
-        file_.parent_path() / fmt::format(".{}.tapline-copy-{}", file_.filename().string(), name);
+    const fs::path into = journal::JournalPaths(file_).copy_prefix() + std::string(name);
     fs::remove(into);
-    made.scratch = std::make_unique<Discard>(into);
+    made.scratch = std::make_unique<ScopedPath>(into);
     write_journal(
         into,
         {pages, examined.layout, examined.found, examined.verdict, report.revision, encode(report)}
@@ -423,16 +402,17 @@ Made Salvage::make(std::string_view name) {
         report.to_send += add_seen(into, copy.main());
     }
     report.left_behind = copy_added(into, copy.main(), pages, examined.found.added);
-    fs::remove(copy.main().string() + "-shm");
+    fs::remove(journal::JournalPaths(copy.main()).shm());
     test_stop_at("salvage.made");
     if (made.torn) {
         journal::mark_waiting(copy.directory());
     }
     made.copy->keep_as(*report.kept);
-    made.kept = std::make_unique<Discard>(*report.kept);
+    made.kept = std::make_unique<ScopedPath>(*report.kept, ScopedPath::Kind::tree);
     made.kept_at = *report.kept;
     if (made.torn) {
-        made.kept->keep();  // from now on nobody else has what stands behind the broken frame
+        made.kept->keep_as(made.kept->path()
+        );  // from now on nobody else has what stands behind the broken frame
     }
     if (frames_) {
         journal::remove_damaged(file_, *std::exchange(frames_, std::nullopt));
@@ -521,7 +501,7 @@ void Salvage::bring_back(const fs::path& directory, SalvageReport& report) {
     give_first_page(copy.main());
     Pages pages(copy.main());
     const auto examined = examine(file_, pages, options_);
-    const Discard scratch(copy.directory() / "found.db");
+    const ScopedPath scratch(copy.directory() / "found.db");
     write_journal(
         scratch.path(),
         {pages,
@@ -554,7 +534,7 @@ void renew_schema_version(journal::Database& database) {
 /// Behind frames that don't add up a -wal is lost with the next power cut: out of it at once. A
 /// file without a -wal, taken for empty, came out of WAL mode, which it had before.
 void Salvage::finish() {
-    journal::sync_file(file_.string() + "-wal");
+    journal::sync_file(journal::JournalPaths(file_).wal());
     journal::Database database(file_);
     journal::switch_to_wal(database);
     renew_schema_version(database);

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/sync/attempt_json.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
@@ -19,14 +20,10 @@ namespace {
 
 constexpr int attempt_format = 1;
 
-std::filesystem::path attempt_path(const std::filesystem::path& real_journal) {
-    return real_journal.string() + ".tapline.attempt";
-}
-
 }  // namespace
 
 AttemptRecord read_attempt(const std::filesystem::path& real_journal) {
-    const auto path = attempt_path(real_journal);
+    const auto path = journal::JournalPaths(real_journal).attempt();
     try {
         const auto json = parse_json(read_file_if_exists(path).value_or("{}"));
         auto record = json.get<AttemptRecord>();
@@ -35,7 +32,7 @@ AttemptRecord read_attempt(const std::filesystem::path& real_journal) {
             return record;
         }
     } catch (const std::exception& failure) {
-        spdlog::warn("{} is ignored: {}", path.string(), printable(failure.what()));
+        spdlog::warn("{} is ignored: {}", path, printable(failure.what()));
     }
     return {};
 }
@@ -43,7 +40,7 @@ AttemptRecord read_attempt(const std::filesystem::path& real_journal) {
 void write_attempt(const std::filesystem::path& real_journal, const AttemptRecord& record) {
     nlohmann::json json = record;
     json["format"] = attempt_format;
-    write_secret_file(attempt_path(real_journal), json_text(json) + "\n");
+    write_secret_file(journal::JournalPaths(real_journal).attempt(), json_text(json) + "\n");
 }
 
 std::string describe(const wire::AttemptOutcome& outcome) {

@@ -1,5 +1,6 @@
 #include "agent/sync/wal_marker.hpp"
 
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "common/error.hpp"
 #include "common/parse_integer.hpp"
@@ -13,7 +14,7 @@ namespace tapline::sync {
 namespace {
 
 std::string wal_marker_path(const std::string& file) {
-    return journal::real_journal_path(file).string() + ".tapline-left-wal";
+    return journal::JournalPaths(journal::real_journal_path(file)).left_wal();
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 
 #include <boost/asio/post.hpp>
 
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/pours/clock_reading.hpp"
 #include "agent/sync/poll_schedule.hpp"
@@ -185,7 +186,7 @@ bool Watch::needs_fast_tick(const Entry& entry) {
                             !entry.watches.empty() && !has_item(entry.watches, -1);
     return !hints_work || entry.swap_check_due || entry.writer || journal::reader_of(entry.real) ||
            journal->is_displaced() || journal::key_of(entry.file) != entry.keys.main ||
-           journal::key_of(entry.real.string() + "-shm") != entry.keys.shm;
+           journal::key_of(journal::JournalPaths(entry.real).shm()) != entry.keys.shm;
 }
 
 void Watch::arm_hint() {
@@ -368,12 +369,12 @@ void Watch::watch_wal(Entry& entry) {
     };
     // These two stay with the open files, whatever becomes of their names.
     if (entry.descriptor < 0) {
-        entry.descriptor = add(entry.real.string() + "-wal", IN_MODIFY | IN_ATTRIB);
+        entry.descriptor = add(journal::JournalPaths(entry.real).wal(), IN_MODIFY | IN_ATTRIB);
     }
     if (entry.journal_descriptor < 0) {
         entry.journal_descriptor = add(entry.real.string(), IN_MODIFY | IN_ATTRIB);
     }
-    add(entry.real.string() + "-shm", IN_ATTRIB);
+    add(journal::JournalPaths(entry.real).shm(), IN_ATTRIB);
     for (auto part : {entry.file, entry.real.parent_path()}) {
         for (; part.has_relative_path(); part = part.parent_path()) {
             add(part.string(), 0);

@@ -4,6 +4,7 @@
 #include <array>
 #include <cerrno>
 #include <csignal>
+#include <cstdio>
 #include <cstring>
 #include <thread>
 #include <utility>
@@ -181,6 +182,19 @@ pid_t start_child(std::vector<std::string> arguments, const ChildSetup& setup) {
         execve(argv[0], argv.data(), setup.environment == nullptr ? environ : setup.environment);
     }
     _exit(exec_failed);
+}
+
+pid_t fork_child(const std::function<int()>& body) noexcept {
+    const pid_t pid = fork();
+    if (pid != 0) {
+        return pid;
+    }
+    try {
+        _exit(body());
+    } catch (const std::exception& failure) {
+        dprintf(STDERR_FILENO, "%s\n", failure.what());
+    }
+    _exit(forked_child_threw);
 }
 
 int wait_for_child(pid_t child) noexcept {

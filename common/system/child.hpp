@@ -61,6 +61,12 @@ struct ChildSetup {
 /// Starts a program and doesn't wait for it. Throws Error{storage, "spawn"}.
 [[nodiscard]] pid_t start_child(std::vector<std::string> arguments, const ChildSetup& setup);
 
+/// Runs `body` in a copy of this process, which exits with its result, or with
+/// `forked_child_threw`. The child never returns, so that no destructor of the parent's runs twice.
+/// Returns the child's pid, or -1 and sets errno.
+[[nodiscard]] pid_t fork_child(const std::function<int()>& body) noexcept;
+inline constexpr int forked_child_threw = 70;
+
 /// Waits without a limit. Returns the exit code, or 128 + the signal.
 [[nodiscard]] int wait_for_child(pid_t child) noexcept;
 

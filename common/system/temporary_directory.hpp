@@ -6,32 +6,23 @@
 #include <string>
 
 #include "common/system/files.hpp"
+#include "common/system/scoped_path.hpp"
 
 namespace tapline {
 
-class TemporaryDirectory {
+class TemporaryDirectory : public ScopedPath {
   public:
     /// Throws Error{storage, "write_file"}.
-    TemporaryDirectory(const std::filesystem::path& parent, const std::string& prefix) {
-        std::string name = (parent / (prefix + "-XXXXXX")).string();
+    TemporaryDirectory(const std::filesystem::path& parent, const std::string& prefix)
+        : ScopedPath(create((parent / (prefix + "-XXXXXX")).string()), Kind::tree) {}
+
+  private:
+    static std::string create(std::string name) {
         if (::mkdtemp(name.data()) == nullptr) {
             throw_file_error("write_file", "create", name);
         }
-        path_ = name;
+        return name;
     }
-
-    ~TemporaryDirectory() {
-        std::error_code ignored;
-        std::filesystem::remove_all(path_, ignored);
-    }
-
-    TemporaryDirectory(const TemporaryDirectory&) = delete;
-    TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;
-
-    [[nodiscard]] const std::filesystem::path& path() const noexcept { return path_; }
-
-  private:
-    std::filesystem::path path_;
 };
 
 }  // namespace tapline

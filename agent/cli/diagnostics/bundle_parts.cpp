@@ -12,6 +12,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/identity/identity.hpp"
+#include "agent/journal/file/proc.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
@@ -66,17 +67,15 @@ bool is_wanted(const std::string& line) {
 
 /// Options of a mount may hold a name or more.
 std::string mounts() {
-    std::ifstream file("/proc/self/mounts");
     std::string text;
-    for (std::string line; std::getline(file, line) && text.size() < max_system_bytes;) {
-        std::istringstream words(line);
-        std::string source;
-        std::string place;
-        std::string type;
-        std::string options;
-        words >> source >> place >> type >> options;
-        text +=
-            fmt::format("{} {} {} {}\n", source, place, type, options.substr(0, options.find(',')));
+    for (const auto& mount : journal::parse_mounts(journal::read_mountinfo())) {
+        const bool read_only =
+            mount.options.starts_with("ro") || mount.system_options.starts_with("ro");
+        if (text.size() < max_system_bytes) {
+            text += fmt::format(
+                "{} {} {} {}\n", mount.source, mount.point, mount.type, read_only ? "ro" : "rw"
+            );
+        }
     }
     return text;
 }

@@ -8,6 +8,7 @@
 
 #include "agent/cli/support/json_output.hpp"
 #include "agent/cli/support/print_safely.hpp"
+#include "agent/journal/file/file_facts.hpp"
 #include "common/counted.hpp"
 #include "common/json_text.hpp"
 
@@ -91,6 +92,8 @@ int run_verb(bool as_json, const std::function<int()>& verb) {
         return report(as_json, error, error.differences());
     } catch (const Error& error) {
         return report(as_json, error, {});
+    } catch (const std::filesystem::filesystem_error& failure) {
+        return report(as_json, journal::disk_error(failure), {});
     }
 }
 

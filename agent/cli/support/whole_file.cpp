@@ -10,7 +10,6 @@
 #include <utility>
 
 #include <fcntl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 #include <zlib.h>
 
@@ -19,9 +18,11 @@
 
 #include "common/error.hpp"
 #include "common/json_text.hpp"
+#include "common/system/child.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
 #include "common/system/pipe.hpp"
+#include "common/system/scoped_path.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::cli {
@@ -115,21 +116,18 @@ std::string in_a_child(
     int file, const fs::path& path, bool packed, const std::function<std::string(const Put&)>& fill
 ) {
     Pipe pipe;
-    const pid_t child = pipe.open() ? ::fork() : -1;
+    const auto body = [&] {
+        pipe.reader.reset();
+        return write_all(pipe.writer.get(), json_text(fill_in(file, path, packed, fill))) ? 0 : 1;
+    };
+    const pid_t child = pipe.open() ? fork_child(body) : -1;
     if (child < 0) {
         fail("start a process for", path, errno);
     }
-    if (child == 0) {
-        pipe.reader.reset();
-        const auto said = fill_in(file, path, packed, fill);
-        ::_exit(write_all(pipe.writer.get(), json_text(said)) ? 0 : 1);
-    }
     pipe.writer.reset();
     const auto text = read_up_to(pipe.reader.get(), max_words_bytes).value_or("");
-    int status = 0;
-    while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
-    }
-    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGPIPE) {
+    const int status = wait_for_child(child);
+    if (status == 128 + SIGPIPE) {
         ::raise(SIGPIPE);  // whoever reads the standard output has enough of it
     }
     const auto said = try_parse_json(text);
@@ -197,28 +195,6 @@ void check_place(const fs::path& path) {
     }
 }
 
-/// Removes what wasn't put in place.
-class Beside {
-  public:
-    explicit Beside(const fs::path& path) : name_(path.string() + ".partial") {
-        std::error_code missing;
-        fs::remove(name_, missing);
-    }
-
-    ~Beside() {
-        std::error_code missing;
-        fs::remove(name_, missing);
-    }
-
-    Beside(const Beside&) = delete;
-    Beside& operator=(const Beside&) = delete;
-
-    [[nodiscard]] const fs::path& name() const noexcept { return name_; }
-
-  private:
-    fs::path name_;
-};
-
 }  // namespace
 
 std::string write_whole_file(
@@ -230,22 +206,23 @@ std::string write_whole_file(
         return in_a_child(STDOUT_FILENO, path, packed, fill);
     }
     check_place(path);
-    const Beside beside(path);
+    const ScopedPath beside(path.string() + ".partial");
+    beside.remove();
     FileDescriptor file(
-        ::open(beside.name().c_str(), O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600)
+        ::open(beside.path().c_str(), O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600)
     );
     if (!file) {
-        fail("write", beside.name(), errno);
+        fail("write", beside.path(), errno);
     }
     auto words = in_a_child(file.get(), path, packed, fill);
     const bool empty = ::lseek(file.get(), 0, SEEK_CUR) == 0;
     if (::fsync(file.get()) != 0) {
-        fail("sync", beside.name(), errno);
+        fail("sync", beside.path(), errno);
     }
     file.reset();
     test_stop_at("whole_file.rename");
     if (!empty) {
-        if (::rename(beside.name().c_str(), path.c_str()) != 0) {
+        if (::rename(beside.path().c_str(), path.c_str()) != 0) {
             fail("move the finished file to", path, errno);
         }
         if (!sync_path(path.parent_path())) {

@@ -14,8 +14,11 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/disk_use.hpp"
+#include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/integrity.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/probe.hpp"
+#include "agent/journal/file/schema_queries.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/system/clock.hpp"
@@ -27,21 +30,18 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::string_view sql_has_pours =
-    "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = 'pours' COLLATE NOCASE";
 constexpr std::string_view sql_rows = "SELECT count(*) FROM pours";
 constexpr int max_backups_a_second = 100;
-constexpr const char* backup_mark = ".tapline-backup-";
 constexpr const char* partial_suffix = ".partial";
 
 std::int64_t rows_of(Database& database) {
-    return database.integer(sql_has_pours) == 0 ? 0 : database.integer(sql_rows);
+    return has_table(database, "pours") ? database.integer(sql_rows) : 0;
 }
 
 fs::path free_name(const fs::path& journal, std::string_view suffix) {
-    const auto base = journal.string() + backup_mark + utc_stamp();
+    const auto base = JournalPaths(journal).backup_prefix() + utc_stamp();
     fs::path name = base + std::string(suffix);
-    for (int number = 2; fs::exists(name) && number < max_backups_a_second; ++number) {
+    for (int number = 2; file_exists(name) && number < max_backups_a_second; ++number) {
         name = fmt::format("{}-{}{}", base, number, suffix);
     }
     return name;
@@ -50,7 +50,7 @@ fs::path free_name(const fs::path& journal, std::string_view suffix) {
 /// Halves that a failed run left, with SQLite's own files beside them; each is as large as the
 /// journal. The caller has its lock.
 void remove_partials(const fs::path& journal) {
-    const auto prefix = journal.filename().string() + backup_mark;
+    const auto prefix = JournalPaths(journal.filename()).backup_prefix();
     std::error_code error;
     for (const auto& entry : fs::directory_iterator(journal.parent_path(), error)) {
         const auto name = entry.path().filename().string();
@@ -110,7 +110,7 @@ std::optional<Content> content_of(const fs::path& copy) {
 }  // namespace
 
 std::vector<fs::path> whole_backups(const fs::path& journal) {
-    const auto prefix = journal.filename().string() + backup_mark;
+    const auto prefix = JournalPaths(journal.filename()).backup_prefix();
     std::vector<fs::path> found;
     std::error_code unreadable;
     for (const auto& entry : fs::directory_iterator(journal.parent_path(), unreadable)) {

@@ -9,6 +9,7 @@
 
 #include "agent/journal/file/backup.hpp"
 #include "agent/journal/file/file_facts.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/split_file_detector.hpp"
 #include "common/error.hpp"
 
@@ -63,7 +64,7 @@ constexpr std::string_view unlimited_wal = "PRAGMA journal_size_limit=-1";
 Checkpointer::Checkpointer(Database& database)
     : database_(database),
       sibling_(database.file(), without_waiting()),
-      wal_(database.file().string() + "-wal") {}
+      wal_(JournalPaths(database.file()).wal()) {}
 
 std::int64_t Checkpointer::run(std::int64_t longest) {
     last_lock_ = {};

@@ -14,6 +14,8 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/backup.hpp"
+#include "agent/journal/file/file_facts.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "common/error.hpp"
@@ -25,7 +27,6 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr const char* damaged_mark = ".tapline-damaged-";
 constexpr const char* waiting_mark = "waiting";
 constexpr const char* done_mark = "replaced";
 constexpr const char* postponed_mark = "put-off";
@@ -105,7 +106,7 @@ constexpr std::chrono::milliseconds pause_between_looks{50};
 }  // namespace
 
 fs::path damaged_name(const fs::path& journal) {
-    const auto base = journal.string() + damaged_mark + utc_stamp();
+    const auto base = JournalPaths(journal).damaged_prefix() + utc_stamp();
     fs::path name = base;
     for (int number = 2; is_there(name); ++number) {
         name = fmt::format("{}-{}", base, number);
@@ -114,7 +115,7 @@ fs::path damaged_name(const fs::path& journal) {
 }
 
 std::vector<fs::path> damaged_directories(const fs::path& journal) {
-    const auto prefix = journal.filename().string() + damaged_mark;
+    const auto prefix = JournalPaths(journal.filename()).damaged_prefix();
     std::vector<fs::path> found;
     std::error_code unreadable;
     for (const auto& entry : fs::directory_iterator(journal.parent_path(), unreadable)) {
@@ -127,7 +128,7 @@ std::vector<fs::path> damaged_directories(const fs::path& journal) {
 }
 
 std::optional<fs::path> save_broken_frames(const fs::path& journal) {
-    const fs::path wal = journal.string() + "-wal";
+    const fs::path wal = JournalPaths(journal).wal();
     if (!has_broken_frames(wal)) {
         return std::nullopt;
     }
@@ -172,23 +173,9 @@ bool has_frames_only(const fs::path& directory) {
     return is_there(directory / wal_name) && !is_there(directory / main_name);
 }
 
-Error disk_error(const fs::filesystem_error& failure) {
-    const bool full = failure.code() == std::errc::no_space_on_device;
-    return {
-        full ? ErrorKind::storage_full : ErrorKind::storage,
-        full ? "disk_full" : "io_error",
-        fmt::format("{}: {}", failure.path1().string(), failure.code().message()),
-        full ? "Make room on the journal's file system (df, du -xh)."
-             : "Check the disk and the owner of the files (dmesg, ls -l)."};
-}
-
 void remove_damaged(const fs::path& journal, const fs::path& directory) {
     // As a copy that a killed run left: those are removed by a later one.
-    const auto aside =
-        journal.parent_path() /
-        fmt::format(
-            ".{}.tapline-copy-{}", journal.filename().string(), directory.filename().string()
-        );
+    const fs::path aside = JournalPaths(journal).copy_prefix() + directory.filename().string();
     std::error_code failed;
     fs::rename(directory, aside, failed);
     fs::remove_all(failed ? directory : aside, failed);
@@ -233,7 +220,7 @@ const std::filesystem::path& after_last_stop(const std::filesystem::path& file, 
     if (!lock.left_behind() && !lock.wal_moved()) {
         return file;
     }
-    const std::filesystem::path wal = file.string() + "-wal";
+    const std::filesystem::path wal = JournalPaths(file).wal();
     for (int look = 1; has_broken_frames(wal); ++look) {
         // Read while the tap's program begins the -wal anew, it looks broken too.
         if (look == looks_at_wal) {

@@ -41,9 +41,6 @@ void remove_old_frames(const std::filesystem::path& journal);
 /// A kill on the way leaves nothing that looks like such a directory.
 void remove_damaged(const std::filesystem::path& journal, const std::filesystem::path& directory);
 
-/// What a call of std::filesystem says, with what to do.
-[[nodiscard]] Error disk_error(const std::filesystem::filesystem_error& failure);
-
 enum class Waiting { due, all };
 
 /// due: without those that were put off, or that nobody could mark as done.

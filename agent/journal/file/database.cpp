@@ -17,6 +17,7 @@
 
 #include "agent/journal/file/connection.hpp"
 #include "agent/journal/file/disk_use.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/modes.hpp"
 #include "agent/journal/file/mount.hpp"
@@ -568,7 +569,7 @@ FileSplit Database::split() {
     }
     const FileSplit found =
         std::max(detect_split(file(), connection_->opened), connection_->lasting_split);
-    if (found != FileSplit::none && key_of(file().string() + "-shm") != connection_->opened.shm) {
+    if (found != FileSplit::none && key_of(JournalPaths(file()).shm()) != connection_->opened.shm) {
         connection_->lasting_split = found;
     }
     return found;
@@ -577,7 +578,7 @@ FileSplit Database::split() {
 void Database::check_wal_index() {
     const FileSplit found = split();
     const auto& shm = connection_->opened.shm;
-    if (shm && key_of(file().string() + "-shm") != shm && !other_user_of(*shm) &&
+    if (shm && key_of(JournalPaths(file()).shm()) != shm && !other_user_of(*shm) &&
         !is_deleted(connection_->opened)) {
         throw replaced_error(
             file(), "its -shm was removed, so this connection can't see commits of other processes"

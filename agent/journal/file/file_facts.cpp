@@ -10,8 +10,26 @@
 
 namespace tapline::journal {
 
+Error disk_error(const std::filesystem::filesystem_error& failure) {
+    const bool full = failure.code() == std::errc::no_space_on_device;
+    return {
+        full ? ErrorKind::storage_full : ErrorKind::storage,
+        full ? "disk_full" : "io_error",
+        fmt::format("{}: {}", failure.path1().string(), failure.code().message()),
+        full ? "Make room on the journal's file system (df, du -xh)."
+             : "Check the disk and the owner of the files (dmesg, ls -l)."};
+}
+
+bool file_exists(const std::filesystem::path& file) {
+    try {
+        return std::filesystem::exists(file);
+    } catch (const std::filesystem::filesystem_error& failure) {
+        throw disk_error(failure);
+    }
+}
+
 void require_file(const std::filesystem::path& file) {
-    if (!std::filesystem::exists(file)) {
+    if (!file_exists(file)) {
         throw Error(
             ErrorKind::usage,
             "no_such_file",

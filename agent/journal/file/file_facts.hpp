@@ -5,7 +5,15 @@
 #include <filesystem>
 #include <optional>
 
+#include "common/error.hpp"
+
 namespace tapline::journal {
+
+/// Returns storage_full/"disk_full" or storage/"io_error".
+[[nodiscard]] Error disk_error(const std::filesystem::filesystem_error& failure);
+
+/// Throws disk_error() if the disk can't tell.
+[[nodiscard]] bool file_exists(const std::filesystem::path& file);
 
 /// Throws usage/"no_such_file".
 void require_file(const std::filesystem::path& file);

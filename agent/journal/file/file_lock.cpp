@@ -13,6 +13,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/modes.hpp"
 #include "agent/journal/file/mount.hpp"
 #include "common/error.hpp"
@@ -47,7 +48,7 @@ std::string holder(int descriptor) {
 
 FileLock::FileLock(const std::filesystem::path& journal) {
     refuse_write_protected(journal);
-    const std::string path = journal.string() + ".tapline.lock";
+    const std::string path = JournalPaths(journal).lock();
 
     struct stat status {};
 
@@ -99,7 +100,7 @@ FileLock::FileLock(const std::filesystem::path& journal) {
             "tapline-agent."
         );
     }
-    wal_ = journal.string() + "-wal";
+    wal_ = JournalPaths(journal).wal();
     const auto before = holder(descriptor_.get());
     const bool told_end = before.starts_with(ended);
     left_behind_ = before != unknown_holder && !told_end;

@@ -10,6 +10,8 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/journal_paths.hpp"
+#include "agent/journal/file/proc.hpp"
 #include "common/log.hpp"
 #include "common/parse_integer.hpp"
 #include "common/system/file_descriptor.hpp"
@@ -18,8 +20,6 @@
 namespace tapline::journal {
 
 namespace {
-
-constexpr int most_descriptors = 4'096;
 
 std::optional<FileKey> key_of_descriptor(int descriptor) {
     struct stat status {};
@@ -46,10 +46,6 @@ std::optional<Pid> lock_holder(const std::filesystem::path& file, short kind, Lo
     return key ? lock_holder(own_descriptor(*key), kind, bytes) : std::nullopt;
 }
 
-std::filesystem::path shm_of(const std::filesystem::path& journal) {
-    return journal.string() + "-shm";
-}
-
 FileDescriptor open_read_only(const std::filesystem::path& file) {
     return FileDescriptor(::open(file.c_str(), O_RDONLY | O_CLOEXEC));
 }
@@ -73,20 +69,6 @@ bool lacks_frames(const std::filesystem::path& wal, int shm) {
            std::filesystem::file_size(wal, missing) < smallest_frame_bytes;
 }
 
-/// False also where /proc doesn't show that process.
-bool has_open(Pid pid, const FileKey& file) {
-    std::error_code gone;
-    int seen = 0;
-    for (std::filesystem::directory_iterator at(fmt::format("/proc/{}/fd", pid), gone), end;
-         !gone && at != end && seen < most_descriptors;
-         at.increment(gone), ++seen) {
-        if (key_of(at->path()) == file) {
-            return true;
-        }
-    }
-    return false;
-}
-
 }  // namespace
 
 int own_descriptor(const FileKey& file) {
@@ -97,18 +79,13 @@ int own_descriptor(const FileKey& file) {
         at != remembered.end() && key_of_descriptor(at->second) == file) {
         return at->second;
     }
-    if (remembered.size() >= most_descriptors) {
+    if (remembered.size() >= max_proc_entries) {
         remembered.clear();
     }
-    std::error_code unreadable;
-    int seen = 0;
-    for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", unreadable)) {
-        const int descriptor = parse_integer<int>(entry.path().filename().string()).value_or(-1);
+    for (const auto& entry : list_descriptors("/proc/self")) {
+        const int descriptor = parse_integer<int>(entry.link.filename().string()).value_or(-1);
         if (descriptor >= 0 && key_of_descriptor(descriptor) == file) {
             return remembered[file.inode] = descriptor;
-        }
-        if (++seen == most_descriptors) {
-            break;
         }
     }
     return -1;
@@ -129,28 +106,28 @@ std::optional<Pid> user_with_other_companions(const std::filesystem::path& journ
         return std::nullopt;
     }
     const auto real = std::filesystem::canonical(journal, missing);
-    const auto shm_key = key_of(shm_of(real));
-    if (!shm_key || !key_of(real.string() + "-wal")) {
+    const auto shm_key = key_of(JournalPaths(real).shm());
+    if (!shm_key || !key_of(JournalPaths(real).wal())) {
         return user;
     }
     if (own_descriptor(*shm_key) >= 0) {
         return std::nullopt;
     }
-    const auto shm = open_read_only(shm_of(real));
+    const auto shm = open_read_only(JournalPaths(real).shm());
     const auto of_shm = shm ? lock_holder(shm.get(), F_WRLCK, shm_lock_bytes) : user;
-    if (shm && of_shm && lacks_frames(real.string() + "-wal", shm.get())) {
+    if (shm && of_shm && lacks_frames(JournalPaths(real).wal(), shm.get())) {
         return of_shm;
     }
     if (!user) {
         // A program that copies its open journal loses its lock on it, and still uses that file.
         // If it uses another, a checkpoint of ours would move its pours into the wrong file.
-        return of_shm && has_open(*of_shm, *key) ? std::nullopt : of_shm;
+        return of_shm && has_open(fmt::format("/proc/{}", *of_shm), *key) ? std::nullopt : of_shm;
     }
     return of_shm ? std::nullopt : user;
 }
 
 std::optional<Pid> writer_of(const std::filesystem::path& journal) {
-    return lock_holder(shm_of(journal), F_WRLCK, write_lock_bytes);
+    return lock_holder(JournalPaths(journal).shm(), F_WRLCK, write_lock_bytes);
 }
 
 std::optional<Pid> sole_user_of(const std::filesystem::path& journal) {
@@ -158,11 +135,11 @@ std::optional<Pid> sole_user_of(const std::filesystem::path& journal) {
 }
 
 std::optional<Pid> reader_of(const std::filesystem::path& journal) {
-    return lock_holder(shm_of(journal), F_WRLCK, read_mark_bytes);
+    return lock_holder(JournalPaths(journal).shm(), F_WRLCK, read_mark_bytes);
 }
 
 unsigned read_marks_of(const std::filesystem::path& journal) {
-    const auto shm = key_of(shm_of(journal));
+    const auto shm = key_of(JournalPaths(journal).shm());
     const int descriptor = shm ? own_descriptor(*shm) : -1;
     const auto writer = lock_holder(descriptor, F_WRLCK, write_lock_bytes);
     unsigned marks = 0;

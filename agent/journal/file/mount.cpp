@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <sstream>
 #include <vector>
 
 #include <fcntl.h>
@@ -14,7 +13,8 @@
 #include <fmt/format.h>
 #include <linux/magic.h>
 
-#include "common/parse_integer.hpp"
+#include "agent/journal/file/journal_paths.hpp"
+#include "agent/journal/file/proc.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
 #include "common/system/shell.hpp"
@@ -23,7 +23,6 @@ namespace tapline::journal {
 
 namespace {
 
-constexpr std::size_t max_mountinfo_bytes = std::size_t{16} * 1024 * 1024;
 constexpr std::array<std::string_view, 3> stopped{"ro", "emergency_ro", "shutdown"};
 
 bool has_stopped(const std::string& options) {
@@ -39,36 +38,6 @@ std::string value_of(const std::string& name, const std::string& options) {
         }
     }
     return {};
-}
-
-/// A line of mountinfo (proc_pid_mountinfo(5)).
-struct Mount {
-    std::uint64_t number = 0;
-    std::string device;           ///< "major:minor"
-    std::string root;             ///< what of the file system is mounted; a space is \040
-    std::string point;            ///< where
-    bool read_only = false;       ///< this mount
-    bool system_stopped = false;  ///< the file system itself
-    std::string upper;            ///< of an overlay: where it writes
-};
-
-std::vector<Mount> mounts_of(std::string_view mountinfo) {
-    std::vector<Mount> mounts;
-    for (const auto& line : split_at(mountinfo, '\n')) {
-        std::istringstream words(line);
-        Mount mount;
-        std::string parent;
-        std::string options;
-        if (words >> mount.number >> parent >> mount.device >> mount.root >> mount.point >>
-            options) {
-            mount.read_only = has_stopped(options);
-            const auto of_system = line.substr(line.rfind(' ') + 1);
-            mount.system_stopped = has_stopped(of_system);
-            mount.upper = value_of("upperdir", of_system);
-            mounts.push_back(std::move(mount));
-        }
-    }
-    return mounts;
 }
 
 /// As the kernel writes a path there.
@@ -122,10 +91,6 @@ bool stands_in_its_place(
     return around != nullptr && around->device == device && path_in_system(*around, point) == root;
 }
 
-std::string own_mountinfo() {
-    return read_file_head("/proc/self/mountinfo", max_mountinfo_bytes).value_or("");
-}
-
 /// 0, which no mount has, when the kernel doesn't say.
 std::uint64_t mount_of(const std::filesystem::path& path) {
     struct statx status {};
@@ -153,16 +118,17 @@ bool was_started_in_memory() {
 }  // namespace
 
 bool says_read_only(std::string_view mountinfo, std::string_view device) {
-    const auto mounts = mounts_of(mountinfo);
+    const auto mounts = parse_mounts(mountinfo);
     return std::any_of(mounts.begin(), mounts.end(), [&](const Mount& mount) {
-        return mount.device == device && mount.system_stopped;
+        return mount.device == device && has_stopped(mount.system_options);
     });
 }
 
 bool says_shut_out(std::string_view mountinfo, std::uint64_t number) {
-    const auto mounts = mounts_of(mountinfo);
+    const auto mounts = parse_mounts(mountinfo);
     return std::any_of(mounts.begin(), mounts.end(), [&](const Mount& mount) {
-        return mount.number == number && mount.read_only && !mount.system_stopped;
+        return mount.number == number && has_stopped(mount.options) &&
+               !has_stopped(mount.system_options);
     });
 }
 
@@ -174,7 +140,7 @@ std::vector<std::string> places_of_file(
     if (mountinfo.find(root) == std::string_view::npos) {
         return places;
     }
-    const auto mounts = mounts_of(mountinfo);
+    const auto mounts = parse_mounts(mountinfo);
     for (const auto& mount : mounts) {
         if (mount.device == device && mount.root == root &&
             !stands_in_its_place(mounts, mount.point, device, root)) {
@@ -185,7 +151,7 @@ std::vector<std::string> places_of_file(
 }
 
 std::optional<MountedAlone> find_mounted_alone(const std::filesystem::path& file) {
-    const auto own = mounts_of(own_mountinfo());
+    const auto own = parse_mounts(read_mountinfo());
     const auto number = mount_of(file);
     const auto mount = std::find_if(own.begin(), own.end(), [&](const Mount& each) {
         return each.number == number;
@@ -194,19 +160,11 @@ std::optional<MountedAlone> find_mounted_alone(const std::filesystem::path& file
         return std::nullopt;
     }
     const auto path = unescaped(path_in_system(*mount, escaped(file.string())));
-    constexpr int most_processes = 4096;
-    int looked_at = 0;
-    std::error_code ignored;
-    for (const auto& entry : std::filesystem::directory_iterator("/proc", ignored)) {
-        const auto pid = parse_integer(entry.path().filename().string());
-        if (!pid || ++looked_at > most_processes) {
-            continue;
-        }
-        const auto text =
-            read_file_head(entry.path() / "mountinfo", max_mountinfo_bytes).value_or("");
+    for (const auto pid : list_processes()) {
+        const auto text = read_mountinfo(fmt::format("/proc/{}", pid));
         const auto places = places_of_file(text, mount->device, path);
         if (!places.empty()) {
-            return MountedAlone{*pid, places.front()};
+            return MountedAlone{pid, places.front()};
         }
     }
     return std::nullopt;
@@ -222,9 +180,9 @@ std::string describe(const MountedAlone& mounted) {
 }
 
 std::string upper_directory(std::string_view mountinfo, std::uint64_t number) {
-    for (auto& mount : mounts_of(mountinfo)) {
+    for (const auto& mount : parse_mounts(mountinfo)) {
         if (mount.number == number) {
-            return std::move(mount.upper);
+            return value_of("upperdir", mount.system_options);
         }
     }
     return {};
@@ -242,7 +200,7 @@ bool is_on_memory_overlay(const std::filesystem::path& path) {
 bool is_in_memory(const std::filesystem::path& path) {
     auto system = kind_of_system(path);
     if (system == OVERLAYFS_SUPER_MAGIC) {
-        system = kind_of_system(upper_directory(own_mountinfo(), mount_of(path)));
+        system = kind_of_system(upper_directory(read_mountinfo(), mount_of(path)));
         if (system == 0) {
             return was_started_in_memory();
         }
@@ -262,12 +220,12 @@ bool is_read_only(const std::filesystem::path& directory) {
         return false;
     }
     return says_read_only(
-        own_mountinfo(), fmt::format("{}:{}", major(status.st_dev), minor(status.st_dev))
+        read_mountinfo(), fmt::format("{}:{}", major(status.st_dev), minor(status.st_dev))
     );
 }
 
 Error read_only_error(const std::filesystem::path& directory, const std::string& what) {
-    if (says_shut_out(own_mountinfo(), mount_of(directory))) {
+    if (says_shut_out(read_mountinfo(), mount_of(directory))) {
         return {
             ErrorKind::storage,
             "shut_out",
@@ -302,7 +260,7 @@ std::string mount_directory_advice(const std::filesystem::path& file, const Moun
         in_shell_quotes(file.string()),
         in_shell_quotes(saved),
         in_shell_quotes(fmt::format("/proc/{}/root{}-wal", mounted.pid, mounted.place)),
-        in_shell_quotes(saved + "-wal")
+        in_shell_quotes(JournalPaths(saved).wal())
     );
 }
 

@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -50,7 +51,7 @@ std::pair<uid_t, gid_t> ids_of_user(const std::string& user) {
 void check_new_file(const std::filesystem::path& file, const std::string& user) {
     const uid_t wanted = ids_of_user(user).first;
     const auto path = std::filesystem::absolute(file);
-    const auto existing = std::filesystem::exists(path) ? path : path.parent_path();
+    const auto existing = file_exists(path) ? path : path.parent_path();
 
     struct stat status {};
 
@@ -69,7 +70,7 @@ void check_new_file(const std::filesystem::path& file, const std::string& user) 
 void create_new_file(const std::filesystem::path& file, const std::string& user) {
     check_new_file(file, user);
     const auto directory = std::filesystem::absolute(file).parent_path();
-    if (!std::filesystem::exists(directory)) {
+    if (!file_exists(directory)) {
         // After a kill, no directory of root's may be left under that name.
         const auto [uid, gid] = ids_of_user(user);
         const std::string made = directory.string() + ".tapline-new";

@@ -8,7 +8,10 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/damaged_files.hpp"
+#include "agent/journal/file/file_facts.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/mount.hpp"
+#include "agent/journal/file/proc.hpp"
 #include "agent/journal/file/split_file_detector.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "common/error.hpp"
@@ -26,23 +29,11 @@ std::optional<FileKey> companion_of(const Database& database, const char* suffix
     return key_of(database.file().string() + suffix);
 }
 
-constexpr std::size_t most_proc_entries = 4'096;
 /// SQLite removes both files a moment before it closes them.
 constexpr std::chrono::milliseconds time_to_close{500};
 /// It also locks the journal a moment before it opens the other two.
 constexpr int looks_at_opener = 40;
 constexpr std::chrono::milliseconds between_looks_at_opener{25};
-
-std::vector<std::filesystem::path> proc_entries(const std::filesystem::path& directory) {
-    std::vector<std::filesystem::path> found;
-    std::error_code gone;
-    for (std::filesystem::directory_iterator at(directory, gone), end;
-         !gone && at != end && found.size() < most_proc_entries;
-         at.increment(gone)) {
-        found.push_back(at->path());
-    }
-    return found;
-}
 
 /// The process's descriptor of the removed -wal, or else of the removed -shm; empty: it has
 /// neither, or not this journal.
@@ -51,15 +42,13 @@ std::filesystem::path removed_companion(
 ) {
     std::filesystem::path found;
     bool has_journal = false;
-    for (const auto& descriptor : proc_entries(process / "fd")) {
-        std::error_code gone;
-        const std::string target = std::filesystem::read_symlink(descriptor, gone).string();
+    for (const auto& [descriptor, target] : list_descriptors(process)) {
         has_journal = has_journal || target == journal;
         if (target == journal + "-wal (deleted)" ||
             (found.empty() && target == journal + "-shm (deleted)")) {
             found = descriptor;
         }
-        if (target == journal + ".tapline.lock") {
+        if (target == JournalPaths(journal).lock()) {
             return {};  // an agent saves its pours and reopens the journal by itself
         }
     }
@@ -67,10 +56,9 @@ std::filesystem::path removed_companion(
 }
 
 bool has_removed_shm(const std::filesystem::path& process, const std::string& journal) {
-    return std::ranges::any_of(proc_entries(process / "fd"), [&](const auto& descriptor) {
-        std::error_code gone;
-        return std::filesystem::read_symlink(descriptor, gone) == journal + "-shm (deleted)";
-    });
+    return std::ranges::count(
+               list_descriptors(process), journal + "-shm (deleted)", &Descriptor::target
+           ) > 0;
 }
 
 /// A program that is the last to close a journal checkpoints what it knows and deletes the -wal.
@@ -100,9 +88,9 @@ std::string how_to_save(const std::string& journal, const std::filesystem::path&
 void refuse_users_of_removed(const std::filesystem::path& journal, bool also_superseded) {
     std::error_code gone;
     const std::string real = std::filesystem::weakly_canonical(journal, gone).string();
-    for (const auto& process : proc_entries("/proc")) {
-        const Pid pid = std::atoll(process.filename().c_str());
-        if (pid == 0 || removed_companion(process, real).empty()) {
+    for (const Pid pid : list_processes()) {
+        const std::filesystem::path process = fmt::format("/proc/{}", pid);
+        if (removed_companion(process, real).empty()) {
             continue;
         }
         const bool superseded = has_frames(real) && !has_removed_shm(process, real);
@@ -115,7 +103,8 @@ void refuse_users_of_removed(const std::filesystem::path& journal, bool also_sup
             continue;
         }
         const bool wal = std::filesystem::read_symlink(descriptor, gone) == real + "-wal (deleted)";
-        const bool others_wrote = wal ? has_frames(real) : key_of(real + "-shm").has_value();
+        const bool others_wrote =
+            wal ? has_frames(real) : key_of(JournalPaths(real).shm()).has_value();
         throw Error(
             ErrorKind::refused,
             "companion_removed",

@@ -15,6 +15,8 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/file_facts.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 #include "common/system/shell.hpp"
@@ -125,7 +127,7 @@ void check_companions(const std::filesystem::path& file, uid_t owner) {
         }
     }
     // A former owner's lock is in the way only if the new one can't open it.
-    const auto lock = file.string() + ".tapline.lock";
+    const auto lock = JournalPaths(file).lock();
     std::error_code missing;
     const auto mode = std::filesystem::status(lock, missing).permissions();
     if (const auto found = owner_of(lock);
@@ -192,6 +194,10 @@ std::filesystem::path real_journal_path(const std::filesystem::path& file) {
             "you ran it as root, the owner can't enter that directory: see ls -ld, and chown or "
             "chmod it."
         );
+    }
+    if (error && error != std::errc::no_such_file_or_directory &&
+        error != std::errc::not_a_directory) {
+        throw disk_error({"", file, error});
     }
     if (!is_there) {
         throw Error(

@@ -6,6 +6,8 @@
 #include <SQLiteCpp/SQLiteCpp.h>
 #include <fmt/format.h>
 
+#include "agent/journal/file/journal_paths.hpp"
+#include "agent/journal/file/schema_queries.hpp"
 #include "common/system/files.hpp"
 
 namespace tapline::journal {
@@ -29,7 +31,7 @@ std::string uri_of(const std::filesystem::path& file) {
     return uri + "?mode=ro&immutable=1";
 }
 
-bool has_table(const std::filesystem::path& file, const char* name) {
+bool file_has_table(const std::filesystem::path& file, const char* name) {
     try {
         SQLite::Database database(uri_of(file), SQLite::OPEN_READONLY | SQLite::OPEN_URI);
         SQLite::Statement statement(database, sql_has_table);
@@ -42,7 +44,7 @@ bool has_table(const std::filesystem::path& file, const char* name) {
 
 /// A program that made its table and was killed before a checkpoint left an empty file.
 bool in_the_wal(const std::filesystem::path& file) {
-    const auto bytes = read_file_head(file.string() + "-wal", max_wal_bytes).value_or("");
+    const auto bytes = read_file_head(JournalPaths(file).wal(), max_wal_bytes).value_or("");
     for (const auto* made : {"CREATE TABLE pours", "CREATE TABLE \"pours\""}) {
         if (bytes.find(made) != std::string::npos) {
             return true;
@@ -54,17 +56,15 @@ bool in_the_wal(const std::filesystem::path& file) {
 }  // namespace
 
 bool holds_pours(const std::filesystem::path& file) {
-    return has_table(file, "pours") || in_the_wal(file);
+    return file_has_table(file, "pours") || in_the_wal(file);
 }
 
 bool is_adopted(const std::filesystem::path& file) {
-    return has_table(file, identity_table);
+    return file_has_table(file, identity_table);
 }
 
 bool is_adopted(Database& database) {
-    auto found = database.prepare(sql_has_table);
-    found.bind(1, std::string_view(identity_table));
-    return found.step();
+    return has_table(database, identity_table);
 }
 
 }  // namespace tapline::journal

@@ -9,6 +9,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "common/system/file_descriptor.hpp"
 
@@ -74,7 +75,7 @@ int open_to_write(const std::filesystem::path& file, int flags) noexcept {
 }  // namespace
 
 Reserve::Reserve(const std::filesystem::path& real_journal)
-    : file_(real_journal.string() + ".tapline.reserve"), wal_(real_journal.string() + "-wal") {}
+    : file_(JournalPaths(real_journal).reserve()), wal_(JournalPaths(real_journal).wal()) {}
 
 bool Reserve::needed() const noexcept {
     return card_of(file_).free < little_room;

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "common/system/files.hpp"
 
@@ -33,7 +34,7 @@ bool is_whole_copy(const std::filesystem::path& file) {
 }
 
 bool is_newer_than_its_lock(const std::filesystem::path& real_journal) {
-    const auto lock_path = real_journal.string() + ".tapline.lock";
+    const auto lock_path = JournalPaths(real_journal).lock();
 
     struct statx file {};
 

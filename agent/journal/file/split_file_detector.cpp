@@ -13,6 +13,7 @@
 #include <arpa/inet.h>
 #include <fmt/format.h>
 
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/lock_holder.hpp"
 #include "common/spdlog.hpp"
 #include "common/system/file_descriptor.hpp"
@@ -69,7 +70,8 @@ bool index_describes_another_wal(int shm, int wal) {
 }  // namespace
 
 JournalKeys keys_of(const std::filesystem::path& journal) {
-    return {key_of(journal), key_of(journal.string() + "-wal"), key_of(journal.string() + "-shm")};
+    return {
+        key_of(journal), key_of(JournalPaths(journal).wal()), key_of(JournalPaths(journal).shm())};
 }
 
 FileSplit detect_split(const std::filesystem::path& journal, const JournalKeys& ours) {
@@ -100,8 +102,8 @@ bool is_deleted(const JournalKeys& ours) {
 }
 
 void withdraw_shm(const std::filesystem::path& journal) {
-    const std::string shm = journal.string() + "-shm";
-    const std::string empty = journal.string() + ".tapline-shm";
+    const std::string shm = JournalPaths(journal).shm();
+    const std::string empty = JournalPaths(journal).empty_shm();
 
     struct stat old {};
 
@@ -130,7 +132,7 @@ void withdraw_shm(const std::filesystem::path& journal) {
 /// (https://sqlite.org/walformat.html#recovery).
 void invalidate_shm(const std::filesystem::path& journal) {
     const FileDescriptor shm(
-        ::open((journal.string() + "-shm").c_str(), O_WRONLY | O_NOFOLLOW | O_CLOEXEC)
+        ::open(JournalPaths(journal).shm().c_str(), O_WRONLY | O_NOFOLLOW | O_CLOEXEC)
     );
     if (!shm) {
         return;

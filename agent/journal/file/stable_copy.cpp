@@ -18,13 +18,14 @@
 #include <pthread.h>
 #include <sys/stat.h>
 #include <sys/time.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/modes.hpp"
 #include "common/error.hpp"
+#include "common/system/child.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
 
@@ -214,7 +215,7 @@ Outcome copy_locked(const std::string& from, const std::string& to) {
     const auto main_held_until = std::chrono::steady_clock::now() + max_locked_time;
     auto outcome = Outcome::unstable;
     for (int attempt = 0; outcome == Outcome::unstable && attempt < locked_attempts; ++attempt) {
-        const auto shm = open_file(from + "-shm", O_RDWR);
+        const auto shm = open_file(JournalPaths(from).shm(), O_RDWR);
         if (shm && !lock_range(
                        shm.get(),
                        F_WRLCK,
@@ -235,7 +236,7 @@ Outcome copy_locked(const std::string& from, const std::string& to) {
 /// SQLite's SHARED lock: the last connection that is closed meanwhile can't delete the -wal, and
 /// with it what stands behind a broken frame. Gone with this process.
 void keep_wal(const FileDescriptor& main, const std::string& from) {
-    if (main && state_of(from + "-wal").size > 0) {
+    if (main && state_of(JournalPaths(from).wal()).size > 0) {
         static_cast<void>(lock_range(
             main.get(),
             F_RDLCK,
@@ -286,15 +287,9 @@ Outcome compare_all(const std::string& from, const std::string& to) {
 
 template <typename Job>
 Outcome run_child(const Job& job) {
-    const auto child = ::fork();
-    if (child == 0) {
-        ::_exit(static_cast<int>(job()));
-    }
-    int status = 0;
-    while (child > 0 && ::waitpid(child, &status, 0) < 0 && errno == EINTR) {
-    }
-    return child > 0 && WIFEXITED(status) ? static_cast<Outcome>(WEXITSTATUS(status))
-                                          : Outcome::io_error;
+    const pid_t child = fork_child([&] { return static_cast<int>(job()); });
+    const int code = child > 0 ? wait_for_child(child) : forked_child_threw;
+    return code < forked_child_threw ? static_cast<Outcome>(code) : Outcome::io_error;
 }
 
 /// Older than any run takes.
@@ -310,6 +305,24 @@ void remove_leftovers(const fs::path& journal, const std::string& prefix) {
             fs::remove_all(entry.path(), error);
         }
     }
+}
+
+std::string make_copy_directory(const fs::path& journal) {
+    const auto prefix = JournalPaths(journal.filename()).copy_prefix();
+    remove_leftovers(journal, prefix);
+    std::string pattern = (journal.parent_path() / (prefix + "XXXXXX")).string();
+    if (::mkdtemp(pattern.data()) == nullptr) {
+        pattern = (fs::temp_directory_path() / (prefix + "XXXXXX")).string();
+        if (::mkdtemp(pattern.data()) == nullptr) {
+            throw Error(
+                ErrorKind::refused,
+                "cannot_open",
+                fmt::format("{}: {}", pattern, std::strerror(errno)),
+                "The journal's directory must be writable for its owner."
+            );
+        }
+    }
+    return pattern;
 }
 
 }  // namespace
@@ -385,37 +398,10 @@ fs::path StableCopy::main() const {
 }
 
 fs::path StableCopy::wal() const {
-    return directory_.path() / (std::string(copy_name) + "-wal");
+    return JournalPaths(main()).wal();
 }
 
-CopyDirectory::CopyDirectory(const fs::path& journal) {
-    const auto prefix = fmt::format(".{}.tapline-copy-", journal.filename().string());
-    remove_leftovers(journal, prefix);
-    std::string pattern = (journal.parent_path() / (prefix + "XXXXXX")).string();
-    if (::mkdtemp(pattern.data()) == nullptr) {
-        pattern = (fs::temp_directory_path() / (prefix + "XXXXXX")).string();
-        if (::mkdtemp(pattern.data()) == nullptr) {
-            throw Error(
-                ErrorKind::refused,
-                "cannot_open",
-                fmt::format("{}: {}", pattern, std::strerror(errno)),
-                "The journal's directory must be writable for its owner."
-            );
-        }
-    }
-    path_ = pattern;
-}
-
-CopyDirectory::~CopyDirectory() {
-    std::error_code ignored;
-    if (!kept_) {
-        fs::remove_all(path_, ignored);
-    }
-}
-
-void CopyDirectory::keep_as(fs::path name) noexcept {
-    path_ = std::move(name);
-    kept_ = true;
-}
+CopyDirectory::CopyDirectory(const fs::path& journal)
+    : ScopedPath(make_copy_directory(journal), Kind::tree) {}
 
 }  // namespace tapline::journal

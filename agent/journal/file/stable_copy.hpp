@@ -3,27 +3,17 @@
 
 #include <filesystem>
 
+#include "common/system/scoped_path.hpp"
+
 namespace tapline::journal {
 
 // Where copies of a journal are looked at: a directory of its owner alone, beside the journal.
 
 /// Removed with all that is in it. What a killed run left is removed by a later one, after an hour.
-class CopyDirectory {
+class CopyDirectory : public ScopedPath {
   public:
     /// Elsewhere if the journal's own directory can't be written. Throws refused/"cannot_open".
     explicit CopyDirectory(const std::filesystem::path& journal);
-    ~CopyDirectory();
-    CopyDirectory(const CopyDirectory&) = delete;
-    CopyDirectory& operator=(const CopyDirectory&) = delete;
-
-    /// It was renamed, and stays.
-    void keep_as(std::filesystem::path name) noexcept;
-
-    [[nodiscard]] const std::filesystem::path& path() const noexcept { return path_; }
-
-  private:
-    std::filesystem::path path_;
-    bool kept_ = false;
 };
 
 /// A directory of its own beside the journal, removed at the end. Nothing opens the original

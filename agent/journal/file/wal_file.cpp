@@ -16,6 +16,8 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/backup.hpp"
+#include "agent/journal/file/file_facts.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "common/error.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/shell.hpp"
@@ -344,7 +346,7 @@ WalPosition wal_position(const std::filesystem::path& wal) {
 
 bool has_frames(const std::filesystem::path& database) {
     std::error_code missing;
-    const auto bytes = std::filesystem::file_size(database.string() + "-wal", missing);
+    const auto bytes = std::filesystem::file_size(JournalPaths(database).wal(), missing);
     return !missing && bytes > header_bytes;
 }
 
@@ -360,7 +362,7 @@ namespace {
 
 std::string orphaned_wal_advice(const std::filesystem::path& database) {
     namespace fs = std::filesystem;
-    const auto wal = database.string() + "-wal";
+    const auto wal = JournalPaths(database).wal();
     std::error_code gone;
     // The agent saves a removed journal at once. An older copy lacks what the -wal has.
     for (const auto& copy : whole_backups(database)) {
@@ -390,7 +392,7 @@ void refuse_orphaned_wal(
     if (!has_orphaned_wal(database)) {
         return;
     }
-    const bool there = std::filesystem::exists(database);
+    const bool there = file_exists(database);
     throw Error(
         ErrorKind::storage_corrupt,
         "damaged",

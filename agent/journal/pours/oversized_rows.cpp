@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/journal_paths.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/row_hash.hpp"
@@ -16,7 +17,7 @@ namespace tapline::journal {
 
 OversizedRows find_oversized_rows(const std::filesystem::path& real_journal) {
     OversizedRows rows;
-    rows.directory = real_journal.string() + ".tapline.oversized";
+    rows.directory = JournalPaths(real_journal).oversized();
     std::uintmax_t total_bytes = 0;
     for (const auto& file : list_directory(rows.directory)) {
         std::error_code removed;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/pours/evidence_tables.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -30,8 +31,8 @@ Ages read_ages(const std::filesystem::path& file, const std::string& journal_id)
 
 }  // namespace
 
-Retention::Retention(std::filesystem::path real_journal, const std::string& journal_id)
-    : file_(std::move(real_journal) += ".tapline.ages"),
+Retention::Retention(const std::filesystem::path& real_journal, const std::string& journal_id)
+    : file_(JournalPaths(real_journal).ages()),
       ages_(read_ages(file_, journal_id)),
       before_(ages_.uptime()),
       written_(before_) {}

@@ -17,7 +17,7 @@ namespace tapline::journal {
 /// acked since. Losing the file only makes pours stay longer.
 class Retention {
   public:
-    Retention(std::filesystem::path real_journal, const std::string& journal_id);
+    Retention(const std::filesystem::path& real_journal, const std::string& journal_id);
 
     /// Removes pours that central has in a verified backup (prunable_through), that have been acked
     /// for order.keep, and are not the newest. One transaction of order.rows at most, with

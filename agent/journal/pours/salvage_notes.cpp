@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "agent/journal/file/schema_queries.hpp"
 #include "common/salvage_note.hpp"
 
 namespace tapline::journal {
@@ -12,8 +13,6 @@ namespace {
 constexpr std::string_view sql_create_notes =
     "CREATE TABLE IF NOT EXISTS tapline_salvage (seq INTEGER PRIMARY KEY, kind TEXT NOT NULL, "
     "evidence TEXT NOT NULL, epoch INTEGER)";
-constexpr std::string_view sql_notes_exist =
-    "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = 'tapline_salvage'";
 constexpr std::string_view sql_add =
     "INSERT OR REPLACE INTO tapline_salvage (seq, kind, evidence) VALUES (?1, ?2, ?3)";
 constexpr std::string_view sql_due =
@@ -29,7 +28,7 @@ Database& with_table(Database& database) {
 }  // namespace
 
 bool has_salvage_notes(Database& database) {
-    return database.integer(sql_notes_exist) != 0;
+    return has_table(database, "tapline_salvage");
 }
 
 void put_note(RawPour& pour, std::string evidence) {

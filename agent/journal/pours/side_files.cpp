@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "agent/journal/file/journal_paths.hpp"
 #include "common/strings.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
@@ -12,9 +13,6 @@
 namespace tapline::journal {
 
 namespace {
-
-constexpr const char* booked_suffix = ".tapline.booked";
-constexpr const char* failing_suffix = ".tapline.failing";
 
 bool create_side_file(const std::string& path, std::string_view text) {
     const FileDescriptor file(
@@ -30,7 +28,7 @@ bool remove_side_file(const std::string& path) {
 }  // namespace
 
 std::string hold_marker_path(const std::filesystem::path& journal) {
-    return journal.string() + ".tapline.hold";
+    return JournalPaths(journal).hold();
 }
 
 bool set_hold_marker(const std::filesystem::path& journal, bool on_hold) {
@@ -43,13 +41,13 @@ bool has_hold_marker(const std::filesystem::path& journal) {
 }
 
 std::set<std::string> read_booked_ids(const std::filesystem::path& journal) {
-    auto lines = split_at(try_read_file(journal.string() + booked_suffix).value_or(""), '\n');
+    auto lines = split_at(try_read_file(JournalPaths(journal).booked()).value_or(""), '\n');
     lines.pop_back();  // It is empty, or a power cut has torn it.
     return {lines.begin(), lines.end()};
 }
 
 bool write_booked_ids(const std::filesystem::path& journal, const std::set<std::string>& ids) {
-    const std::string path = journal.string() + booked_suffix;
+    const std::string path = JournalPaths(journal).booked();
     if (ids.empty()) {
         return remove_side_file(path);
     }
@@ -59,11 +57,11 @@ bool write_booked_ids(const std::filesystem::path& journal, const std::set<std::
 }
 
 std::string read_failed_authorisations(const std::filesystem::path& journal) {
-    return read_file_head(journal.string() + failing_suffix, 100).value_or("");
+    return read_file_head(JournalPaths(journal).failing(), 100).value_or("");
 }
 
 bool write_failed_authorisations(const std::filesystem::path& journal, const std::string& text) {
-    const std::string path = journal.string() + failing_suffix;
+    const std::string path = JournalPaths(journal).failing();
     return text.empty() ? remove_side_file(path) : create_side_file(path, text);
 }
 

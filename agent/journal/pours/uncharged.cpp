@@ -1,5 +1,6 @@
 #include "agent/journal/pours/uncharged.hpp"
 
+#include "agent/journal/file/schema_queries.hpp"
 #include "agent/journal/pours/clock_notes.hpp"
 #include "agent/journal/pours/identity.hpp"
 #include "common/refusal_row.hpp"
@@ -8,8 +9,6 @@ namespace tapline::journal {
 
 namespace {
 
-constexpr std::string_view sql_has_adopted_columns =
-    "SELECT count(*) FROM pragma_table_info('pours') WHERE name = 'legacy_status'";
 // Central charges a row from before adoption only if it was `new` then.
 constexpr std::string_view sql_uncharged = R"sql(
 SELECT substr(client_tx_id, 1, 100), substr(card_uid, 1, 50), tap_id, volume_ml, price_cents,
@@ -56,7 +55,7 @@ void apply_clock_notes(
 }  // namespace
 
 bool has_adopted_columns(Database& database) {
-    return database.integer(sql_has_adopted_columns) != 0;
+    return has_column(database, "pours", "legacy_status");
 }
 
 std::vector<UnchargedPour> read_uncharged(Database& database) {

@@ -12,6 +12,7 @@
 #include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/file_lock.hpp"
 #include "agent/journal/file/integrity.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/wal_mode.hpp"
 #include "agent/journal/revisions/chain_checks.hpp"
@@ -149,7 +150,7 @@ void Migrator::rehearse_and_run(const Migration& migration) {
     report_.revisions.push_back(migration.entry.revision);
     test_stop_at("user_revision.committed");
     // With synchronous=NORMAL a power cut could still undo what we report as done.
-    sync_file(file.string() + "-wal");
+    sync_file(JournalPaths(file).wal());
     Checkpointer(database_).run();
     report_.current = migration.kind == Migration::Kind::upgrade ? migration.entry.revision
                                                                  : migration.entry.revises;
@@ -388,7 +389,7 @@ UserMigrateReport stamp_user_file(
     }
     clear_progress(database);
     transaction.commit();
-    sync_file(real.string() + "-wal");
+    sync_file(JournalPaths(real).wal());
     report.current = wanted == 0 ? "" : chain[wanted - 1].id;
     return report;
 }

@@ -2,12 +2,12 @@
 
 #include <cerrno>
 #include <cstring>
-#include <system_error>
 
 #include <sys/stat.h>
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/schema/adoption/rehearse.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 
@@ -26,25 +26,17 @@ Database make_rehearsal_copy(Database& journal, const std::filesystem::path& dir
 }
 
 RehearsalDirectory::RehearsalDirectory(const std::filesystem::path& journal)
-    : path_(
-          journal.parent_path() / fmt::format(".{}.tapline-rehearsal", journal.filename().string())
-      ) {
-    std::error_code ignored;
-    std::filesystem::remove_all(path_, ignored);
-    if (::mkdir(path_.c_str(), S_IRWXU) != 0) {
+    : ScopedPath(JournalPaths(journal).rehearsal(), Kind::tree) {
+    remove();
+    if (::mkdir(path().c_str(), S_IRWXU) != 0) {
         const int reason = errno;
         throw Error(
             reason == ENOSPC ? ErrorKind::storage_full : ErrorKind::storage,
             reason == ENOSPC ? "disk_full" : "io_error",
-            fmt::format("{}: {}", path_.string(), std::strerror(reason)),
+            fmt::format("{}: {}", path().string(), std::strerror(reason)),
             "The journal's directory must be writable and have free space: see df and ls -l."
         );
     }
-}
-
-RehearsalDirectory::~RehearsalDirectory() {
-    std::error_code ignored;
-    std::filesystem::remove_all(path_, ignored);
 }
 
 }  // namespace tapline::journal

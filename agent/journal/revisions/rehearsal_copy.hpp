@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "agent/journal/file/database.hpp"
+#include "common/system/scoped_path.hpp"
 
 namespace tapline::journal {
 
@@ -18,17 +19,9 @@ inline constexpr std::string_view sql_small_cache = "PRAGMA cache_size=-512";
 
 /// A directory beside the journal, for the holder of its FileLock. Its name is fixed, so that
 /// repeated kills leave one copy on the SD card and not many.
-class RehearsalDirectory {
+class RehearsalDirectory : public ScopedPath {
   public:
     explicit RehearsalDirectory(const std::filesystem::path& journal);
-    ~RehearsalDirectory();
-    RehearsalDirectory(const RehearsalDirectory&) = delete;
-    RehearsalDirectory& operator=(const RehearsalDirectory&) = delete;
-
-    [[nodiscard]] const std::filesystem::path& path() const noexcept { return path_; }
-
-  private:
-    std::filesystem::path path_;
 };
 
 }  // namespace tapline::journal

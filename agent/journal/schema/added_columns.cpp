@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/schema_queries.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/run_section.hpp"
 #include "agent/journal/schema/sql/create_parts.hpp"
@@ -21,8 +22,6 @@ namespace tapline::journal {
 
 namespace {
 
-constexpr std::string_view sql_create_pours =
-    "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = 'pours' COLLATE NOCASE";
 constexpr std::string_view sql_pours_columns =
     "SELECT name, hidden FROM pragma_table_xinfo('pours') ORDER BY cid";
 /// Sections that make `pours` anew by hand, all of them released, do it between these two.
@@ -110,7 +109,7 @@ bool rebuilds_pours(const revision::Section& section) {
 }  // namespace
 
 std::string pours_definition(Database& database) {
-    return database.text(sql_create_pours);
+    return table_sql(database, "pours");
 }
 
 std::vector<AddedColumn> added_columns(Database& database, const std::string& shape) {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/difference.hpp"
+#include "agent/journal/file/schema_queries.hpp"
 #include "agent/journal/schema/added_columns.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/run_section.hpp"
@@ -15,8 +16,6 @@ namespace {
 constexpr std::string_view sql_duplicate =
     "SELECT client_tx_id FROM pours WHERE client_tx_id IS NOT NULL GROUP BY client_tx_id HAVING "
     "count(*) > 1 LIMIT 1";
-constexpr std::string_view sql_create_entry =
-    "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = 'pours'";
 constexpr std::string_view sql_rename = "ALTER TABLE pours RENAME TO tapline_old";
 constexpr std::string_view sql_drop = "DROP TABLE tapline_old";
 /// The rowid itself where every one may be a seq, else the row's place.
@@ -34,7 +33,7 @@ std::string gen8_create() {
          revision::plan_upgrade(journal_lineage(), {}, last_legacy_revision).steps) {
         run_statements(scratch, journal_lineage().at(step.id).upgrade);
     }
-    return scratch.text(sql_create_entry);
+    return table_sql(scratch, "pours");
 }
 
 }  // namespace

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/file/first_column.hpp"
+#include "agent/journal/file/schema_queries.hpp"
 
 namespace tapline::journal {
 
@@ -14,8 +14,6 @@ constexpr std::string_view sql_create_ledger =
     "NULL, digest TEXT NOT NULL, applied_at TEXT NOT NULL DEFAULT (strftime('%Y-%m-%dT%H:%M:%fZ', "
     "'now')), first_seq INTEGER NOT NULL, duration_ms INTEGER NOT NULL, agent_version TEXT NOT "
     "NULL, downgrade_sql TEXT NOT NULL)";
-constexpr std::string_view sql_ledger_exists =
-    "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = ?1";
 constexpr std::string_view sql_append =
     "INSERT INTO {} (revision, revises, direction, found, current_after, digest, "
     "first_seq, duration_ms, agent_version, downgrade_sql) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, "
@@ -29,7 +27,7 @@ constexpr std::string_view sql_current =
 }  // namespace
 
 bool has_ledger(Database& database, std::string_view table) {
-    return first_integer(database.prepare(sql_ledger_exists).bind(1, table)) != 0;
+    return has_table(database, table);
 }
 
 std::vector<LogEntry> read_ledger(Database& database, std::string_view table) {

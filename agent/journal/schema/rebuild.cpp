@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/first_column.hpp"
+#include "agent/journal/file/schema_queries.hpp"
 #include "agent/journal/schema/added_columns.hpp"
 #include "agent/journal/schema/sql/create_parts.hpp"
 #include "agent/journal/schema/sql/extras.hpp"
@@ -26,15 +27,11 @@ constexpr std::string_view sql_old_table =
 constexpr std::string_view sql_old_columns =
     "SELECT name, hidden, upper(type), pk, (SELECT count(*) FROM pragma_table_xinfo(?1) WHERE pk > "
     "0) FROM pragma_table_xinfo(?1)";
-constexpr std::string_view sql_old_create =
-    "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = ?1 COLLATE NOCASE";
 constexpr std::string_view sql_parts =
     "SELECT type, name, sql FROM sqlite_schema WHERE tbl_name = ?1 COLLATE NOCASE "
     "AND type IN ('index', 'trigger') AND sql IS NOT NULL ORDER BY rowid";
 constexpr std::string_view sql_views =
     "SELECT name FROM sqlite_schema WHERE type = 'view' ORDER BY rowid";
-constexpr std::string_view sql_has_sequences =
-    "SELECT count(*) FROM sqlite_schema WHERE name = 'sqlite_sequence'";
 constexpr std::string_view sql_sequence =
     "SELECT COALESCE(max(seq), -1) FROM sqlite_sequence WHERE name = ?1 COLLATE NOCASE";
 constexpr std::string_view sql_raise_sequence =
@@ -141,8 +138,7 @@ std::vector<AddedColumn> lost_columns(
     for (const std::string& name : rebuild.drops) {
         gone.insert(lower_case(name));
     }
-    const auto written =
-        columns_of_create(first_text(database.prepare(sql_old_create).bind(1, rebuild.table)));
+    const auto written = columns_of_create(table_sql(database, rebuild.table));
     std::vector<AddedColumn> lost;
     for (const std::string& column : before.stored) {
         for (const ColumnText& text : written) {
@@ -302,7 +298,7 @@ void rebuild_table(
     const std::vector<Part> parts = read_parts(database, name);
     const auto views = read_views(database);
     const std::int64_t orphans = database.integer(sql_orphans);
-    const std::int64_t sequence = database.integer(sql_has_sequences) == 0
+    const std::int64_t sequence = !has_table(database, "sqlite_sequence")
                                       ? -1
                                       : first_integer(database.prepare(sql_sequence).bind(1, name));
     const LegacyAlter legacy(database);

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/schema_queries.hpp"
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/identity.hpp"
 #include "agent/journal/schema/added_columns.hpp"
@@ -24,8 +25,6 @@ using revision::Lineage;
 using revision::Revision;
 
 constexpr std::string_view sql_has_identity = "SELECT count(*) FROM tapline_journal";
-constexpr std::string_view sql_has_seq =
-    "SELECT count(*) FROM pragma_table_info('pours') WHERE name = 'seq'";
 constexpr std::string_view sql_identity =
     "INSERT INTO tapline_journal (id, journal_id, fingerprint) VALUES (1, ?1, ?2)";
 constexpr std::string_view sql_adopted =
@@ -66,7 +65,7 @@ void run_step(
     run_section(run.database, revision, step.direction, run.options);
     // Not whether tapline's tables are there: they stay behind when a journal goes down to gen8.
     const bool is_journal =
-        step.direction == Direction::upgrade && run.database.integer(sql_has_seq) != 0;
+        step.direction == Direction::upgrade && has_column(run.database, "pours", "seq");
     LogEntry entry;
     entry.revision = step.id;
     entry.revises = revision.revises.empty() ? std::string{} : revision.revises.front();

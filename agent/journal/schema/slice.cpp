@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/first_column.hpp"
+#include "agent/journal/file/schema_queries.hpp"
 #include "agent/journal/schema/added_columns.hpp"
 #include "agent/journal/schema/entry.hpp"
 #include "common/error.hpp"
@@ -21,8 +22,6 @@ constexpr std::string_view sql_own_parts =
     "SELECT name, sql FROM sqlite_schema WHERE tbl_name = 'pours' COLLATE NOCASE AND type IN "
     "('index', 'trigger') AND sql IS NOT NULL AND name LIKE 'tapline~_%' ESCAPE '~' AND name NOT "
     "LIKE 'tapline~_step%' ESCAPE '~' AND (?1 OR type = 'trigger') ORDER BY rowid";
-constexpr std::string_view sql_create_of =
-    "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = ?1 COLLATE NOCASE";
 constexpr std::string_view sql_slice_columns =
     "SELECT name FROM pragma_table_info(?1) WHERE NOT (upper(type) = 'INTEGER' AND pk = 1 AND "
     "(SELECT count(*) FROM pragma_table_info(?1) WHERE pk > 0) = 1)";
@@ -34,10 +33,6 @@ constexpr std::string_view sql_slice_ids = "SELECT rowid, client_tx_id FROM pour
 constexpr std::string_view sql_slice_rows = "SELECT rowid FROM pours ORDER BY rowid";
 
 constexpr std::array<RowTable, 2> row_tables{pours_table, left_table};
-
-std::string create_of(Database& database, std::string_view table) {
-    return first_text(database.prepare(sql_create_of).bind(1, table));
-}
 
 std::vector<std::string> columns_of(Database& database, std::string_view table) {
     std::vector<std::string> columns;
@@ -110,7 +105,7 @@ Slicer::Slicer(const Run& run, const Work& work) : run_(run), work_(work) {
     auto slice = empty_slice();
     this->run(slice);
     for (const auto& table : row_tables) {
-        const auto create = create_of(slice, table.name);
+        const auto create = table_sql(slice, table.name);
         if (!create.empty()) {
             to_.push_back({table, columns_of(slice, table.name)});
             shadows_.push_back(
@@ -227,7 +222,7 @@ void Slicer::remove(const std::vector<std::int64_t>& rows) const {
 void Slicer::create_empty() const {
     auto& live = run_.database;
     for (const auto& moved : from_) {
-        const auto create = create_of(live, moved.table.name);
+        const auto create = table_sql(live, moved.table.name);
         live.exec(fmt::format("ALTER TABLE {} RENAME TO {}", moved.table.name, moved.table.gone));
         live.exec(create);
     }

@@ -13,8 +13,6 @@ namespace tapline::journal {
 
 namespace {
 
-constexpr std::string_view sql_has_table =
-    "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = ?1 COLLATE NOCASE";
 constexpr std::string_view sql_leftovers =
     "SELECT count(*) FROM sqlite_schema WHERE name LIKE 'tapline~_step%' ESCAPE '~'";
 constexpr std::string_view sql_state = "SELECT job, schema, through, swapped FROM tapline_step";
@@ -74,10 +72,6 @@ void empty_and_drop(Database& database, std::string_view table, Pace& pace) {
 }
 
 }  // namespace
-
-bool has_table(Database& database, std::string_view name) {
-    return first_integer(database.prepare(sql_has_table).bind(1, name)) != 0;
-}
 
 std::optional<StepState> step_state(Database& database) {
     if (!has_table(database, "tapline_step")) {

@@ -15,6 +15,7 @@
 
 #include "agent/journal/file/checkpoint.hpp"
 #include "agent/journal/file/database.hpp"
+#include "agent/journal/file/schema_queries.hpp"
 #include "agent/journal/schema/schema.hpp"
 
 namespace tapline::journal {
@@ -45,8 +46,6 @@ struct StepState {
 
 /// Also true for what an agent that knows of no steps left of them.
 [[nodiscard]] bool has_step_leftovers(Database& database);
-
-[[nodiscard]] bool has_table(Database& database, std::string_view name);
 
 /// Another number after every change of the schema, by whomever, and after VACUUM.
 [[nodiscard]] std::int64_t schema_cookie(Database& database);

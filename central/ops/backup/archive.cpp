@@ -10,13 +10,13 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/ops/backup/part_file.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/sha256.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
+#include "common/system/scoped_path.hpp"
 #include "common/system/secret_file.hpp"
 #include "common/system/test_hook.hpp"
 
@@ -106,7 +106,7 @@ class OutputFile {
 
   private:
     fs::path path_;
-    PartFile part_;
+    ScopedPath part_;
     FileDescriptor file_;
 };
 

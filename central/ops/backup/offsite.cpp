@@ -10,13 +10,13 @@
 #include "central/ingest/fleet/backups.hpp"
 #include "central/ops/backup/archive.hpp"
 #include "central/ops/backup/collect.hpp"
-#include "central/ops/backup/part_file.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
 #include "common/row_hash.hpp"
 #include "common/strings.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
+#include "common/system/scoped_path.hpp"
 #include "common/system/secret_file.hpp"
 #include "common/system/shell.hpp"
 #include "common/system/test_hook.hpp"
@@ -168,10 +168,10 @@ void copy_backup(
     const PublicKey& key
 ) {
     static_cast<void>(read_bundle(store, id));  // throws if it is damaged
-    const PartFile outgoing(store.directory() / outgoing_name);
+    const ScopedPath outgoing(store.directory() / outgoing_name);
     make_secret_directory(outgoing.path());
     give_to_directory_owner(outgoing.path());
-    const PartFile archive(outgoing.path() / (id + archive_suffix));
+    const ScopedPath archive(outgoing.path() / (id + archive_suffix));
     if (work.say) {
         work.say(fmt::format("copying {} off this machine", id));
     }

@@ -15,7 +15,6 @@
 #include "central/ingest/fleet/backups.hpp"
 #include "central/ops/backup/collect.hpp"
 #include "central/ops/backup/dump_contents.hpp"
-#include "central/ops/backup/part_file.hpp"
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/sums.hpp"
 #include "central/schema/catalog/compare.hpp"
@@ -27,6 +26,7 @@
 #include "common/error.hpp"
 #include "common/sha256.hpp"
 #include "common/strings.hpp"
+#include "common/system/scoped_path.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::backup {
@@ -186,7 +186,7 @@ void write_dump(
     const pg::Exclusions excluded = pg::read_exclusions(session);
     manifest.excluded = excluded.names;
     manifest.taken_at = shot.text(1);
-    const PartFile part(store.directory() / (manifest.id + ".part"));
+    const ScopedPath part(store.directory() / (manifest.id + ".part"));
     // The name that pg_dump has everywhere: a change doesn't begin beside one.
     Work dumper = work;
     dumper.connect.application_name = "pg_dump";

@@ -4,8 +4,10 @@
 
 #include <catch2/catch.hpp>
 
+#include "common/system/child.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/pipe.hpp"
+#include "common/system/temporary_directory.hpp"
 
 namespace tapline {
 
@@ -71,6 +73,24 @@ TEST_CASE("A descriptor is closed by its last owner only", "[files]") {
         CHECK(is_open(writer));
     }
     CHECK_FALSE(is_open(writer));
+}
+
+TEST_CASE("A forked child that throws leaves its parent's files alone") {
+    const TemporaryDirectory directory(std::filesystem::temp_directory_path(), "files_test");
+    const pid_t child = fork_child([]() -> int { throw std::runtime_error("no Error of ours"); });
+    CHECK(wait_for_child(child) == forked_child_threw);
+    CHECK(std::filesystem::exists(directory.path()));
+}
+
+TEST_CASE("A scoped file never takes a directory's contents with it, and a kept one stays") {
+    const TemporaryDirectory directory(std::filesystem::temp_directory_path(), "files_test");
+    const auto inner = directory.path() / "a" / "b";
+    std::filesystem::create_directories(inner);
+    ScopedPath(inner.parent_path()).remove();
+    ScopedPath(inner).keep_as(inner);
+    CHECK(std::filesystem::exists(inner));
+    { const ScopedPath tree(inner.parent_path(), ScopedPath::Kind::tree); }
+    CHECK(std::filesystem::is_empty(directory.path()));
 }
 
 }  // namespace tapline

@@ -6,6 +6,7 @@
 #include "agent/journal/file/checkpoint.hpp"
 #include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/file_lock.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/mount.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/wal_mode.hpp"
@@ -91,7 +92,7 @@ MigrateReport run_live(Database& database, const Job& job, const MigrateOptions&
     // The commit isn't on the disk yet (synchronous=NORMAL); what is reported as done must be. And
     // whoever copies the file without its -wal should find the new table in it.
     tell(options, "make durable");
-    sync_file(database.file().string() + "-wal");
+    sync_file(JournalPaths(database.file()).wal());
     tell(options, "checkpoint");
     Checkpointer(database).run();
     return report;
@@ -215,8 +216,8 @@ MigrateResult stamp_file(const fs::path& file, std::string_view target) {
     const FileLock lock(real);
     auto database = open_live(real, false);
     auto result = stamp(database, target);
-    if (fs::exists(real.string() + "-wal")) {
-        sync_file(real.string() + "-wal");
+    if (file_exists(JournalPaths(real).wal())) {
+        sync_file(JournalPaths(real).wal());
     }
     return result;
 }

@@ -6,9 +6,10 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/file_facts.hpp"
-#include "agent/journal/file/file_names.hpp"
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/file/integrity.hpp"
+#include "agent/journal/file/journal_paths.hpp"
+#include "agent/journal/file/schema_queries.hpp"
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/schema/adoption/raise.hpp"
@@ -29,8 +30,6 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::string_view magic = "SQLite format 3";
-constexpr std::string_view sql_has_hashes =
-    "SELECT count(*) FROM sqlite_schema WHERE name = 'tapline_hash'";
 constexpr std::string_view sql_no_hashes =
     "SELECT count(*) FROM tapline_hash WHERE typeof(hash) <> 'blob' OR length(hash) <> 32";
 constexpr std::string_view sql_look_adopted_through = "SELECT adopted_through FROM tapline_journal";
@@ -54,7 +53,7 @@ std::vector<std::string> integrity_findings(Database& database) {
         findings.push_back(std::move(silent));
     }
     // A -wal of another copy may lay pours over it, and SQLite finds every tree in order.
-    if (findings.empty() && database.integer(sql_has_hashes) != 0 &&
+    if (findings.empty() && has_table(database, "tapline_hash") &&
         database.integer(sql_no_hashes) != 0) {
         findings.emplace_back("tapline_hash holds rows of another table");
     }
@@ -138,7 +137,7 @@ std::int64_t lost_with_wal(Database& whole, const fs::path& alone) {
 }
 
 void check_wal(const fs::path& file, const StableCopy& copy) {
-    const auto hot = size_or_zero(copy.main().string() + "-journal");
+    const auto hot = size_or_zero(JournalPaths(copy.main()).rollback_journal());
     if (size_or_zero(copy.main()) == 0 && hot != 0) {
         refuse_wal(
             file,
@@ -189,8 +188,9 @@ void check_wal(const fs::path& file, const StableCopy& copy) {
         Database whole = open_copy(copy.main(), file);
         // The ledger makes up for a program that restores the file of its connected table.
         std::error_code missing;
-        lost =
-            std::filesystem::exists(ledger_path(file), missing) ? 0 : lost_with_wal(whole, alone);
+        lost = std::filesystem::exists(JournalPaths(file).ledger(), missing)
+                   ? 0
+                   : lost_with_wal(whole, alone);
     } catch (const Error& error) {
         if (error.kind() != ErrorKind::storage_corrupt) {
             throw;
@@ -346,7 +346,7 @@ void refuse_foreign_pours(Database& database) {
 }
 
 Inspection inspect(const fs::path& file, const Rehearse& wanted) {
-    if (!fs::exists(file)) {
+    if (!file_exists(file)) {
         Inspection nothing;
         nothing.shape = {Recognised::Kind::empty, "empty", {}};
         return nothing;

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "agent/journal/file/journal_paths.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
@@ -32,10 +33,6 @@ constexpr const char* revision_key = "central_revision";
 constexpr const char* minimum_key = "journal_minimum";
 constexpr const char* user_minimum_key = "user_minimum";
 constexpr const char* app_revisions_key = "app_revisions";
-
-std::filesystem::path path_of(const std::filesystem::path& real_journal) {
-    return real_journal.string() + ".tapline.central";
-}
 
 std::string id_in(const nlohmann::json& json, const char* key) {
     const auto found = json.find(key);
@@ -123,7 +120,7 @@ void refuse_below_minimum(
 CentralWord read_central_word(const std::filesystem::path& real_journal) {
     std::optional<std::string> text;
     try {
-        text = read_file_if_exists(path_of(real_journal));
+        text = read_file_if_exists(JournalPaths(real_journal).central());
     } catch (const Error& failure) {
         spdlog::warn(
             "the saved list of journal revisions that central accepts could not be read: {}",
@@ -163,7 +160,7 @@ void remember_central(const std::filesystem::path& real_journal, const CentralWo
         {user_minimum_key, cut.user_minimum},
         {app_revisions_key, cut.app_revisions}};
     try {
-        write_secret_file(path_of(real_journal), exact_json_text(json) + "\n");
+        write_secret_file(JournalPaths(real_journal).central(), exact_json_text(json) + "\n");
     } catch (const Error& failure) {
         spdlog::warn(
             "the journal revisions that central accepts could not be saved: {}",

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/schema_queries.hpp"
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/schema/probe/write_probe.hpp"
 #include "agent/journal/schema/schema.hpp"
@@ -13,10 +14,6 @@
 namespace tapline::journal {
 
 namespace {
-
-/// Earlier shapes lack what the newest release writes, and the agent doesn't work with them.
-constexpr std::string_view sql_rehearsed_has_seq =
-    "SELECT count(*) FROM pragma_table_info('pours') WHERE name = 'seq'";
 
 [[noreturn]] void refuse_registered(
     const Database& database,
@@ -162,7 +159,7 @@ std::vector<Difference> rehearse(
     rehearse_upgrade(copy, target);
     const ProbeResults after = probe_copy(copy, input);
     require_finished(after);
-    if (copy.integer(sql_rehearsed_has_seq) != 0) {
+    if (has_column(copy, "pours", "seq")) {
         require_usable(copy, after);
     }
     const std::string hint = fmt::format(

@@ -7,6 +7,7 @@
 
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/file/integrity.hpp"
+#include "agent/journal/file/schema_queries.hpp"
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/schema/flipped.hpp"
@@ -29,8 +30,6 @@ constexpr std::string_view sql_has_cursor =
 constexpr std::string_view sql_lost_end =
     "SELECT count(*) FROM tapline_journal WHERE acked_through > (SELECT COALESCE(max(seq), 0) FROM "
     "pours)";
-constexpr std::string_view sql_unguarded =
-    "SELECT count(*) = 0 FROM sqlite_schema WHERE name = 'tapline_pour_is_kept'";
 constexpr std::string_view sql_last_acked_is_new =
     "SELECT count(*) FROM pours WHERE seq = (SELECT acked_through FROM tapline_journal) AND status "
     "= 'new'";
@@ -42,7 +41,7 @@ constexpr std::chrono::milliseconds between_interrupts{20};
 /// Whether later pours have taken the numbers of deleted ones, up to the cursor. A salvage leaves
 /// gaps that change the hash too, so the hash is checked only if there is another sign.
 bool has_reused_numbers(Database& database) {
-    const bool unguarded = database.integer(sql_unguarded) != 0;
+    const bool unguarded = !has_object(database, "tapline_pour_is_kept");
     const bool unmarked = database.integer(sql_last_acked_is_new) != 0;
     if (!unguarded && !unmarked) {
         return false;

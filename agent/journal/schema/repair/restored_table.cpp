@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/first_column.hpp"
+#include "agent/journal/file/schema_queries.hpp"
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/schema/added_columns.hpp"
@@ -120,8 +121,7 @@ std::string RestoredTable::create_sql() const {
     unlimited.deadline.reset();
     upgrade(scratch, revision_, unlimited);
     std::string sql = pours_definition(scratch);
-    const auto spelled =
-        all_texts(database_.prepare("SELECT name FROM pragma_table_info('pours')"));
+    const auto spelled = column_names(database_, "pours");
     for (const auto& column : columns_of_create(sql)) {
         const std::string upper = upper_case(column.name);
         const bool restored = !has_column(column.name) || has_item(spelled, upper);

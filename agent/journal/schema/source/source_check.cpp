@@ -36,7 +36,7 @@ constexpr std::string_view sql_is_unique = R"sql(
 SELECT count(*) FROM pragma_index_list(?1) AS i WHERE i."unique" AND NOT i.partial
     AND (SELECT count(*) = 1 AND min(name) = ?2 COLLATE NOCASE FROM pragma_index_info(i.name)))sql";
 
-bool has_column(Database& database, std::string_view table, std::string_view name) {
+bool has_any_column(Database& database, std::string_view table, std::string_view name) {
     const auto columns = read_column_info(database, table);
     return std::ranges::count(columns, lower_case(name), &ColumnInfo::name) > 0;
 }
@@ -60,7 +60,7 @@ std::string fault_of_tokens(Database& database, const std::string& table, const 
         }
         // SQLite would take an unknown name in double quotes for a text.
         if (token.text.starts_with('"') &&
-            !has_column(database, table, trimmed(token.text, "\""))) {
+            !has_any_column(database, table, trimmed(token.text, "\""))) {
             return fmt::format("no such column: {}", token.text);
         }
     }
@@ -126,7 +126,7 @@ void check_value_names(Database& database, const Source& source) {
     const auto built_in = expected_pours(std::string(revision::user_base_revision)).columns;
     for (const auto& [column, expression] : source.values) {
         if (has_item(reserved_columns, column) ||
-            !(built_in.contains(column) || has_column(database, "pours", column))) {
+            !(built_in.contains(column) || has_any_column(database, "pours", column))) {
             refuse(fmt::format("pours has no column {} to fill", printable(column)));
         }
     }

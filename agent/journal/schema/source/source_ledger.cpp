@@ -4,7 +4,7 @@
 #include <map>
 #include <system_error>
 
-#include "agent/journal/file/file_names.hpp"
+#include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/schema/adoption/inspect.hpp"
 #include "agent/journal/schema/step_tables.hpp"
@@ -110,7 +110,7 @@ class LedgerUpdate {
 Database open_ledger(const std::filesystem::path& real_journal) {
     OpenOptions options;
     options.create = true;
-    Database ledger(ledger_path(real_journal), options);
+    Database ledger(JournalPaths(real_journal).ledger(), options);
     if (!has_table(ledger, "progress")) {
         std::error_code ignored;
         std::filesystem::permissions(
@@ -201,8 +201,9 @@ void store_source(Database& database, const Source& source) {
 
 SourceLedger::SourceLedger(const std::filesystem::path& real_journal) {
     try {
-        if (std::error_code missing; std::filesystem::exists(ledger_path(real_journal), missing)) {
-            database_.emplace(ledger_path(real_journal));
+        if (std::error_code missing;
+            std::filesystem::exists(JournalPaths(real_journal).ledger(), missing)) {
+            database_.emplace(JournalPaths(real_journal).ledger());
             source_ = read_stored_source(*database_);
         }
     } catch (const Error& error) {
@@ -237,7 +238,7 @@ std::vector<SentRow> SourceLedger::select(std::string_view sql, const std::strin
 
 void SourceLedger::copy_beside(const std::filesystem::path& other_journal) {
     if (source_) {
-        database_->prepare("VACUUM INTO ?1").bind(1, ledger_path(other_journal).string()).run();
+        database_->prepare("VACUUM INTO ?1").bind(1, JournalPaths(other_journal).ledger()).run();
     }
 }
 
@@ -247,7 +248,7 @@ std::string update_ledger(Database& journal) {
         return {};
     } catch (const Error& error) {
         // The journal still has all that matters, so a damaged ledger is simply made anew.
-        const std::filesystem::path path = ledger_path(journal.file());
+        const std::filesystem::path path = JournalPaths(journal.file()).ledger();
         if (error.kind() == ErrorKind::storage_corrupt && !damage_of(path, path).empty()) {
             std::error_code ignored;
             std::filesystem::remove(path, ignored);

@@ -9,7 +9,7 @@
 #include <sqlite3.h>
 
 #include "agent/journal/file/difference.hpp"
-#include "agent/journal/file/first_column.hpp"
+#include "agent/journal/file/schema_queries.hpp"
 #include "agent/journal/pours/rows.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -57,7 +57,6 @@ std::vector<const Extra*> in_order(const std::vector<Extra>& extras) {
     return order;
 }
 
-constexpr std::string_view sql_column_names = "SELECT name FROM pragma_table_info(?1)";
 constexpr std::string_view sql_refers_to_key =
     "SELECT 1 FROM pragma_foreign_key_list(?1) WHERE \"table\" = 'pours' COLLATE NOCASE AND \"to\" "
     "IS NULL";
@@ -240,7 +239,7 @@ std::optional<std::string> view_error(Database& database, const std::string& vie
 std::optional<std::string> trigger_error(Database& database, const std::string& table) {
     const auto name = quote_name(table);
     std::vector<std::string> assignments;
-    for (const auto& column : all_texts(database.prepare(sql_column_names).bind(1, table))) {
+    for (const auto& column : column_names(database, table)) {
         assignments.push_back(fmt::format("{0} = {0}", quote_name(column)));
     }
     for (const auto& sql :

@@ -13,6 +13,7 @@
 #include "common/error.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
+#include "common/system/scoped_path.hpp"
 
 namespace tapline::revision {
 
@@ -31,13 +32,6 @@ namespace fs = std::filesystem;
         "check the directory, its permissions and the space left; nothing was left behind"
     );
 }
-
-/// Removes the temporary file unless it was renamed.
-struct TemporaryFile {
-    fs::path path;
-
-    ~TemporaryFile() { unlink(path.c_str()); }
-};
 
 /// False: target exists. File systems without RENAME_NOREPLACE take a hard link, which doesn't
 /// replace either.
@@ -63,7 +57,7 @@ void write_new_file(const fs::path& directory, const std::string& name, std::str
     if (!file) {
         fail_write(hidden, errno);
     }
-    const TemporaryFile temporary{hidden};
+    const ScopedPath temporary(hidden);
     if (!write_all(file.get(), bytes) || fsync(file.get()) != 0 || close(file.release()) != 0) {
         fail_write(hidden, errno);
     }
