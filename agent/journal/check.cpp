@@ -4,6 +4,8 @@
 
 #include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/owner.hpp"
+#include "agent/journal/file/probe.hpp"
+#include "agent/journal/reading.hpp"
 #include "agent/journal/schema/adoption/inspect.hpp"
 #include "agent/journal/schema/adoption/raise.hpp"
 #include "agent/journal/schema/drift_log.hpp"
@@ -82,6 +84,21 @@ std::filesystem::path existing_as_owner(const std::filesystem::path& file) {
     return real;
 }
 
+/// A journal of ours is only read. Any other file is copied first, so that it stays as it is.
+Inspection shape_and_ledger(const std::filesystem::path& file) {
+    const auto real = existing_as_owner(file);
+    if (is_adopted(real)) {
+        Database database = open_to_look(real);
+        Inspection found;
+        found.shape = recognise(database);
+        if (found.shape.kind != Recognised::Kind::unknown) {
+            found.ledger = read_ledger(database);
+            return found;
+        }
+    }
+    return inspect(real, {});
+}
+
 }  // namespace
 
 CheckReport check(
@@ -138,11 +155,11 @@ CheckReport check(
 }
 
 Current current(const std::filesystem::path& file) {
-    return {inspect(existing_as_owner(file), {}).shape.name, journal_lineage().heads().front()};
+    return {shape_and_ledger(file).shape.name, journal_lineage().heads().front()};
 }
 
 std::vector<LogEntry> history(const std::filesystem::path& file) {
-    return inspect(existing_as_owner(file), {}).ledger;
+    return shape_and_ledger(file).ledger;
 }
 
 }  // namespace tapline::journal

@@ -160,6 +160,24 @@ class JournalAccess(unittest.TestCase):
         self.assertEqual(done.returncode, 5, done.stderr)
         self.assertIn("its reader has ended", done.stderr)
 
+    def test_a_path_that_cannot_be_followed_is_an_error_of_the_disk(self):
+        loop = os.path.join(self.home, "loop")
+        os.symlink(loop, loop)
+        error = self.verb("journal", "stats", os.path.join(loop, "local_journal.db"), code=5)["error"]
+        self.assertEqual(error["kind"], "io_error")
+
+    def test_revision_and_history_are_read_on_a_card_without_room_for_a_copy(self):
+        if not IS_ROOT or not may_mount(self.directory):
+            self.skipTest("a small disk needs a mount")
+        card = os.path.join(self.directory, "card")
+        os.mkdir(card)
+        size = os.path.getsize(self.journal) + 40_000
+        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "none", card], check=True)
+        self.addCleanup(subprocess.run, ["umount", card], check=True)
+        journal = shutil.copy(self.journal, card)
+        self.assertEqual(self.verb("journal", "current", journal, code=0)["current"], "j0001")
+        self.assertEqual(self.verb("journal", "history", journal, code=0)["history"][-1]["revision"], "j0001")
+
     def test_pours_are_saved_from_a_card_that_takes_no_writes_any_more(self):
         if not IS_ROOT or not may_mount(self.directory):
             self.skipTest("a read-only disk needs a mount")
