@@ -38,6 +38,15 @@ std::string upper_case(std::string_view text) {
     return result;
 }
 
+std::string utf8_prefix(std::string_view text, std::size_t max_bytes) {
+    std::size_t end = std::min(max_bytes, text.size());
+    while (end > 0 && end < text.size() && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U
+    ) {
+        --end;
+    }
+    return std::string(text.substr(0, end));
+}
+
 std::string quote_sql(std::string_view text, char mark) {
     std::string result(1, mark);
     for (const char c : text) {

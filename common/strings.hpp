@@ -35,6 +35,9 @@ bool take_prefix(std::string_view& text, std::string_view prefix) noexcept;
     std::string_view name, const std::vector<std::string>& known
 );
 
+/// Returns the longest beginning of at most `max_bytes` that doesn't end inside a UTF-8 character.
+[[nodiscard]] std::string utf8_prefix(std::string_view text, std::size_t max_bytes);
+
 /// Quotes as SQL does: a mark inside the text is doubled.
 [[nodiscard]] std::string quote_sql(std::string_view text, char mark);
 

@@ -46,10 +46,6 @@ namespace tapline::cli {
 
 namespace {
 
-class TerminalReporter final : public change::Reporter {
-    void write(std::string_view lines) override { std::cerr << lines; }
-};
-
 constexpr const char* about =
     "Receives the pours of all taps, settles them in PostgreSQL, and migrates its schema.";
 /// These print prose and tables. Others may print SQL or files, which must stay as they are.
@@ -159,7 +155,7 @@ int run_program(int argc, char** argv) {
     if (spdlog::get(program_name) == nullptr) {
         start_logging(program_name, "warn");
     }
-    static TerminalReporter terminal;
+    static const Reporter terminal([](const std::string& line) { std::cerr << line + '\n'; });
     change::set_reporter(&terminal);
     Context context;
     context.config_path = context.environment("TAPLINE_CENTRAL_CONFIG").value_or("");

@@ -40,7 +40,7 @@ constexpr std::chrono::milliseconds start_pause{500};
 void upgrade_new(const revision::LineageSet& set, const std::string& url) {
     revision::RunOptions options;
     options.connect.url = url;
-    options.say = [](const std::string& line) { spdlog::info("{}", line); };
+    options.reporter = Reporter([](const std::string& line) { spdlog::info("{}", line); });
     revision::Runner runner(set, options);
     runner.upgrade("heads");
     access::mark_as_dev(runner.session());

@@ -14,6 +14,7 @@
 #include "central/ingest/settle/recovery/gaps.hpp"
 #include "common/strings.hpp"
 #include "tests/pg/ingest/bar.hpp"
+#include "tests/support/resolve.hpp"
 
 namespace tapline::test {
 
@@ -175,8 +176,7 @@ void ChargeOracle::resolve(pg::Session& session, std::int64_t id, const PourTry&
             );
         }
     }
-    const auto result =
-        settle::resolve_quarantined(session, id, truth, {"simulation", "the truth"});
+    const auto result = test::resolve_quarantined(session, id, truth, {"simulation", "the truth"});
     if (result.outcome != "settled" || !is_true_charge(result, pour)) {
         findings_.add(
             "not resolved to the truth",

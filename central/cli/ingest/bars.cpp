@@ -13,6 +13,7 @@
 
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/level/capabilities.hpp"
 #include "central/db/pg/time_zone.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/actions/device_actions.hpp"
@@ -45,7 +46,7 @@ struct BarOptions {
 pg::Session connect_for_bars(const Context& context) {
     pg::Session session(context.connect_options());
     // A downgrade that refuses to lose the hours stops at t0015_bars. They must be editable there.
-    if (!session.run(fleet::can_read_bars_sql)[0].boolean(0)) {
+    if (!level::may(session, "bar")) {
         bar::require_rollout_tables(session);
     }
     return session;

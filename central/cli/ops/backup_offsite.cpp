@@ -160,7 +160,7 @@ Json copy_backups(Context& context, const backup::Store& store) {
     // backup_work() would need the database to be up.
     backup::Work work;
     work.connect = context.connect_options();
-    work.say = run_options(context).say;
+    work.reporter = run_options(context).reporter;
     work.stop = &stop_requested();
     const backup::CopyResult result = backup::copy_offsite(store, work, options);
     json["copied"] = result.copied;

@@ -60,7 +60,7 @@ backup::Work backup_work(const Context& context) {
     backup::Work work;
     work.connect = pg::at_one_host(context.connect_options());
     work.connect.application_name = "tapline backup";
-    work.say = run_options(context).say;
+    work.reporter = run_options(context).reporter;
     work.stop = &stop_requested();
     work.find_sources = [context](backup::Sources& sources) { sources = backup_sources(context); };
     return work;

@@ -127,7 +127,6 @@ change::ApplyResult apply_and_report(
     request.run = options.run.read();
     request.command = "apply";
     request.on_lock_lost = [&context](const Error& error) { exit_without_lock(context, error); };
-    request.on_stage = site.run.say;
     request.confirm = [&](const change::Change& planned, const std::string& summary) {
         check_run_options(planned, request.run);
         // The prompt goes to stderr, and nobody may be asked without seeing this.

@@ -79,7 +79,7 @@ rebuild::Request rebuild_request(Context& context, const RebuildOptions& options
     request.server = context.find_database(context.settings());
     request.work.connect.application_name = "tapline rebuild";
     request.work.connect.unlimited = true;
-    request.work.say = [](const std::string& line) { std::cerr << line << '\n'; };
+    request.work.reporter = Reporter([](const std::string& line) { std::cerr << line << '\n'; });
     request.work.stop = &stop_requested();
     return request;
 }

@@ -128,7 +128,7 @@ revision::RunOptions run_options(const Context& context) {
     revision::RunOptions options;
     options.connect = context.connect_options();
     std::ostream& out = context.json || context.text_to_stderr ? std::cerr : std::cout;
-    options.say = [&out](const std::string& line) { out << line << std::endl; };
+    options.reporter = Reporter([&out](const std::string& line) { out << line << std::endl; });
     return options;
 }
 

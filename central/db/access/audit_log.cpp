@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/capabilities.hpp"
 #include "central/db/pg/decode.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -25,35 +26,35 @@ struct DecisionHistory {
 // A void or an amendment also marks its pour as seen, which isn't a decision of its own. The
 // marks of one command share their transaction.
 constexpr DecisionHistory decision_histories[] = {
-    {"tapline.correction", R"sql(
+    {"correction", R"sql(
 SELECT created_at, who, CASE kind WHEN 'void' THEN '/charge/void' ELSE '/charge/amend' END,
     'id: ' || concat_ws('.', journal_id, epoch, seq), reason FROM tapline.correction)sql"},
-    {"tapline.quarantine_decision", R"sql(
+    {"quarantine_decision", R"sql(
 SELECT decided_at, who, '/quarantine/' || replace(action, '_', '-'), 'id: ' || quarantine_id, reason
 FROM tapline.quarantine_decision WHERE outcome <> 'waiting')sql"},
     // Naming a lost guest or keg changes also those of its pours that go on waiting.
-    {"tapline.quarantine_decision",
+    {"quarantine_decision",
      R"sql(
 SELECT decided_at, who, '/quarantine/resolve', 'id: ' || quarantine_id, reason
 FROM tapline.quarantine_decision WHERE outcome = 'waiting' AND action = 'resolve')sql",
      "still_waiting"},
-    {"tapline.flag_seen", R"sql(
+    {"flag_seen", R"sql(
 SELECT max(seen_at), who, CASE count(DISTINCT pour) WHEN 1 THEN '/charge/seen' ELSE '/pours/seen' END,
     CASE count(DISTINCT pour) WHEN 1 THEN 'id: ' || min(pour) END, NULL
 FROM tapline.flag_seen s, concat_ws('.', journal_id, epoch, seq) AS pour
 WHERE NOT EXISTS (SELECT FROM tapline.correction k WHERE (k.journal_id, k.epoch, k.seq, k.who) = (s.journal_id, s.epoch, s.seq, s.who)
     AND s.seen_at BETWEEN k.created_at AND k.created_at + interval '1 minute')
 GROUP BY who, s.xmin::text, date_trunc('minute', seen_at))sql"},
-    {"tapline.gap", R"sql(
+    {"gap", R"sql(
 SELECT seen_at, seen_by, '/gap/seen', 'id: ' || gap_id, NULL FROM tapline.gap WHERE seen_at IS NOT NULL)sql"},
-    {"tapline.controller_event", R"sql(
+    {"controller_event", R"sql(
 SELECT e.at, e.who, a.action, 'name: ' || e.controller || CASE WHEN a.label <> '' THEN '; ' || a.label || ': ' || e.detail ELSE '' END, NULL
 FROM tapline.controller_event e JOIN (VALUES
     ('invited', '/enrol', ''), ('approved', '/device/approve', ''), ('revoked', '/device/revoke', 'reason'),
     ('bar', '/device/move', 'bar'), ('taps', 'devices taps', 'taps'), ('retired', 'devices retire', 'reason'),
     ('clock_seen', '/device/clock-seen', ''), ('journal_moved', 'devices move', 'journal'), ('fork_decided', 'devices forks', 'decision')
 ) AS a (event, action, label) ON a.event = e.action)sql"},
-    {"tapline.rollout_event", R"sql(
+    {"rollout_event", R"sql(
 SELECT e.at, e.who, a.action, CASE WHEN e.action <> 'paused' THEN concat_ws('; ', nullif(e.detail, ''), 'revision: ' || e.revision) END,
     CASE WHEN e.action = 'paused' THEN e.detail END
 FROM tapline.rollout_event e JOIN (VALUES
@@ -108,26 +109,18 @@ WHEN starts_with(e.action, '/quarantine/') THEN (
             AND d.decided_at < (SELECT coalesce(min(n.at), 'infinity') FROM tapline.page_event n WHERE n.at > e.at AND n.who <> '') END)
 END)::bigint)sql";
 
-bool may_read(pg::Session& session, std::string_view tables) {
-    constexpr std::string_view sql = R"sql(
-SELECT bool_and(has_table_privilege(to_regclass('tapline.' || name), 'SELECT') IS TRUE) FROM string_to_table($1, ' ') AS name)sql";
-    return session.query(sql, tables)[0].boolean(0);
-}
-
 }  // namespace
 
 std::int64_t record_audit_entry(pg::Session& session, const AuditEntry& entry) {
     constexpr std::size_t max_detail_bytes = 2'000;
-    return session
-        .query(
-            record_sql,
-            entry.who,
-            entry.address,
-            printable(entry.action),
-            printable(entry.detail, max_detail_bytes),
-            entry.outcome
-        )[0]
-        .integer(0);
+    return session.integer(
+        record_sql,
+        entry.who,
+        entry.address,
+        printable(entry.action),
+        printable(entry.detail, max_detail_bytes),
+        entry.outcome
+    );
 }
 
 void record_command(pg::Session& session, AuditEntry& entry) {
@@ -150,24 +143,24 @@ void record_outcome(pg::Session& session, std::int64_t id, const std::string& ou
 
 AuditLog read_audit_log(pg::Session& session, const AuditFilter& filter) {
     AuditLog log;
+    const level::Capabilities tables(session);
     std::string decisions;
     for (const auto& [table, sql, outcome] : decision_histories) {
-        const pg::Result is_allowed =
-            session.query("SELECT has_table_privilege(to_regclass($1), 'SELECT')", table);
-        if (is_allowed[0].is_null(0)) {
-            continue;  // An older schema lacks the table.
-        }
-        if (is_allowed[0].boolean(0)) {
+        const level::Access access = tables.access(table);
+        if (access == level::Access::usable) {
             decisions += fmt::format(command_decisions_sql, outcome, sql);
-        } else if (!has_item(log.unread, table)) {
-            log.unread.emplace_back(table);
+        } else if (const std::string name = "tapline." + std::string(table);
+                   access == level::Access::denied && !has_item(log.unread, name)) {
+            log.unread.push_back(name);
         }
     }
     const std::string sql = fmt::format(
         audit_entries_sql,
         decisions,
-        fmt::format(person_sql, may_read(session, "page_account") ? login_sql : "NULL"),
-        may_read(session, "correction quarantine_decision receipt") ? amount_sql : "NULL::bigint"
+        fmt::format(person_sql, tables.may("page_account") ? login_sql : "NULL"),
+        tables.may("correction") && tables.may("quarantine_decision") && tables.may("receipt")
+            ? amount_sql
+            : "NULL::bigint"
     );
     log.entries = pg::decode_all<AuditEntry>(
         session.query(sql, filter.skipped, filter.limit, filter.has_previews, command_prefix)

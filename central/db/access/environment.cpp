@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/capabilities.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -11,12 +12,6 @@ namespace tapline::access {
 
 namespace {
 
-// A role that may not read it goes by what the server says; it isn't the one that changes schemas.
-constexpr std::string_view may_read_table_sql = R"sql(
-SELECT coalesce(has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'), false)
-FROM (VALUES (1)) one
-LEFT JOIN (pg_namespace n JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = $1) ON n.nspname = 'tapline'
-)sql";
 constexpr std::string_view setting_sql =
     "SELECT value FROM tapline.setting WHERE key = 'environment'";
 constexpr std::string_view server_sql = R"sql(
@@ -59,11 +54,11 @@ constexpr std::string_view alter_sql =
     "SELECT format('ALTER DATABASE %I SET tapline.environment = %L', current_database(), $1::text)";
 
 bool has_settings(pg::Session& session) {
-    return session.query(may_read_table_sql, "setting")[0].boolean(0);
+    return level::may(session, "setting");
 }
 
 bool has_log(pg::Session& session) {
-    return session.query(may_read_table_sql, "revision_log")[0].boolean(0);
+    return level::may(session, "revision_log");
 }
 
 Environment strict(std::string_view text) noexcept {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
+#include "central/db/level/capabilities.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
@@ -158,9 +159,6 @@ WHERE u.requires_central = ANY ($1::text[]) AND (d.devices > 0 OR EXISTS (SELECT
 ORDER BY u.ordinal LIMIT 1
 )sql";
 
-constexpr std::string_view reads_published_sql =
-    "SELECT has_table_privilege(to_regclass('tapline.user_revision'), 'SELECT') IS TRUE";
-
 std::string streams(pg::Session& session) {
     const bool has_sides = level::has(session, level::Feature::epochs);
     return fleet_sql(fmt::format(fmt::runtime(streams_sql), has_sides ? sides_sql : no_sides_sql));
@@ -251,7 +249,7 @@ std::string why(const Blocker& blocker) {
 }
 
 std::vector<std::string> published_revisions(pg::Session& session) {
-    if (!session.run(reads_published_sql)[0].boolean(0)) {
+    if (!level::may(session, "user_revision")) {
         return {};
     }
     return pg::first_column(
@@ -271,7 +269,7 @@ std::optional<Dependent> find_dependent(
     if (removed.empty() || !has_ever_published(session)) {
         return std::nullopt;
     }
-    if (!session.run(reads_published_sql)[0].boolean(0)) {
+    if (!level::may(session, "user_revision")) {
         throw Error(
             ErrorKind::refused,
             "missing_grants",

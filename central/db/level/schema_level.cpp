@@ -64,7 +64,7 @@ std::string has_sql(Feature feature) {
 }
 
 bool has(pg::Session& session, Feature feature) {
-    return session.run("SELECT " + has_sql(feature))[0].boolean(0);
+    return session.boolean("SELECT " + has_sql(feature));
 }
 
 void throw_missing(Feature feature, std::string_view subject) {

@@ -1,6 +1,7 @@
 // Collects the elements of an array parameter, as in `unnest($1::bigint[], …)`. libpqxx encodes it.
 #pragma once
 
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -52,5 +53,28 @@ class ArrayBuilder {
     std::vector<std::size_t> lengths_;
     std::string literal_;
 };
+
+/// A list or set of texts or of whole numbers.
+template <typename List>
+concept ArrayElements = requires(const List& list) {
+    list.begin();
+}
+
+&&(std::convertible_to<const typename List::value_type&, const std::string&> ||
+   std::same_as<typename List::value_type, std::int64_t>);
+
+/// Throws as ArrayBuilder::text().
+template <ArrayElements List>
+[[nodiscard]] std::string array_literal(const List& values) {
+    ArrayBuilder array;
+    for (const auto& value : values) {
+        if constexpr (std::same_as<typename List::value_type, std::int64_t>) {
+            array.integer(value);
+        } else {
+            array.text(static_cast<const std::string&>(value));
+        }
+    }
+    return array.literal();
+}
 
 }  // namespace tapline::pg

@@ -2,11 +2,11 @@
 
 #include <atomic>
 
-#include <boost/algorithm/string/replace.hpp>
 #include <fmt/format.h>
 
 #include "central/db/pg/first_login.hpp"
 #include "central/db/pg/hosts.hpp"
+#include "central/db/pg/quote.hpp"
 #include "central/db/pg/settings.hpp"
 #include "central/db/pg/url.hpp"
 #include "common/error.hpp"
@@ -110,8 +110,7 @@ void Connection::apply_session_defaults() {
     }
     for (const auto& [name, value] : values) {
         // An E string means the same whatever standard_conforming_strings is.
-        const std::string text = boost::replace_all_copy(quote_sql(value, '\''), "\\", "\\\\");
-        defaults_sql_ += fmt::format("; SET {} = E{}", quote_sql(name, '"'), text);
+        defaults_sql_ += fmt::format("; SET {} = {}", quote_name(name), quote_escaped(value));
     }
     const std::string_view more = options().idle.expired() ? "" : login_settings_column;
     const pqxx::row row = run(fmt::format("{}; {}{}", defaults_sql_, identity_sql, more)).one_row();

@@ -163,6 +163,11 @@ class Params {
     /// An array: `builder` must outlive the call.
     void add(ArrayBuilder& builder) { values_.push_back(builder.literal().c_str()); }
 
+    template <ArrayElements List>
+    void add(const List& values) {
+        add(array_literal(values));
+    }
+
     template <typename T>
     void add(const std::optional<T>& value) {
         if (value) {
@@ -207,6 +212,23 @@ class Session {
         Params params;
         (params.add(std::forward<Args>(args)), ...);
         return exec_params(sql, params);
+    }
+
+    /// These three return the first cell of a statement that always has a row. Without arguments
+    /// they use run(), otherwise query().
+    template <typename... Args>
+    [[nodiscard]] bool boolean(std::string_view sql, Args&&... args) {
+        return ask(sql, std::forward<Args>(args)...)[0].boolean(0);
+    }
+
+    template <typename... Args>
+    [[nodiscard]] std::int64_t integer(std::string_view sql, Args&&... args) {
+        return ask(sql, std::forward<Args>(args)...)[0].integer(0);
+    }
+
+    template <typename... Args>
+    [[nodiscard]] std::string text(std::string_view sql, Args&&... args) {
+        return std::string(ask(sql, std::forward<Args>(args)...)[0].text(0));
     }
 
     Result exec_prepared(const Statement& statement, const Params& params);
@@ -256,6 +278,11 @@ class Session {
     [[nodiscard]] const std::shared_ptr<Connection>& connection() noexcept { return connection_; }
 
   private:
+    template <typename... Args>
+    Result ask(std::string_view sql, Args&&... args) {
+        return sizeof...(args) == 0 ? run(sql) : query(sql, std::forward<Args>(args)...);
+    }
+
     /// Shared with open transactions, because libpqxx needs a connection to outlive them.
     std::shared_ptr<Connection> connection_;
 };

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/quote.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/sql/text.hpp"
 #include "common/revision/tokens.hpp"
@@ -38,7 +39,7 @@ void read_added_column(Rules& rules, std::string_view text, std::string_view fil
     const std::string name = added_column_name(written);
     std::erase(written, '"');
     const std::string expression = equals == std::string_view::npos
-                                       ? "added -> " + quote_sql(written, '\'')
+                                       ? "added -> " + pg::quote_literal(written)
                                        : std::string(trimmed(text.substr(equals + 1)));
     if (name.empty() || name.find_first_of(",.") != std::string::npos || expression.empty()) {
         throw_invalid_rules(
@@ -92,7 +93,7 @@ std::string copy_columns_sql(
     std::vector<std::string> assignments, values, conditions;
     for (const std::string& name : names) {
         const std::string column = sql::quote(name);
-        const std::string key = quote_sql(name, '\'');
+        const std::string key = pg::quote_literal(name);
         const std::string& expression = rules.added_columns.at(name);
         assignments.push_back(fmt::format("{0} = coalesce(r.{0}, p.{0})", column));
         values.push_back(fmt::format(

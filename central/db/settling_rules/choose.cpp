@@ -11,9 +11,11 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/capabilities.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/pipeline.hpp"
+#include "central/db/pg/sqlstate.hpp"
 #include "central/db/settling_rules/added_columns.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/fit.hpp"
@@ -59,9 +61,6 @@ struct ColumnAccess {
     }
 };
 
-constexpr std::string_view writes_value_problems_sql =
-    "SELECT has_table_privilege(to_regclass('tapline.value_problem'), 'UPDATE') IS TRUE";
-
 // $1 table, $2 privilege, $3 column, '' for the whole table
 constexpr std::string_view missing_rights_sql = R"sql(
 SELECT current_user, i.privilege, i.relation || CASE i.col WHEN '' THEN '' ELSE '.' || i.col END
@@ -91,20 +90,6 @@ JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND a.attnotnull
 WHERE c.relname = $2 AND (n.nspname = $1 OR $1 = '' AND pg_table_is_visible(c.oid))
 )sql";
 
-// `grants` gives the rights on all these tables at once, so a few stand for the rest. A role that
-// creates cursors is that of `serve`, which needs more than to read.
-constexpr std::string_view optional_tables_sql = R"sql(
-SELECT ({}
-    AND has_table_privilege(to_regclass('tapline.correction'), 'SELECT')
-    AND has_table_privilege(to_regclass('tapline.gap'), 'SELECT')
-    AND (NOT has_table_privilege(to_regclass('tapline.cursor'), 'INSERT')
-        OR has_any_column_privilege(to_regclass('tapline.gap'), 'INSERT')
-        AND has_any_column_privilege(to_regclass('tapline.evidence_key'), 'SELECT'))) IS TRUE,
-    (has_table_privilege(to_regclass('tapline.user_journal_minimum'), 'SELECT')
-    AND has_table_privilege(to_regclass('tapline.pour_value'), 'SELECT')
-    AND (NOT has_table_privilege(to_regclass('tapline.receipt'), 'INSERT')
-        OR has_table_privilege(to_regclass('tapline.pour_value'), 'INSERT'))) IS TRUE
-)sql";
 constexpr std::string_view stored_sql =
     "SELECT name, body FROM tapline.settling_rules ORDER BY place LIMIT $1";
 constexpr std::string_view has_charged_sql = R"sql(
@@ -316,7 +301,7 @@ void refuse_without_unique_id(pg::Session& session, const Rules& rules) {
     const sql::Write insert = pour_insert(rules);
     const std::string& column = insert.conflict_column;
     const std::string table = sql::quote(insert.table);
-    if (column.empty() || session.query(unique_sql, table, column)[0].boolean(0)) {
+    if (column.empty() || session.boolean(unique_sql, table, column)) {
         return;
     }
     throw Error(
@@ -355,7 +340,6 @@ const Rules* adapt_to_database(
     }
     add_columns(rules, columns);
     rules.read_values = values_read_by(rules);
-    rules.has_value_problems = session.run(writes_value_problems_sql)[0].boolean(0);
     if (!rules.rounds_price.empty()) {
         const pg::Result answer = ask_once(session, candidates, rules, rules.rounds_price);
         if (answer.rows() != 1 || answer.columns() != 1) {
@@ -363,12 +347,12 @@ const Rules* adapt_to_database(
         }
         rules.price_is_rounded = answer[0].boolean(0);
     }
-    const OptionalTables tables = optional_tables(session);
-    rules.has_charge_records = tables.charge_records;
-    rules.has_rollout_tables = tables.rollouts;
-    rules.has_stored_lapses = has_stored_lapses(session);
-    rules.charge_records_denied =
-        !rules.has_charge_records && level::has(session, level::Feature::periods);
+    const level::Capabilities tables(session);
+    rules.has_charge_records = tables.charge_records() == level::Access::usable;
+    rules.has_rollout_tables = tables.rollouts() == level::Access::usable;
+    rules.has_value_problems = tables.may("value_problem", level::Right::update);
+    rules.has_stored_lapses = tables.may("history_watch");
+    rules.charge_records_denied = tables.charge_records() == level::Access::denied;
     std::string variant = fmt::format(
         "{};{};{};{};{};{};{};{};{};{};{};{};{}",
         rules.has_value_problems,
@@ -466,26 +450,20 @@ Chosen choose_by_mark(
 
 }  // namespace
 
-OptionalTables optional_tables(pg::Session& session) {
-    const pg::Result usable =
-        session.run(fmt::format(optional_tables_sql, level::has_sql(level::Feature::periods)));
-    return {usable[0].boolean(0), usable[0].boolean(0) && usable[0].boolean(1)};
-}
-
 bool has_charge_records(pg::Session& session) {
-    return optional_tables(session).charge_records;
+    return level::Capabilities::of_settling(session).charge_records() == level::Access::usable;
 }
 
 bool has_rollout_tables(pg::Session& session) {
-    return optional_tables(session).rollouts;
+    return level::Capabilities::of_settling(session).rollouts() == level::Access::usable;
 }
 
 void require_rollout_tables(pg::Session& session) {
-    if (has_rollout_tables(session)) {
-        return;
+    const level::Access access = level::Capabilities::of_settling(session).rollouts();
+    if (access == level::Access::absent) {
+        level::throw_missing(level::Feature::pour_values, "this command");
     }
-    if (level::has(session, level::Feature::rollouts) &&
-        level::has(session, level::Feature::pour_values)) {
+    if (access == level::Access::denied) {
         throw Error(
             ErrorKind::refused,
             "missing_grants",
@@ -493,7 +471,6 @@ void require_rollout_tables(pg::Session& session) {
             "as the database's owner, repeat `tapline-central grants` for this role"
         );
     }
-    level::throw_missing(level::Feature::pour_values, "this command");
 }
 
 bool only_records(pg::Session& session) {
@@ -552,7 +529,7 @@ void queue_settings(pg::Session& session, const Rules& rules) {
                 "schema_changes",
                 "the settling rules need other settings than before",
                 "no action is needed: the pour is sent again",
-                "40001"
+                pg::sqlstate::serialization_failure
             );
         }
     };

@@ -39,14 +39,6 @@ struct Situation {
 /// Throws Error{refused, "behind_head" | "missing_grants"} unless has_rollout_tables().
 void require_rollout_tables(pg::Session& session);
 
-struct OptionalTables {
-    bool charge_records = false;
-    bool rollouts = false;
-};
-
-/// Answers has_charge_records() and has_rollout_tables() with one statement.
-[[nodiscard]] OptionalTables optional_tables(pg::Session& session);
-
 struct Chosen {
     const Rules* rules = nullptr;
     /// Another text after each ALTER of the bar's tables. `facts` ends with the mark of the schema

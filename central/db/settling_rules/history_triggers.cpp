@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/capabilities.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 
@@ -89,13 +90,10 @@ ON CONFLICT (subject) DO UPDATE SET definitions = coalesce(excluded.definitions,
     stored_by = excluded.stored_by, last_log_id = excluded.last_log_id
 )sql";
 
-constexpr std::string_view watch_privilege_sql =
-    "SELECT has_table_privilege(to_regclass('tapline.history_watch'), $1) IS TRUE";
-
 }  // namespace
 
 bool has_stored_lapses(pg::Session& session) {
-    return session.query(watch_privilege_sql, "SELECT")[0].boolean(0);
+    return level::may(session, "history_watch");
 }
 
 pg::Pending queue_history_lapses(pg::Session& session, bool stored) {
@@ -116,7 +114,7 @@ std::vector<HistoryLapse> lapses_for_rules(const pg::Result& found, const Rules&
 }
 
 void store_history_lapses(pg::Session& session) {
-    if (session.query(watch_privilege_sql, "UPDATE")[0].boolean(0)) {
+    if (level::may(session, "history_watch", level::Right::update)) {
         session.run(fmt::format(history_state_sql, stored_watch_sql).append(store_lapses_sql));
     }
 }

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/sqlstate.hpp"
 #include "central/db/sql/parse_tree.hpp"
 #include "central/db/sql/text.hpp"
 #include "common/error.hpp"
@@ -80,7 +81,7 @@ bool may_be_missing(pg::Session& session, const IndexLine& line, MissingIndex& i
         index.table_rows = read[0].integer(1);
         return read[0].boolean(0);
     } catch (const Error& error) {
-        if (error.sqlstate() != "42501") {  // insufficient_privilege
+        if (error.sqlstate() != pg::sqlstate::insufficient_privilege) {
             throw;
         }
         index.is_unchecked = true;

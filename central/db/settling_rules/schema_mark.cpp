@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/quote.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::bar {
@@ -11,9 +12,9 @@ std::string schema_mark_sql(const std::vector<std::string>& tables) {
     for (const std::string& table : tables) {
         std::vector<std::string> parts = split_at(table, '.');
         for (std::string& part : parts) {
-            part = quote_sql(part, '"');
+            part = pg::quote_name(part);
         }
-        const std::string literal = quote_sql(joined(parts, "."), '\'');
+        const std::string literal = pg::quote_literal(joined(parts, "."));
         list += fmt::format("{}to_regclass({})", list.empty() ? "" : ", ", literal);
     }
     return fmt::format(

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/capabilities.hpp"
 #include "central/db/pg/texts.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -9,10 +10,6 @@
 namespace tapline::bar {
 
 namespace {
-
-// NULL if there is no log.
-constexpr std::string_view may_read_log_sql =
-    "SELECT has_table_privilege(to_regclass('tapline.revision_log'), 'SELECT')";
 
 constexpr std::string_view find_switch_sql =
     "SELECT FROM tapline.revision_log WHERE lineage = 'sql_settings' AND revision_id = '*' LIMIT 1";
@@ -48,11 +45,11 @@ SELECT set_config('TimeZone', $1, true), set_config('DateStyle', $2, true), set_
 }  // namespace
 
 bool is_switched(pg::Session& session) {
-    const pg::Result readable = session.run(may_read_log_sql);
-    if (readable[0].is_null(0)) {
+    const level::Access log = level::access(session, "revision_log");
+    if (log == level::Access::absent) {
         return true;
     }
-    if (readable[0].boolean(0)) {
+    if (log == level::Access::usable) {
         return !session.run(find_switch_sql).empty();
     }
     if (differing_settings(session).empty()) {

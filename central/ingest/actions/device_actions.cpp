@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/capabilities.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/fleet/devices/code.hpp"
 #include "central/ingest/fleet/devices/device_trust.hpp"
@@ -155,8 +156,7 @@ std::map<std::string, std::int64_t> move_to_bar(
 NewBar check_new_bar(pg::Session& session, const std::string& name) {
     const std::string wanted(trimmed(name, " "));
     // Older revisions keep neither zones nor hours.
-    if (wanted.empty() || !pours::is_storable(wanted) ||
-        !session.run(fleet::can_read_bars_sql)[0].boolean(0) ||
+    if (wanted.empty() || !pours::is_storable(wanted) || !level::may(session, "bar") ||
         !session
              .query("SELECT FROM tapline.bar WHERE name = $1", fleet::bar_spelling(session, wanted))
              .empty()) {

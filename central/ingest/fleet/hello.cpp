@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/capabilities.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/compat.hpp"
@@ -246,8 +247,8 @@ std::optional<HelloAnswer> answer_hello(
     if (journal.has_fleet_columns) {
         update_fleet_columns(session, hello, journal);
     }
-    const auto tables = bar::optional_tables(session);
-    const bool records_gaps = tables.charge_records;
+    const auto tables = level::Capabilities::of_settling(session);
+    const bool records_gaps = tables.charge_records() == level::Access::usable;
     if (records_gaps) {
         note_clock(session, controller, hello);
         settle::notice_gap(
@@ -260,7 +261,8 @@ std::optional<HelloAnswer> answer_hello(
     if (is_current) {
         note_report(session, hello);
     }
-    const bool has_rollouts = with_rollout && tables.rollouts && is_current;
+    const bool has_rollouts =
+        with_rollout && tables.rollouts() == level::Access::usable && is_current;
     std::optional<HelloState> state;
     if (has_rollouts && journal.has_fleet_columns) {
         state = try_rollout(controller, [&] { return read_hello_state(session, hello); });

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
+#include "central/db/level/capabilities.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/devices/controllers.hpp"
@@ -44,7 +45,7 @@ std::string select_reported_taps(pg::Session& session) {
     if (rules.pours.empty()) {
         return {};
     }
-    const bool has_text_keys = session.run(has_text_keys_sql)[0].boolean(0);
+    const bool has_text_keys = session.boolean(has_text_keys_sql);
     return fmt::format(reported_taps_sql, rules.pours.sql, has_text_keys ? "::text" : "");
 }
 
@@ -56,14 +57,10 @@ std::vector<SharedTap> find_shared_taps(
     if (taps.empty()) {
         return {};
     }
-    pg::ArrayBuilder numbers;
-    for (const std::int64_t tap : taps) {
-        numbers.integer(tap);
-    }
     const auto find = [&](const std::string& reported) {
         const std::string sql =
             compat::fleet_sql(fmt::format(shared_taps_sql, assigned_taps_sql, reported));
-        return pg::decode_all<SharedTap>(session.query(sql, name, numbers));
+        return pg::decode_all<SharedTap>(session.query(sql, name, taps));
     };
     try {
         std::optional<pg::Transaction> transaction;
@@ -84,13 +81,7 @@ std::vector<SharedTap> find_shared_taps(
 }
 
 std::vector<WaitingDevice> waiting_devices(pg::Session& session, std::size_t most) {
-    const bool has_tokens =
-        session
-            .run(
-                "SELECT has_any_column_privilege(to_regclass('tapline.image_token'), 'SELECT') IS "
-                "TRUE"
-            )[0]
-            .boolean(0);
+    const bool has_tokens = level::may(session, "image_token", level::Right::select_a_column);
     const auto from_image =
         has_tokens ? pending_image_devices(session) : std::vector<std::string>();
     std::vector<WaitingDevice> waiting;

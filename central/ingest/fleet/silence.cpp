@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
+#include "central/db/level/capabilities.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 
@@ -34,9 +35,6 @@ FROM (SELECT c.name, coalesce(c.agent_version, '') AS agent_version,
     WHERE @in_service(c) GROUP BY c.name) h
 WHERE heard < now() - $1::bigint * interval '1 second' ORDER BY heard DESC, name
 )sql";
-
-constexpr std::string_view may_read_events_sql =
-    "SELECT WHERE has_table_privilege('tapline.controller_event', 'SELECT')";
 
 constexpr pg::Statement select_agent_changes{"silence_changes", R"sql(
 SELECT controller, extract(epoch FROM at)::bigint,
@@ -113,7 +111,7 @@ void log_agent_change(
 
 Silence find_silence(pg::Session& session) {
     Silence silence;
-    silence.history_readable = !session.run(may_read_events_sql).empty();
+    silence.history_readable = level::may(session, "controller_event");
     const std::string sql =
         compat::fleet_sql(fmt::format(silent_controllers_sql, heartbeat_sql(session)));
     auto rows =

@@ -8,6 +8,7 @@
 
 #include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
+#include "central/db/pg/quote.hpp"
 #include "central/ingest/hold/buffer.hpp"
 #include "central/ingest/hold/temporary_prices.hpp"
 #include "common/counted.hpp"
@@ -122,10 +123,6 @@ std::string with_pause_terms(std::string_view sql) {
     );
 }
 
-std::string quoted(pg::Session& session, const std::string& name) {
-    return std::string(session.query("SELECT quote_ident($1)", name)[0].text(0));
-}
-
 std::string quoted_database(pg::Session& session) {
     return std::string(session.run("SELECT quote_ident(current_database())")[0].text(0));
 }
@@ -133,7 +130,7 @@ std::string quoted_database(pg::Session& session) {
 std::string freeze_statement(
     pg::Session& session, const std::string& role, const std::optional<std::string>& value
 ) {
-    const std::string who = quoted(session, role);
+    const std::string who = pg::quote_name(session, role);
     const std::string where = quoted_database(session);
     if (!value) {
         return fmt::format(
@@ -338,7 +335,7 @@ void refuse_without_right(
     }
     if (!why.empty()) {
         const std::string own =
-            quoted(session, std::string(session.run("SELECT current_user")[0].text(0)));
+            pg::quote_name(session, std::string(session.run("SELECT current_user")[0].text(0)));
         throw Error(
             ErrorKind::refused,
             "role_not_frozen",
@@ -348,7 +345,7 @@ void refuse_without_right(
             fmt::format(
                 "as a superuser: ALTER ROLE {0} CREATEROLE; GRANT {1} TO {0} WITH ADMIN OPTION",
                 own,
-                quoted(session, role)
+                pg::quote_name(session, role)
             )
         );
     }

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
+#include "central/db/pg/sqlstate.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/settling_rules/indexes.hpp"
@@ -99,7 +100,7 @@ void check_sections(pg::Session& session, const bar::Rules& rules, Trial& trial)
         pg::Savepoint savepoint(session);
         try {
             session.run("PREPARE tapline_trial AS " + text->sql);
-            const auto parameters = static_cast<int>(session.run(parameters_sql)[0].integer(0));
+            const auto parameters = static_cast<int>(session.integer(parameters_sql));
             session.run("DEALLOCATE tapline_trial");
             if (const auto wrong = bar::wrong_parameters(*text, parameters); !wrong.empty()) {
                 trial.faults.push_back(fmt::format("section `{}`: {}", section, wrong));
@@ -114,7 +115,7 @@ void check_sections(pg::Session& session, const bar::Rules& rules, Trial& trial)
 }
 
 std::int64_t inserted(pg::Session& session, const bar::Rules& rules) {
-    return session.query(inserted_sql, sql::quote(bar::pour_insert(rules).table))[0].integer(0);
+    return session.integer(inserted_sql, sql::quote(bar::pour_insert(rules).table));
 }
 
 /// Measured flow adds up to more than a keg should hold, so its last pours take it below zero.
@@ -129,7 +130,7 @@ void check_empty_keg(
     try {
         session.exec(rules.draw, kegs, volumes, times);
     } catch (const Error& error) {
-        if (error.sqlstate() != "23514") {  // check_violation
+        if (error.sqlstate() != pg::sqlstate::check_violation) {
             throw;
         }
         trial.seen.push_back(fmt::format(
@@ -311,7 +312,7 @@ void check_unknown_card_and_tap(
 
 /// The role of `serve` may settle pours, but may not read whole rows or run `pours`.
 bool reads_whole_rows(pg::Session& session, const bar::Rules& rules) {
-    return session.query(reads_rows_sql, sql::quote(bar::pour_insert(rules).table))[0].boolean(0);
+    return session.boolean(reads_rows_sql, sql::quote(bar::pour_insert(rules).table));
 }
 
 /// What nobody but its owner can judge. The column of the id is the one that ON CONFLICT names.

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
+#include "central/db/pg/sqlstate.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/accounts.hpp"
@@ -431,7 +432,8 @@ void write_correction(const Store& store, const CorrectionRequest& request, Effe
         move_money(store, effect);
     } catch (const Error& error) {
         // numeric_value_out_of_range and check_violation
-        if (error.sqlstate() != "22003" && error.sqlstate() != "23514") {
+        if (error.sqlstate() != pg::sqlstate::numeric_value_out_of_range &&
+            error.sqlstate() != pg::sqlstate::check_violation) {
             throw;
         }
         throw Error(

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/capabilities.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/settings.hpp"
@@ -112,9 +113,7 @@ bool keeps_kegs(const bar::Rules& rules) {
 }
 
 bool has_own_kegs(pg::Session& session, const bar::Rules& rules) {
-    constexpr std::string_view sql =
-        "SELECT has_table_privilege(to_regclass('tapline.keg'), 'SELECT') IS TRUE";
-    return keeps_kegs(rules) && session.run(sql)[0].boolean(0);
+    return keeps_kegs(rules) && level::may(session, "keg");
 }
 
 std::string join_keg_sql(std::string_view tap, std::string_view time) {

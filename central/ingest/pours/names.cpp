@@ -75,17 +75,13 @@ NamesByKey read_names(
     if (section.empty() || keys.empty()) {
         return {};
     }
-    pg::ArrayBuilder array;
-    for (const std::string& key : keys) {
-        array.text(key);
-    }
     const std::string relation = names_relation(section);
     const std::string sql = fmt::format(
         "SELECT n.key, n.name FROM unnest($1::text[]) AS i(key) JOIN {} ON {}",
         relation,
         key_equals("n.key", column_type(session, relation, "n.key"), "i.key")
     );
-    return to_names(bar::query(session, rules, sql, array));
+    return to_names(bar::query(session, rules, sql, keys));
 }
 
 /// Reads "1a2b…9f3c", "…9f3c" and "9f3c".

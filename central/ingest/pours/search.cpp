@@ -114,14 +114,6 @@ std::string bar_relation(const bar::Rules& rules) {
     return fmt::format("({}\n) AS b (key, id, short_id, card, tap, payer)", query);
 }
 
-std::string array_literal(const Texts& texts) {
-    pg::ArrayBuilder array;
-    for (const std::string& text : texts) {
-        array.text(text);
-    }
-    return array.literal();
-}
-
 std::string has_correction(std::string_view condition) {
     return fmt::format(
         "(r.journal_id, r.epoch, r.seq) IN"
@@ -215,7 +207,7 @@ class Search {
     ) {
         const std::string counting =
             fmt::format("SELECT count(*) FROM (SELECT FROM ({}) k LIMIT {}) n", sql, limit + 1);
-        return session_.query(counting, parameter)[0].integer(0);
+        return session_.integer(counting, parameter);
     }
 
     Texts read_keys(const std::string& sql, const std::string& parameter) {
@@ -235,9 +227,9 @@ class Search {
 
     void restrict_to(const Texts& keys) {
         is_narrow_ = true;
-        where_.on_receipt.push_back(
-            fmt::format("r.pour_id = ANY ({}::{}[])", where_.bind(array_literal(keys)), key_type_)
-        );
+        where_.on_receipt.push_back(fmt::format(
+            "r.pour_id = ANY ({}::{}[])", where_.bind(pg::array_literal(keys)), key_type_
+        ));
     }
 
     /// For a rare amount, or a tap, card or guest that is no longer in use. It may scan a table.
@@ -305,7 +297,7 @@ class Search {
         if (guest.empty()) {
             return;
         }
-        const std::string guests = array_literal(guest_keys(guest));
+        const std::string guests = pg::array_literal(guest_keys(guest));
         const std::string first = where_.bind(guests);
         where_.on_receipt.push_back(fmt::format(
             "(r.guest_id = ANY ({}::{}[]) OR {})",
@@ -346,9 +338,9 @@ class Search {
             " SELECT k.pour_id FROM tapline.correction k WHERE k.card_uid = ANY ($1::text[])",
             bar_
         );
-        std::string cards = array_literal(usual_spellings(card));
+        std::string cards = pg::array_literal(usual_spellings(card));
         if (count_keys(sql, cards, 0) == 0) {
-            cards = array_literal(
+            cards = pg::array_literal(
                 is_card_ending(card) ? cards_ending_in(card)
                                      : stored_spellings(session_, store_.rules(), card)
             );

@@ -71,14 +71,11 @@ std::int64_t fill_one_column(
 ) {
     const std::string query = empty_columns_query(session, rules, column);
     const std::string began(session.run("SELECT now()")[0].text(0));
-    const bool has_default =
-        session
-            .query(
-                "SELECT atthasdef FROM pg_attribute WHERE attrelid = $1::regclass AND attname = $2",
-                sql::quote(bar::pour_insert(rules).table),
-                column
-            )[0]
-            .boolean(0);
+    const bool has_default = session.boolean(
+        "SELECT atthasdef FROM pg_attribute WHERE attrelid = $1::regclass AND attname = $2",
+        sql::quote(bar::pour_insert(rules).table),
+        column
+    );
     pg::ArrayBuilder needed;
     if (const auto source = bar::copied_value(rules.added_columns.at(column))) {
         needed.text(*source);

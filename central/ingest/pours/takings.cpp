@@ -279,7 +279,7 @@ class TakingsReader {
             days_.join_bar("q.journal_id", quarantined_time_sql),
             in_days_sql(quarantined_time_sql, "place.bar", "$1")
         );
-        report_.quarantined_pours = session_.query(sql, days_parameter(spans_))[0].integer(0);
+        report_.quarantined_pours = session_.integer(sql, days_parameter(spans_));
     }
 
     void list_unsent() {

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/capabilities.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
@@ -71,10 +72,6 @@ constexpr LaterTable later_tables[] = {
     {"erased_pour",
      "pour_id text, keg_id text, volume_ml int, poured_at timestamptz, created_at timestamptz"},
 };
-
-constexpr std::string_view readable_tables_sql =
-    "SELECT c.relname, has_table_privilege(c.oid, 'SELECT') FROM pg_class c"
-    " WHERE c.relnamespace = 'tapline'::regnamespace AND c.relkind = 'r'";
 
 constexpr std::string_view closed_through_sql = R"sql(
 SELECT to_char(max(p.ends_at) AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"') FROM tapline.period p
@@ -153,21 +150,18 @@ Books::Books(pg::Session& session)
 }
 
 void Books::add_later_tables() {
-    std::map<std::string_view, bool> readable;
-    const pg::Result existing = session_->run(readable_tables_sql);
-    for (const pg::Row row : existing) {
-        readable[row.text(0)] = row.boolean(1);
-    }
+    const level::Capabilities tables(*session_);
     for (const auto& [name, columns] : later_tables) {
-        if (readable.contains(name) && !readable[name]) {
+        if (tables.access(name) == level::Access::denied) {
             unreadable_.emplace_back(name);
         }
         const std::string source =
-            readable[name] ? fmt::format("tapline.{}", name)
-                           : fmt::format("json_to_recordset('[]') AS t ({}) WHERE false", columns);
+            tables.may(name)
+                ? fmt::format("tapline.{}", name)
+                : fmt::format("json_to_recordset('[]') AS t ({}) WHERE false", columns);
         tables_ += fmt::format(",\n{} AS NOT MATERIALIZED (SELECT * FROM {})", name, source);
     }
-    if (readable["period"]) {
+    if (tables.may("period")) {
         closed_through_ = session_->run(closed_through_sql)[0].optional_text(0);
     }
 }

@@ -95,9 +95,7 @@ ORDER BY w.guest, w.guest_id, w.at, w.pour_id
 
 /// A typed time without an offset is in UTC, whichever zone the rules run in.
 std::string with_utc_offset(pg::Session& session, const std::string& time) {
-    return std::string(
-        session.query("SELECT $1::timestamptz", pours::with_calendar_date(session, time))[0].text(0)
-    );
+    return session.text("SELECT $1::timestamptz", pours::with_calendar_date(session, time));
 }
 
 /// Books with the rules' section `correct`, in one transaction for each guest.
@@ -151,9 +149,9 @@ std::vector<MispricedPour> find_mispriced(
         if (!price->from.empty()) {
             from = with_utc_offset(books.session(), price->from);
         }
-        if (books.session()
-                .query("SELECT $1::timestamptz > $2::timestamptz IS TRUE", from, until)[0]
-                .boolean(0)) {
+        if (books.session().boolean(
+                "SELECT $1::timestamptz > $2::timestamptz IS TRUE", from, until
+            )) {
             throw Error(
                 ErrorKind::usage,
                 "bad_period",
@@ -162,7 +160,7 @@ std::vector<MispricedPour> find_mispriced(
             );
         }
     }
-    const bool has_intervals = books.session().run(has_intervals_sql)[0].boolean(0);
+    const bool has_intervals = books.session().boolean(has_intervals_sql);
     std::string sql(has_intervals ? with_intervals_sql : without_intervals_sql);
     sql += mispriced_sql;
     return pg::decode_all<MispricedPour>(books.query(

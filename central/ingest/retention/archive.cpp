@@ -149,7 +149,7 @@ class Archiver {
             move_table(table, table.is_read_by_settling ? history_end : result_.ends_at);
         }
         session_.query(mark_archived_sql, result_.period);
-        result_.kept_receipts = session_.query(kept_receipts_sql, result_.ends_at)[0].integer(0);
+        result_.kept_receipts = session_.integer(kept_receipts_sql, result_.ends_at);
         return result_;
     }
 

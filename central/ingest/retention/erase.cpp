@@ -234,14 +234,11 @@ void erase_mentions(
         card_list.text(card);
     }
     const auto pattern = session.query(mention_pattern_sql, words, card_list)[0].optional_text(0);
-    result.reason =
-        session
-            .query(
-                "SELECT coalesce(regexp_replace($1::text, $2::text, '[erased]', 'gi'), $1)",
-                request.justification.reason,
-                pattern
-            )[0]
-            .text(0);
+    result.reason = session.text(
+        "SELECT coalesce(regexp_replace($1::text, $2::text, '[erased]', 'gi'), $1)",
+        request.justification.reason,
+        pattern
+    );
     for (const auto& [table, column] : free_text_columns) {
         if (table == "rollout_event" && !level::has(session, level::Feature::rollouts)) {
             continue;
@@ -279,7 +276,7 @@ EraseResult erase_guest(pg::Session& session, const EraseRequest& request) {
         const std::string statement = fmt::format(fmt::runtime(sql), pours::erased_guest_id);
         count_rows(result.rows, table, session.query(statement, guest_id));
     }
-    const bool was_erased = session.query(was_erased_sql, guest_id)[0].boolean(0);
+    const bool was_erased = session.boolean(was_erased_sql, guest_id);
     if (result.rows.empty() && result.name.empty() && !was_erased) {
         throw_unknown_guest(guest_id);
     }

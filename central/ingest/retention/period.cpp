@@ -125,7 +125,7 @@ void require_reviewed(pg::Session& session, const std::string& ends_at) {
     const std::string sql =
         fmt::format(doubtful_pours_sql, pours::recently_flagged_sql(), pours::unseen_flags_sql());
     const settle::Flags doubts = settle::flag_history_lost | settle::flag_assignment_uncertain;
-    if (const std::int64_t count = session.query(sql, ends_at, doubts)[0].integer(0); count > 0) {
+    if (const std::int64_t count = session.integer(sql, ends_at, doubts); count > 0) {
         throw Error(
             ErrorKind::refused,
             "unseen_flags",
@@ -243,8 +243,7 @@ Closing close_period(
     require_reviewed(session, ends_at);
     const std::vector<Account> accounts = require_reconciled(open);
     const std::int64_t period_id =
-        session.query(insert_period_sql, ends_at, justification.who, justification.reason)[0]
-            .integer(0);
+        session.integer(insert_period_sql, ends_at, justification.who, justification.reason);
     std::ignore = open.query(insert_totals_sql, period_id, ends_at);
     const reconcile::Books closed(session);
     carry_forward(closed, period_id, Subject::guest, accounts);

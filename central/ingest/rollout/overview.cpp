@@ -117,7 +117,7 @@ Overview summarize(Plan plan, std::vector<JournalState> journals) {
 }
 
 std::optional<Overview> read_overview(pg::Session& session) {
-    if (!bar::has_rollout_tables(session) || !session.run(in_use_sql)[0].boolean(0)) {
+    if (!bar::has_rollout_tables(session) || !session.boolean(in_use_sql)) {
         return std::nullopt;
     }
     // In this order, a failure is never seen without the pause that it caused.

@@ -178,9 +178,7 @@ void quarantine_interrupted(
 ) {
     // Without an id, the tap's row couldn't be recognised if it came after all.
     if (flow.client_tx_id.empty() ||
-        !session.query(is_new_flow_sql, flow.client_tx_id, journal_id, flow.reported_us)[0].boolean(
-            0
-        )) {
+        !session.boolean(is_new_flow_sql, flow.client_tx_id, journal_id, flow.reported_us)) {
         return;
     }
     const RowHash hash = sha256("interrupted " + flow.client_tx_id);
@@ -219,7 +217,7 @@ bool has_arrived_in_quarantine(pg::Session& session, const CleanPour& interrupte
 bool device_may_hold_pour(
     pg::Session& session, const std::string& journal_id, std::int64_t poured_us
 ) {
-    return session.query(may_hold_pour_sql, journal_id, poured_us)[0].boolean(0);
+    return session.boolean(may_hold_pour_sql, journal_id, poured_us);
 }
 
 bool may_be_booked_for_other(

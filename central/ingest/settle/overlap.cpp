@@ -5,6 +5,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
+#include "central/db/pg/sqlstate.hpp"
 #include "central/ingest/settle/booking/charge.hpp"
 #include "central/ingest/settle/booking/claims.hpp"
 #include "central/ingest/settle/booking/visit_starts.hpp"
@@ -30,7 +31,7 @@ FROM pg_class c WHERE c.oid = 'pours'::regclass
         std::string(overlap_conflict_code),
         what,
         "no action is needed: the batches are settled one at a time",
-        "40001"
+        pg::sqlstate::serialization_failure
     );
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "central/db/level/capabilities.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/array.hpp"
 #include "central/db/pg/decode.hpp"
@@ -120,12 +121,11 @@ void write_changes(pg::Session& session, const Alerts& before, const Alerts& aft
 }  // namespace
 
 void require_tables(pg::Session& session) {
-    const pg::Result found =
-        session.run("SELECT has_table_privilege(to_regclass('tapline.alert'), 'SELECT')");
-    if (found[0].is_null(0)) {
+    const level::Access found = level::access(session, "alert");
+    if (found == level::Access::absent) {
         level::throw_missing(level::Feature::fleet_upkeep, "alerting");
     }
-    if (!found[0].boolean(0)) {
+    if (found == level::Access::denied) {
         throw Error(
             ErrorKind::refused,
             "missing_grants",
@@ -185,7 +185,7 @@ std::int64_t record(pg::Session& session, Situation situation, const Settings& s
         }
     }
     const std::optional<std::string> null;
-    const std::int64_t expired = session.query(drop_messages_sql, null, null)[0].integer(0);
+    const std::int64_t expired = session.integer(drop_messages_sql, null, null);
     pg::ArrayBuilder receivers;
     for (const webhook::Receiver& receiver : settings.receivers) {
         receivers.text(receiver.id());

@@ -276,15 +276,6 @@ Manifest write_archive(
     return manifest;
 }
 
-std::vector<fs::path> list_archives(const fs::path& directory) {
-    std::vector<fs::path> found = list_directory(directory);
-    std::erase_if(found, [](const fs::path& path) {
-        return path.extension() != archive_suffix || !begun_at(path.filename().string());
-    });
-    std::sort(found.rbegin(), found.rend());
-    return found;
-}
-
 Manifest read_archive_manifest(const fs::path& archive, const RecoveryKey& key) {
     return ArchiveReader(archive, key).manifest();
 }

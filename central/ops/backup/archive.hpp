@@ -18,11 +18,6 @@ Manifest write_archive(
     const Store& store, const std::string& id, const PublicKey& key, const std::filesystem::path& to
 );
 
-/// The archives in a directory, the newest first by their names.
-[[nodiscard]] std::vector<std::filesystem::path> list_archives(
-    const std::filesystem::path& directory
-);
-
 /// Reads only the beginning, but notices a file that was cut short. Manifest::settings stays empty.
 /// Throws Error{data, "backup_damaged"} and as require_key.
 [[nodiscard]] Manifest read_archive_manifest(

@@ -79,7 +79,7 @@ void collect_roles(pg::Session& session, Bundle& bundle) {
     for (const pg::Row row : session.run(bundled_settings_sql)) {
         role_of(row)->settings.emplace_back(row.text(1));
     }
-    const bool reads_passwords = session.run(reads_passwords_sql)[0].boolean(0);
+    const bool reads_passwords = session.boolean(reads_passwords_sql);
     if (reads_passwords) {
         for (const pg::Row row : session.run(bundled_passwords_sql)) {
             role_of(row)->password_hash = row.text(1);

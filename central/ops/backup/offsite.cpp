@@ -172,9 +172,7 @@ void copy_backup(
     make_secret_directory(outgoing.path());
     give_to_directory_owner(outgoing.path());
     const ScopedPath archive(outgoing.path() / (id + archive_suffix));
-    if (work.say) {
-        work.say(fmt::format("copying {} off this machine", id));
-    }
+    work.reporter.say(fmt::format("copying {} off this machine", id));
     const Manifest archived = write_archive(store, id, key, archive.path());
     test_stop_at("backup.sealed");
     run_copy_command(work, options, archive.path());
@@ -295,13 +293,11 @@ BackgroundCopy::~BackgroundCopy() {
     try {
         running_.get();
     } catch (const std::exception& failure) {
-        if (work_.say) {
-            work_.say(fmt::format(
-                "the change's backup isn't off-site yet ({}); `backup copy` or the next backup "
-                "copies it",
-                failure.what()
-            ));
-        }
+        work_.reporter.say(fmt::format(
+            "the change's backup isn't off-site yet ({}); `backup copy` or the next backup "
+            "copies it",
+            failure.what()
+        ));
     }
 }
 

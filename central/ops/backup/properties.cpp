@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/quote.hpp"
 #include "central/ops/backup/dump_script.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -57,10 +58,6 @@ constexpr std::string_view restore_settings_sql = R"sql(
 SELECT name, reset_val FROM pg_settings WHERE name IN ('TimeZone', 'DateStyle', 'lc_monetary', 'lc_numeric', 'lc_time')
 )sql";
 
-std::string quoted(pg::Session& session, const std::string& name) {
-    return std::string(session.query("SELECT format('%I', $1::text)", name)[0].text(0));
-}
-
 }  // namespace
 
 std::vector<Property> read_properties(
@@ -91,7 +88,7 @@ std::vector<std::string> apply_properties(
     const std::string mark = fmt::format("\"{}\"", any_name);
     const auto named = [&](std::string statement, const std::string& database) {
         if (const std::size_t at = statement.find(mark); at != std::string::npos) {
-            statement.replace(at, mark.size(), quoted(session, database));
+            statement.replace(at, mark.size(), pg::quote_name(session, database));
         }
         return statement;
     };

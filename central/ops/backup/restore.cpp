@@ -192,9 +192,7 @@ void load_copy(const Store& store, Work work, const LoadOptions& how, TrialCopy&
 void load_stepwise(
     const Store& store, const Work& work, int jobs, const StatementRefused& refusal, TrialCopy& copy
 ) {
-    if (work.say) {
-        work.say("pg_restore alone fails, so the dump is restored step by step");
-    }
+    work.reporter.say("pg_restore alone fails, so the dump is restored step by step");
     try {
         load_copy(store, work, {jobs, copy.place.purpose, true}, copy);
     } catch (const Error& error) {
@@ -302,8 +300,10 @@ void analyze_copy(const Manifest& manifest, const Work& work) {
     pg::Session session(work.connect);
     use_restore_settings(session, manifest.settings);
     session.run("SET statement_timeout = 0; SET synchronous_commit = off");
-    if (const auto failure = try_statement(session, "ANALYZE"); failure && work.say) {
-        work.say("ANALYZE failed, so run it by hand: " + printable_message(failure->what()));
+    if (const auto failure = try_statement(session, "ANALYZE")) {
+        work.reporter.say(
+            "ANALYZE failed, so run it by hand: " + printable_message(failure->what())
+        );
     }
 }
 
@@ -481,9 +481,7 @@ TrialCopy verify(
 ) {
     TrialCopy copy = restore_for_trial(store, manifest, work, place, jobs);
     const pg::ConnectOptions there = copy.database->connect();
-    if (work.say) {
-        work.say("comparing the copy's rows, checksums and schema");
-    }
+    work.reporter.say("comparing the copy's rows, checksums and schema");
     require_equal_copy(store, copy);
     copy.manifest.restore_needs =
         needs_at_home(store, manifest, work.connect, there, copy.place.purpose);

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/programs.hpp"
+#include "central/db/pg/sqlstate.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/ops/backup/dump_contents.hpp"
 #include "central/ops/backup/dump_script.hpp"
@@ -117,7 +118,7 @@ class NeedFinder {
             const std::string remedy = fmt::format("ALTER ROLE {} CREATEDB;", user_);
             add(Kind::createdb, "", user_ + " may not create databases", remedy);
         }
-        if (session_.run("SELECT pg_is_in_recovery()")[0].boolean(0)) {
+        if (session_.boolean("SELECT pg_is_in_recovery()")) {
             add(Kind::server, "", "this server is a standby", "connect to the primary");
         } else if (const std::string why = needs_.empty() ? catalog::why_no_scratch(server_) : "";
                    !why.empty()) {
@@ -310,7 +311,7 @@ class NeedFinder {
             }
             // Failures other than insufficient_privilege follow from what is reported already.
             const auto failure = try_statement(session, statement.sql);
-            if (!failure || failure->sqlstate() != "42501") {
+            if (!failure || failure->sqlstate() != pg::sqlstate::insufficient_privilege) {
                 continue;
             }
             const std::string reason = split_at(failure->what(), '\n').front();

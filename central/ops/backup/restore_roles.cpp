@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/quote.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/ops/backup/properties.hpp"
@@ -25,7 +26,7 @@ std::vector<std::string> role_clauses(const BundledRole& role) {
         {role.bypass_rls, "BYPASSRLS"},
         {role.superuser, "SUPERUSER"},
         {role.connection_limit >= 0, fmt::format("CONNECTION LIMIT {}", role.connection_limit)},
-        {!role.valid_until.empty(), "VALID UNTIL " + quote_sql(role.valid_until, '\'')}};
+        {!role.valid_until.empty(), "VALID UNTIL " + pg::quote_literal(role.valid_until)}};
     std::vector<std::string> clauses;
     for (const auto& [is_set, clause] : attributes) {
         if (is_set) {
@@ -40,7 +41,7 @@ std::vector<std::string> role_clauses(const BundledRole& role) {
                              name.ends_with("_preload_libraries");
         const std::string list = value == "\"\"" ? "''" : value;
         clauses.push_back(
-            fmt::format("SET {} = {}", sql::quote(name), is_list ? list : quote_sql(value, '\''))
+            fmt::format("SET {} = {}", sql::quote(name), is_list ? list : pg::quote_literal(value))
         );
     }
     return clauses;
@@ -66,7 +67,7 @@ void create_bundled_role(pg::Session& session, const BundledRole& role, CreatedR
         run_or_report(session, alter + clause, result);
     }
     if (!role.password_hash.empty() &&
-        try_statement(session, alter + "PASSWORD " + quote_sql(role.password_hash, '\''))) {
+        try_statement(session, alter + "PASSWORD " + pg::quote_literal(role.password_hash))) {
         result.refused.push_back(printable(alter) + "PASSWORD (the stored hash wasn't accepted)");
     }
 }

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/sqlstate.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/db/sql/effects.hpp"
 #include "central/db/sql/parse_tree.hpp"
@@ -16,7 +17,6 @@ namespace tapline::backup {
 namespace {
 
 constexpr std::string_view empty_path_sql = "SELECT pg_catalog.set_config('search_path'";
-constexpr std::string_view check_violation = "23514";
 constexpr const char* not_valid = " NOT VALID";
 
 constexpr std::string_view functions_without_path_sql = R"sql(
@@ -102,7 +102,7 @@ std::vector<std::string> restore_stepwise(
     for (const pg::Row check : checks) {
         const std::string add(check.text(2));
         if (const auto failure = try_statement(session, add)) {
-            if (failure->sqlstate() != check_violation) {
+            if (failure->sqlstate() != pg::sqlstate::check_violation) {
                 throw Error(*failure);
             }
             session.run(add + not_valid);

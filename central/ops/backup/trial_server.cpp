@@ -45,11 +45,11 @@ TrialPlace other_server(const Work& work, const std::string& url, const std::str
     const pg::ConnectOptions& home = work.connect;
     TrialPlace place{home};
     pg::Session session(home);
-    place.owner = session.run("SELECT current_user")[0].text(0);
+    place.owner = session.text("SELECT current_user");
     const int major = session.server_version() / 10'000;
     place.purpose = Purpose::elsewhere;
-    if (url.empty() && work.say) {
-        work.say(fmt::format(
+    if (url.empty()) {
+        work.reporter.say(fmt::format(
             "the copy goes to a private PostgreSQL in {}. The bar's server can't hold it: {}",
             catalog::private_server_parent().string(),
             why

@@ -158,7 +158,7 @@ void run_watched(
     std::optional<Copied> copied;
     while (running.wait_for(look_every) != std::future_status::ready) {
         const auto now = steady_clock::now();
-        if (!work.say || now - begun < tell_every / 2) {
+        if (work.reporter.is_silent() || now - begun < tell_every / 2) {
             continue;
         }
         try {
@@ -169,7 +169,7 @@ void run_watched(
             const std::int64_t rows = copied->look();
             if (now - told >= tell_every) {
                 told = now;
-                work.say(line(doing, rows, total, now - begun));
+                work.reporter.say(line(doing, rows, total, now - begun));
             }
         } catch (const Error&) {  // the program itself will say what is wrong
             copied.reset();

@@ -10,6 +10,7 @@
 #include "central/db/pg/session.hpp"
 #include "central/schema/catalog/cache.hpp"
 #include "common/error.hpp"
+#include "common/reporter.hpp"
 #include "common/system/child.hpp"
 
 namespace tapline::backup {
@@ -24,8 +25,8 @@ class StatementRefused : public Error {
 
 struct Work {
     pg::ConnectOptions connect;  ///< the database; it needs no more than CONNECT
-    std::function<void(const std::string& line)> say;  ///< for people; may be empty
-    const std::atomic<bool>* stop = nullptr;           ///< set: end soon, leaving nothing half done
+    Reporter reporter;
+    const std::atomic<bool>* stop = nullptr;  ///< set: end soon, leaving nothing half done
     /// Tells take() where this server's files are (collect.hpp); may be empty.
     std::function<void(Sources& sources)> find_sources{};
     /// Shared by all copies of this struct, and so by all stages of a command.

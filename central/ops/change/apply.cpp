@@ -101,7 +101,7 @@ class ApplySequence {
             announce(context_.connect, record_);
             return {ApplyOutcome::split, fold(record_), {}};
         }
-        request_.on_stage("running " + record_.id());
+        context_.run.reporter.say("running " + record_.id());
         const bool closed = run_confirmed(context_, request_.run, record_, set_, lock_).closed;
         return {closed ? ApplyOutcome::closed : ApplyOutcome::run_failed, fold(record_), {}};
     }
@@ -134,7 +134,8 @@ class ApplySequence {
         Change proposed = change;
         proposed.plan = corrected->plan;
         refuse_unconverted_history(proposed);
-        request_.on_stage(fmt::format("rehearsing the corrected {} on a copy", record_.id()));
+        context_.run.reporter.say(fmt::format("rehearsing the corrected {} on a copy", record_.id())
+        );
         const Rehearsal rehearsal = rehearse_correction(quiet_context(), record_, *corrected, set_);
         if (!rehearsal.passed) {
             change.rehearsal_failure = failure_of(rehearsal);
@@ -192,7 +193,7 @@ class ApplySequence {
 
     /// Returns false if the rehearsal failed. It runs on the copy that has verified the backup.
     bool back_up_and_rehearse(bool needs_rehearsal) {
-        request_.on_stage("taking and verifying a backup");
+        context_.run.reporter.say("taking and verifying a backup");
         const backup::Store store(context_.backups);
         const backup::TrialPlace place = context_.choose_trial_place();
         const auto manifest =
@@ -205,18 +206,18 @@ class ApplySequence {
         if (manifest.heads != fold(record_).planned().heads_text) {
             refuse_other_plan(fold(record_));  // Somebody has migrated since the gates' check.
         }
-        request_.on_stage(fmt::format("rehearsing {} on a copy", record_.id()));
+        context_.run.reporter.say(fmt::format("rehearsing {} on a copy", record_.id()));
         return rehearse_on_copy(quiet_context(), record_, copy).passed;
     }
 
     /// The rehearsal's steps would bury the summary, but its warnings belong before the prompt.
     [[nodiscard]] ChangeContext quiet_context() const {
         ChangeContext quiet = context_;
-        quiet.run.say = nullptr;
+        quiet.run.reporter = Reporter();
         const auto shown = std::make_shared<std::set<std::string>>();  // The upgrade runs twice.
         quiet.run.on_notice = [this, shown](const revision::Notice& notice) {
             if (notice.severity != "NOTICE" && shown->insert(revision::to_string(notice)).second) {
-                request_.on_stage("  " + revision::to_string(notice));
+                context_.run.reporter.say("  " + revision::to_string(notice));
             }
         };
         return quiet;

@@ -11,6 +11,7 @@
 #include "central/ops/backup/offsite.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/cancel.hpp"
+#include "central/ops/change/hold_rules.hpp"
 #include "central/ops/change/impact/lock_limit.hpp"
 #include "central/ops/change/impact/long_steps.hpp"
 #include "central/ops/change/kinds/change_kind.hpp"
@@ -122,11 +123,7 @@ class Migration final : private revision::Company {
         }
     }
 
-    void say(const std::string& line) const {
-        if (run_.say) {
-            run_.say(line);
-        }
-    }
+    void say(const std::string& line) const { run_.reporter.say(line); }
 
     /// For reading whole tables. Parallel workers would take the cores that settling needs.
     [[nodiscard]] pg::Session scanning_session() const {
@@ -137,12 +134,17 @@ class Migration final : private revision::Company {
         return session;
     }
 
-    void hold_taps() {
+    /// The only place that opens or ends the hold.
+    void set_hold(HoldNeed need) {
+        if (need == HoldNeed::none) {
+            serve_taps();
+            return;
+        }
         if (!hold_) {
             hold_.emplace(run_.connect, record_, settings_.freeze_role, options_.hold);
             say(hold_->is_held() ? "taps are on hold and keep their pours" : no_holds_yet);
         }
-        if (needs_pause_) {
+        if (need == HoldNeed::pause) {
             hold_->pause();
         }
     }
@@ -175,11 +177,7 @@ class Migration final : private revision::Company {
         try {
             // A COMMIT that waits for a standby isn't visible yet.
             needs_pause_ = (needs_pause_ && commit_in_doubt) || has_written_settling_tables();
-            if (needs_pause_) {
-                hold_taps();
-            } else {
-                serve_taps();
-            }
+            set_hold(needs_pause_ ? HoldNeed::pause : HoldNeed::none);
         } catch (const Error& error) {
             report_lines(
                 fmt::format("the hold couldn't be updated: {}\n", strip_error_detail(error.what()))
@@ -202,10 +200,6 @@ class Migration final : private revision::Company {
         } else {
             end_hold(run_.connect, change_.id);  // of a run that was killed
         }
-    }
-
-    [[nodiscard]] bool has_one_hold() const {
-        return options_.hold_all || change_.planned().outside_hold.empty();
     }
 
     /// At the first statement of each piece of a revision that has batch steps.
@@ -245,10 +239,10 @@ class Migration final : private revision::Company {
             announce_step();
             unannounced_ = line;
         };
-        run.say = [this](const std::string& line) {
+        run.reporter = Reporter([this](const std::string& line) {
             announce_step();
             say(line);
-        };
+        });
     }
 
     void announce_step() {
@@ -266,26 +260,23 @@ class Migration final : private revision::Company {
     /// -> taps are served while this piece runs
     bool arrange_hold(const std::string& step, std::size_t statement) {
         if (traits_.is_online) {
-            return !has_one_hold();
+            return !rules_.has_one_hold();
         }
         end_piece();
         needs_pause_ = needs_pause_ || has_item(pausing_steps_, step);
-        if (has_one_hold() || !is_outside_hold(change_.planned(), step, statement)) {
-            hold_taps();
-            return false;
-        }
-        if (!is_at_the_start()) {
+        const HoldNeed need = rules_.for_piece(step, statement, needs_pause_);
+        if (need == HoldNeed::none && !is_at_the_start()) {
             give_grants(change_.planned(), run_.connect);
         }
-        serve_taps();
-        return true;
+        set_hold(need);
+        return need == HoldNeed::none;
     }
 
     void after_page(std::chrono::microseconds took) override { watch_.rest_after(took, run_.stop); }
 
     void before_last_pages() override {
         if (!traits_.is_online) {
-            hold_taps();
+            set_hold(HoldRules::held(needs_pause_));
         }
     }
 
@@ -300,17 +291,11 @@ class Migration final : private revision::Company {
             pausing_steps_ = steps_that_pause(session, set_, change_.planned());
         }
         needs_pause_ = has_written_settling_tables();
-        const bool pours_may_come = from_the_start || (!needs_pause_ && !has_one_hold() &&
-                                                       change_.planned().kept_in_hold.empty());
-        if (options_.hold_all || !change_.planned().backup_outside_hold || !pours_may_come) {
-            hold_taps();
-        } else {
-            serve_taps();
-        }
+        set_hold(rules_.for_backup(from_the_start, needs_pause_));
         ExternalWriteTracker others = track_external_writes(from_the_start);
         // A rollback needs the first one, and a dump for each resumed fill would only slow
         // settling.
-        if (from_the_start || has_one_hold()) {
+        if (from_the_start || rules_.has_one_hold()) {
             take_backup(from_the_start);
         }
         std::optional<Error> failure;
@@ -319,8 +304,8 @@ class Migration final : private revision::Company {
             record_sql_notices(record_, run_, [&] { run_steps(others); });
             monitor_->verify();
             give_grants(change_.planned(), run_.connect);
-            if (!has_one_hold() && !needs_pause_) {
-                serve_taps();  // the checks read the large tables once more
+            if (rules_.for_checks(needs_pause_) == HoldNeed::none) {
+                set_hold(HoldNeed::none);
             }
             good = check();
         } catch (const Error& caught) {
@@ -332,7 +317,7 @@ class Migration final : private revision::Company {
         }
         note_rows(others);
         if (good) {
-            serve_taps();
+            set_hold(HoldNeed::none);
         } else {
             pause_or_serve(failure && failure->code() == "in_doubt");
         }
@@ -479,8 +464,8 @@ class Migration final : private revision::Company {
         defer_announcements(run);
         run.stop = &monitor_->halt();
         others_ = &others;
-        if (has_one_hold()) {
-            hold_taps();
+        if (rules_.has_one_hold()) {
+            set_hold(HoldRules::held(needs_pause_));
         }
         write_stamp(change_.planned(), set_, run_);
         {
@@ -592,6 +577,7 @@ class Migration final : private revision::Company {
     revision::RunOptions run_;
     ChangeWatch watch_;
     ChangeTraits traits_ = traits_of(change_.planned());
+    HoldRules rules_{change_.planned(), options_.hold_all};
     std::unique_ptr<RunMonitor> monitor_;     ///< null if it failed to start
     ExternalWriteTracker* others_ = nullptr;  ///< while the steps run
     bool in_pieces_ = false;

@@ -570,7 +570,7 @@ Planned make_plan(
     if (!request.is_whole_deployment) {
         plan.blockers = preflight::blockers_of(session, set, steps);
     }
-    plan.database_bytes = session.run("SELECT pg_database_size(current_database())")[0].integer(0);
+    plan.database_bytes = session.integer("SELECT pg_database_size(current_database())");
     check_roles(session, settings);
     check_carry(session, settings.carry);
     plan.settings = planned_settings(settings);

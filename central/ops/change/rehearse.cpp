@@ -41,9 +41,8 @@ std::string settling_rules(const pg::ConnectOptions& connect) {
     constexpr std::string_view all_sql =
         "SELECT string_agg(name || ':' || body, ';' ORDER BY name) FROM tapline.settling_rules";
     pg::Session session(connect);
-    return level::has(session, level::Feature::stored_rules)
-               ? std::string(session.run(all_sql)[0].text(0))
-               : std::string();
+    return level::has(session, level::Feature::stored_rules) ? session.text(all_sql)
+                                                             : std::string();
 }
 
 /// Throws where no rules fit the tables, or their role lacks a right.

@@ -80,9 +80,7 @@ Record replace_if_outdated(const ChangeContext& context, Record earlier, PlanReq
         planned.plan.title = open.planned().title;
     }
     earlier.add(EventKind::abandoned, {{"reason", "the plan is out of date and is replaced"}});
-    if (context.run.say) {
-        context.run.say(open.id + " is out of date, so it is abandoned and planned again");
-    }
+    context.run.reporter.say(open.id + " is out of date, so it is abandoned and planned again");
     return record_plan(context.connect, settings, settings.directory, planned);
 }
 

@@ -72,7 +72,7 @@ Rehearsal rehearse_on_backup(const ChangeContext& context, Record& record) {
     static_cast<void>(files_to_rehearse(change));
     const backup::Store store(context.backups);
     const backup::Manifest manifest = backup_to_rehearse(store, change.planned());
-    context.work.say("restoring " + manifest.id);
+    context.work.reporter.say("restoring " + manifest.id);
     const backup::TrialCopy copy = backup::restore_for_trial(
         store, manifest, context.work, context.choose_trial_place(), context.restore_jobs
     );

@@ -29,7 +29,7 @@ TrialResult try_change(ChangeContext context, PlanRequest request) {
 
     context.backups = scratch.path() / "backups";
     context.work.find_sources = nullptr;
-    context.work.say = context.run.say = nullptr;
+    context.work.reporter = context.run.reporter = Reporter();
     context.run.on_notice = [](const revision::Notice&) {};
     const backup::Store store(context.backups);
     backup::TrialCopy copy;

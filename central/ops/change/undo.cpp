@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/sqlstate.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/kinds/change_kind.hpp"
 #include "central/ops/plan/reporter.hpp"
@@ -48,8 +49,8 @@ RollbackPreview preview_strategy(
 /// data_exception, integrity_constraint_violation, and a revision's own guard
 bool is_caused_by_rows(const Error& error) {
     const std::string& state = error.sqlstate();
-    return state.starts_with("22") || state.starts_with("23") || state == "55006" ||
-           state == "P0001";
+    return state.starts_with("22") || state.starts_with("23") ||
+           state == pg::sqlstate::object_in_use || state == "P0001";
 }
 
 }  // namespace

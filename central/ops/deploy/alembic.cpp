@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/sqlstate.hpp"
 #include "central/db/settling_rules/added_columns.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
@@ -81,7 +82,7 @@ std::string checked_expression(
         session.query("EXPLAIN " + bar::copy_columns_sql(rules, {column}, false), "{}", "{}", "{}");
     } catch (const Error& error) {
         // A role that may only read can still run a dry run.
-        if (error.sqlstate() != "42501") {
+        if (error.sqlstate() != pg::sqlstate::insufficient_privilege) {
             throw Error(
                 ErrorKind::refused,
                 "bad_rules",

@@ -105,7 +105,7 @@ void Deployment::read() {
         return;
     }
     pg::Session session = connect();
-    database = session.run("SELECT current_database()")[0].text(0);
+    database = session.text("SELECT current_database()");
     const bool is_empty = access::is_empty(session);
     environment = is_empty ? access::Environment::dev : access::environment_of(session).environment;
     if (state.manages_app && revision::keeps_alembic(session)) {

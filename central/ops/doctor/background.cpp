@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "central/db/level/schema_level.hpp"
+#include "central/db/level/capabilities.hpp"
 #include "central/ops/doctor/checks.hpp"
 #include "central/ops/doctor/unit_checks.hpp"
 #include "central/ops/health/check_results.hpp"
@@ -73,9 +73,7 @@ void BackgroundChecks::with_session(const std::function<void(pg::Session&)>& wor
     try {
         pg::Session session = health::connect_for_checks(scope_.database().url, "tapline checks");
         // Between an upgrade and its `grants`, the problem missing_grants says what is wrong.
-        if (level::has(session, level::Feature::stored_checks) &&
-            session.run("SELECT has_table_privilege('tapline.check_result', 'INSERT')")[0].boolean(0
-            )) {
+        if (level::may(session, "check_result", level::Right::insert)) {
             work(session);
         }
         has_warned_ = false;

@@ -272,7 +272,7 @@ DatabaseFacts check_state(const Scope& scope, const pg::DatabaseUrl& url, Report
     facts.state.policy = scope.policy;
     report.ignore(health::accepted_names(facts.state));
     facts.clock_offset_ms = health::measure_clock_offset_ms(session);
-    facts.data_directory = session.run(data_directory_sql)[0].text(0);
+    facts.data_directory = session.text(data_directory_sql);
 
     const health::DatabaseServer& server = facts.state.database;
     StateChecks checks(facts.state, report);

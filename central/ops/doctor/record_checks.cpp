@@ -32,8 +32,7 @@ struct RecordComparison {
 RecordComparison compare_records(const Scope& scope, const std::vector<std::string>& ids) {
     const std::string url = pg::at_one_host({.url = scope.database().url}).url;
     pg::Session live = health::connect_for_checks(url, doctor_application);
-    const std::string name =
-        change::record_database_name(std::string(live.run("SELECT current_database()")[0].text(0)));
+    const std::string name = change::record_database_name(live.text("SELECT current_database()"));
     if (live.query("SELECT 1 FROM pg_database WHERE datname = $1", name).empty()) {
         return {ids, {}};
     }

@@ -76,7 +76,7 @@ std::int64_t measure_clock_offset_ms(pg::Session& session) {
     };
     const std::int64_t before_ms = now_ms();
     const std::int64_t server_ms =
-        session.run("SELECT (extract(epoch FROM clock_timestamp()) * 1000)::bigint")[0].integer(0);
+        session.integer("SELECT (extract(epoch FROM clock_timestamp()) * 1000)::bigint");
     return std::min<std::int64_t>(std::max(server_ms, before_ms), now_ms()) - server_ms;
 }
 

@@ -172,8 +172,7 @@ When read_now(pg::Session& session) {
 }
 
 std::string in_zone(pg::Session& session, const std::string& time) {
-    return time.empty() ? time
-                        : std::string(session.query("SELECT $1::timestamptz", time)[0].text(0));
+    return time.empty() ? time : session.text("SELECT $1::timestamptz", time);
 }
 
 std::vector<QuarantineKind> read_quarantine_kinds(pg::Session& session) {

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
+#include "central/db/level/capabilities.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/choose.hpp"
@@ -95,9 +96,6 @@ SELECT bar, coalesce(max(closes) FILTER (WHERE closes <= now()), to_timestamp(1)
 HAVING NOT (tapline.bar_is_open(bar, now()) AND tapline.bar_is_open(bar, now() - interval '5 minutes'))
 )sql";
 
-constexpr std::string_view can_read_bars_sql =
-    "SELECT has_table_privilege(to_regclass('tapline.bar'), 'SELECT') IS TRUE";
-
 struct DeviceRow {
     std::string_view name;
     std::string_view bar;
@@ -149,7 +147,7 @@ pg::ArrayBuilder repeated_names(const std::vector<DeviceRow>& rows) {
 std::map<std::string, When> read_closed_bars(pg::Session& session) {
     std::map<std::string, When> closed;
     // With the grants of an older release, every bar counts as open.
-    if (session.run(can_read_bars_sql)[0].boolean(0)) {
+    if (level::may(session, "bar")) {
         for (const pg::Row row :
              session.run(fmt::format(closed_bars_sql, pours::recent_openings_sql))) {
             closed.emplace(row.text(0), when_of(row.text(1)));

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "central/db/level/schema_level.hpp"
-#include "central/db/pg/array.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/ops/health/columns.hpp"
 
@@ -136,11 +135,7 @@ std::vector<OpenTransaction> read_open_transactions(pg::Session& session) {
 }
 
 std::vector<TableLock> read_table_locks(pg::Session& session, const std::set<std::string>& tables) {
-    pg::ArrayBuilder names;
-    for (const std::string& table : tables) {
-        names.text(table);
-    }
-    return pg::decode_all<TableLock>(session.query(table_locks_sql, names));
+    return pg::decode_all<TableLock>(session.query(table_locks_sql, tables));
 }
 
 std::optional<std::vector<Central>> read_centrals(pg::Session& session) {

@@ -85,7 +85,7 @@ ChangeHold::ChangeHold(
         record_.add(EventKind::held, {{"note", no_holds_yet}});
         return;
     }
-    database_ = session.run(database_sql)[0].integer(0);
+    database_ = session.integer(database_sql);
     hold::OpenOptions open;
     open.owner = owner_;
     open.length = std::chrono::minutes(times.minutes);
@@ -125,8 +125,7 @@ void ChangeHold::keep() {
         try {
             pg::Session session(connect_);
             session.run("SET lock_timeout = '2s'");
-            const bool lost =
-                session.query(lost_sql, database_, hold::encode_reason(owner_))[0].boolean(0);
+            const bool lost = session.boolean(lost_sql, database_, hold::encode_reason(owner_));
             if (lost && !over_ && !lost_.exchange(true)) {
                 report_lines("somebody has closed the hold: taps are served while the steps run\n");
             }

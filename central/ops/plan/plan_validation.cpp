@@ -98,7 +98,7 @@ std::string default_change_id(const Connect& connect, const std::string& directo
 }
 
 bool has_table(pg::Session& session, const std::string& name) {
-    return session.query("SELECT to_regclass($1) IS NOT NULL", name)[0].boolean(0);
+    return session.boolean("SELECT to_regclass($1) IS NOT NULL", name);
 }
 
 std::vector<std::string> tables_named_in(pg::Session& session, const std::string& statement) {
@@ -137,7 +137,7 @@ void require_planned_database(pg::Session& session, const Plan& plan) {
 }
 
 DatabaseLock::DatabaseLock(const pg::ConnectOptions& connect) : session_(connect) {
-    if (!session_.query("SELECT pg_try_advisory_lock($1::bigint)", change_lock_key)[0].boolean(0)) {
+    if (!session_.boolean("SELECT pg_try_advisory_lock($1::bigint)", change_lock_key)) {
         throw Error(
             ErrorKind::refused,
             "change_busy",
@@ -149,16 +149,14 @@ DatabaseLock::DatabaseLock(const pg::ConnectOptions& connect) : session_(connect
 
 bool DatabaseLock::is_held(pg::Session& session) {
     pg::Transaction transaction(session);
-    return !session.query("SELECT pg_try_advisory_xact_lock($1::bigint)", change_lock_key)[0]
-                .boolean(0);
+    return !session.boolean("SELECT pg_try_advisory_xact_lock($1::bigint)", change_lock_key);
 }
 
 std::string half_done_step(pg::Session& session) {
     constexpr std::string_view step_sql =
         "SELECT coalesce(min(revision_id), '') FROM tapline.revision_progress";
-    return level::has(session, level::Feature::revision_progress)
-               ? std::string(session.run(step_sql)[0].text(0))
-               : std::string();
+    return level::has(session, level::Feature::revision_progress) ? session.text(step_sql)
+                                                                  : std::string();
 }
 
 LineageSet planned_files(const Plan& plan) {

@@ -116,7 +116,7 @@ std::string RecordDatabase::read_events(const std::string& origin, const std::st
     constexpr std::string_view sql =
         "SELECT string_agg(line || chr(10), '' ORDER BY n) FROM public.event "
         "WHERE origin = $1 AND change_id = $2";
-    return std::string(session_.query(sql, origin, id)[0].text(0));
+    return session_.text(sql, origin, id);
 }
 
 std::string RecordDatabase::read_file(
@@ -145,7 +145,7 @@ bool RecordDatabase::append(const std::string& origin, const RecordLines& record
     }
     std::int64_t number = record.first;
     for (const std::string& line : record.lines) {
-        if (!session_.query(append_line_sql, origin, record.id, number++, line)[0].boolean(0)) {
+        if (!session_.boolean(append_line_sql, origin, record.id, number++, line)) {
             return false;
         }
     }

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/quote.hpp"
+#include "central/db/pg/sqlstate.hpp"
 #include "central/db/pg/url.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -87,12 +89,13 @@ void create_record_database(pg::Session& live, const std::string& name, std::str
         live.run(fmt::format(
             "CREATE DATABASE {} OWNER {} TEMPLATE template0 ENCODING 'UTF8' LOCALE 'C' "
             "LOCALE_PROVIDER libc",
-            quote_sql(name, '"'),
-            quote_sql(owner, '"')
+            pg::quote_name(name),
+            pg::quote_name(owner)
         ));
     } catch (const Error& error) {
         // These two mean that another central was faster.
-        if (error.sqlstate() != "42P04" && error.sqlstate() != "23505") {
+        if (error.sqlstate() != pg::sqlstate::duplicate_database &&
+            error.sqlstate() != pg::sqlstate::unique_violation) {
             throw;
         }
     }
@@ -164,12 +167,7 @@ std::string record_database_name(const std::string& database) {
         return database + suffix;
     }
     const std::string hash = "_" + to_hex(sha256(database)).substr(0, 8);
-    std::size_t length = max_name_bytes - suffix.size() - hash.size();
-    // A UTF-8 character must stay whole.
-    while (length > 0 && (static_cast<unsigned char>(database[length]) & 0xC0U) == 0x80U) {
-        --length;
-    }
-    return database.substr(0, length) + hash + suffix;
+    return utf8_prefix(database, max_name_bytes - suffix.size() - hash.size()) + hash + suffix;
 }
 
 pg::Session connect_to_records(const pg::ConnectOptions& connect, const std::string& database) {

@@ -9,20 +9,20 @@ namespace tapline::change {
 
 namespace {
 
-std::atomic<Reporter*>& current_reporter() {
-    static std::atomic<Reporter*> reporter = nullptr;
+std::atomic<const Reporter*>& current_reporter() {
+    static std::atomic<const Reporter*> reporter = nullptr;
     return reporter;
 }
 
 }  // namespace
 
-void set_reporter(Reporter* reporter) {
+void set_reporter(const Reporter* reporter) {
     current_reporter() = reporter;
 }
 
 void report_lines(std::string_view lines) {
-    if (Reporter* reporter = current_reporter()) {
-        reporter->write(lines);
+    if (const Reporter* reporter = current_reporter(); reporter != nullptr && !lines.empty()) {
+        reporter->say(std::string(lines.substr(0, lines.size() - (lines.ends_with('\n') ? 1 : 0))));
         return;
     }
     for (const std::string& line : split_at(lines, '\n')) {

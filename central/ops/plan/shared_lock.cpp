@@ -43,7 +43,7 @@ class SharedLock::Lease final : public RecordReplica {
         try {
             const pg::ConnectOptions options = request_.connect();
             pg::Session live(options);
-            name = live.run("SELECT current_database()")[0].text(0);
+            name = live.text("SELECT current_database()");
             database_.emplace(live, options, true);
             acquire();
         } catch (const Error& error) {

@@ -161,7 +161,7 @@ void Rebuild::warn_of_later_copy(const backup::Bundle& bundle) {
         printable(role->name),
         progress_.taken_at
     );
-    request_.work.say("warning: " + warning);
+    request_.work.reporter.say("warning: " + warning);
     note({warning});
 }
 
@@ -306,7 +306,7 @@ void Rebuild::install(const pg::ConnectOptions& restored) {
     const change::DatabaseIdentity identity = change::identify(session);
     progress_.cluster = identity.cluster;
     progress_.database_oid = database_oid(session, identity.name);
-    progress_.restored_at = session.run(server_time_sql)[0].text(0);
+    progress_.restored_at = session.text(server_time_sql);
     write_progress(layout.beside_config(progress_name), progress_);
     test_stop_at("rebuild.installed");
 }

@@ -7,6 +7,7 @@
 
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/row_copy.hpp"
+#include "central/db/pg/sqlstate.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
@@ -107,11 +108,7 @@ std::vector<std::string> lookup_tables(pg::Session& copy, const ChangeEffects& e
 }
 
 std::vector<std::string> in_order(pg::Session& copy, const std::vector<std::string>& tables) {
-    pg::ArrayBuilder given;
-    for (const std::string& table : tables) {
-        given.text(table);
-    }
-    return pg::first_column(copy.query(carried_tables_sql, given));
+    return pg::first_column(copy.query(carried_tables_sql, tables));
 }
 
 /// Whether the change has made euros cents, or the like: new rows would come along a hundredfold.
@@ -257,7 +254,8 @@ void check_carry(pg::Session& session, const std::vector<std::string>& tables) {
             }
         } catch (const Error& error) {
             // invalid_name, invalid_parameter_value
-            if (error.sqlstate() != "42602" && error.sqlstate() != "22023") {
+            if (error.sqlstate() != pg::sqlstate::invalid_name &&
+                error.sqlstate() != pg::sqlstate::invalid_parameter_value) {
                 throw;
             }
             refuse(

@@ -45,7 +45,7 @@ void FlowDeduction::deduct(
         const std::int64_t added_ml = now_ml - before_ml_[keg];
         if (added_ml != 0 && !whole_kegs.contains(keg)) {
             const std::int64_t lowest_ml =
-                is_comparable ? failed.query(lowest_volume_sql, keg)[0].integer(0) : 0;
+                is_comparable ? failed.integer(lowest_volume_sql, keg) : 0;
             copy.query(deduct_flow_sql, keg, added_ml, lowest_ml);
         }
     }

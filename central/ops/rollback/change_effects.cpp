@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "central/db/pg/quote.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/db/sql/effects.hpp"
 #include "central/db/sql/parse_tree.hpp"
@@ -167,7 +168,7 @@ WritesByTable by_table(pg::Session& session, const std::vector<sql::Write>& writ
             table.inserts_or_deletes |= write.kind != WriteKind::update;
             auto& columns = write.kind == WriteKind::update ? table.updated : table.inserted;
             for (const std::string& column : write.columns) {
-                columns.emplace_back(session.query("SELECT quote_ident($1)", column)[0].text(0));
+                columns.push_back(pg::quote_name(session, column));
             }
         }
     }

@@ -100,9 +100,7 @@ Json read_prices(const pg::ConnectOptions& connect) {
         pg::Session session(connect);
         session.run("SET statement_timeout = '10s'; SET jit = off");
         bar::forget_rules();
-        return RecordedPrices{
-            std::string(session.run(database_time_sql)[0].text(0)),
-            reconcile::read_price_list(session)};
+        return RecordedPrices{session.text(database_time_sql), reconcile::read_price_list(session)};
     } catch (const Error&) {
         return nullptr;
     }
@@ -134,8 +132,7 @@ ChangeCharges find_change_charges(
         );
     }
     // A pour at the very moment when its price changed may wait for a decision.
-    if (const auto waiting = session.query(waiting_since_sql, withdrawn.from)[0].integer(0);
-        waiting > 0) {
+    if (const auto waiting = session.integer(waiting_since_sql, withdrawn.from); waiting > 0) {
         charges.warnings.push_back(fmt::format(
             "{} in quarantine since the change; see `tapline-central quarantine list`",
             counted(waiting, "uncharged pour has waited", "uncharged pours have waited")

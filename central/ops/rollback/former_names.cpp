@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/quote.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "common/strings.hpp"
@@ -12,10 +13,6 @@
 namespace tapline::change {
 
 namespace {
-
-std::string quoted_by(pg::Session& session, const std::string& name) {
-    return std::string(session.query("SELECT quote_ident($1)", name)[0].text(0));
-}
 
 std::vector<std::string> columns_in(pg::Session& session, const std::string& table) {
     return pg::shared_table(session, session, table).columns;
@@ -49,12 +46,13 @@ FormerNames::FormerNames(pg::Session& failed, pg::Session& copy, const ChangeEff
                 !has_table(copy, renamed.front())) {
                 present = tables_.emplace_back(renamed.front());
                 table_statements_.push_back(fmt::format(
-                    "ALTER TABLE {} RENAME TO {}", present, quoted_by(copy, rename.table.name)
+                    "ALTER TABLE {} RENAME TO {}", present, pg::quote_name(copy, rename.table.name)
                 ));
             }
             continue;
         }
-        Column column{table, quoted_by(copy, rename.column), quoted_by(copy, rename.new_name)};
+        Column column{
+            table, pg::quote_name(copy, rename.column), pg::quote_name(copy, rename.new_name)};
         const auto now = columns_in(failed, present);
         const bool is_renamed = has_item(before, column.former) && !has_item(now, column.former) &&
                                 has_item(now, column.present) && !has_item(before, column.present);

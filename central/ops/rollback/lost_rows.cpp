@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/quote.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/rollback/carry_settings.hpp"
 #include "common/error.hpp"
@@ -75,14 +76,6 @@ std::string group_of(const std::string& key) {
     return fmt::format("(hashtext({}) & 65535)::text", key);
 }
 
-std::string as_literal(const std::string& text) {
-    std::string literal = "E'";
-    for (const char c : text) {
-        literal.append(c == '\'' || c == '\\' ? 2 : 1, c);
-    }
-    return literal + "'";
-}
-
 }  // namespace
 
 std::string confirmation_token(const LostRows& rows) {
@@ -131,15 +124,16 @@ void RowsAtRisk::describe(pg::Session& session, pg::Session& other) {
 std::string RowsAtRisk::key_sql() const {
     std::vector<std::string> parts;
     for (const std::string& column : table_.key) {
-        parts.push_back(
-            fmt::format("{} || quote_literal(t.{}::text)", as_literal(column + " = "), column)
-        );
+        parts.push_back(fmt::format(
+            "{} || quote_literal(t.{}::text)", pg::quote_escaped(column + " = "), column
+        ));
     }
     return parts.empty() ? "t.ctid::text" : fmt::format("({})", joined(parts, " || ' AND ' || "));
 }
 
 std::string RowsAtRisk::recent_sql() const {
-    return since_.empty() ? "true" : fmt::format("age(t.xmin) <= age({}::xid)", as_literal(since_));
+    return since_.empty() ? "true"
+                          : fmt::format("age(t.xmin) <= age({}::xid)", pg::quote_escaped(since_));
 }
 
 bool RowsAtRisk::is_compared(std::size_t column) const {
@@ -393,14 +387,14 @@ LostRows RowsAtRisk::beside(
         Rows now = read(session, where, groups);
         Rows then = read(copy, where, groups);
         if (!pours.empty()) {
-            pg::ArrayBuilder keys;
-            for (const std::string& key : pours) {
-                keys.text(key);
-            }
             const Subject settled_too{Subject::Kind::table, table_.name, {}};
             const std::string edited = "t.pour_id = ANY($1::text[]::uuid[])";
-            now.merge(read_of(session, settled_too, edited, keys));
-            then.merge(read_of(copy, settled_too, edited, keys));
+            pg::ArrayBuilder ids;
+            for (const std::string& id : pours) {
+                ids.text(id);
+            }
+            now.merge(read_of(session, settled_too, edited, ids));
+            then.merge(read_of(copy, settled_too, edited, ids));
         }
         return compare(now, then);
     });

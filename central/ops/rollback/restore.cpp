@@ -11,8 +11,10 @@
 #include "central/db/access/environment.hpp"
 #include "central/db/pg/drop_database.hpp"
 #include "central/db/pg/exclusions.hpp"
+#include "central/db/pg/quote.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/pg/settings.hpp"
+#include "central/db/pg/sqlstate.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ingest/settle/recovery/gaps.hpp"
@@ -32,6 +34,7 @@
 #include "central/ops/rollback/swap.hpp"
 #include "central/schema/catalog/scratch_server.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 #include "common/system/clock.hpp"
 
 namespace tapline::change {
@@ -45,12 +48,7 @@ constexpr std::string_view named_database_sql =
 /// At most 63 bytes, which is what PostgreSQL keeps of a name; never through a character.
 std::string name_with(const std::string& database, const std::string& end) {
     constexpr std::size_t longest = 63;
-    std::size_t size = std::min(database.size(), longest - end.size());
-    while (size < database.size() && (static_cast<unsigned char>(database[size]) & 0xC0U) == 0x80U
-    ) {
-        --size;
-    }
-    return database.substr(0, size) + end;
+    return utf8_prefix(database, longest - end.size()) + end;
 }
 
 /// What is taken over into the copy is there as a whole or not at all.
@@ -187,7 +185,8 @@ class RestoreSequence {
             try {
                 session.run(of_copy[i].sql);
             } catch (const Error& error) {
-                if (error.sqlstate() != "42501" || !of_copy[i].is_setting) {
+                if (error.sqlstate() != pg::sqlstate::insufficient_privilege ||
+                    !of_copy[i].is_setting) {
                     throw;
                 }
                 settings_left_.push_back(of_live.at(i).sql);
@@ -282,7 +281,7 @@ class RestoreSequence {
         record_.add(
             EventKind::swapping,
             {{"failed_is_kept_as", kept},
-             {"restored_oid", failed.query(named_database_sql, copy_)[0].integer(0)},
+             {"restored_oid", failed.integer(named_database_sql, copy_)},
              {"carried", to_json(carrier_->carried())},
              {"settings_left", settings_left_}}
         );
@@ -420,9 +419,7 @@ std::string copy_name(const Change& change) {
 }
 
 void drop_copy(pg::Session& session, const std::string& copy) {
-    pg::drop_database(
-        session, std::string(session.query("SELECT quote_ident($1)", copy)[0].text(0))
-    );
+    pg::drop_database(session, pg::quote_name(session, copy));
 }
 
 void preview_restore(

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/sqlstate.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/legacy_record.hpp"
@@ -30,8 +31,8 @@ bool is_swapped(pg::Session& session, const Record& record) {
         }
     }
     // A renamed database stays the one that it is.
-    return session.run("SELECT oid::bigint FROM pg_database WHERE datname = current_database()")[0]
-               .integer(0) == restored;
+    return session.integer("SELECT oid::bigint FROM pg_database WHERE datname = current_database()"
+           ) == restored;
 }
 
 void require_files(const Change& change) {
@@ -167,7 +168,7 @@ RollbackStrategy choose(pg::Session& session, const Change& change, bool may_los
 
 /// The downgrades of tapline's revisions raise object_in_use rather than drop people's decisions.
 void explain_refused_downgrade(const Error& error, const std::string& change_id) {
-    if (error.sqlstate() == "55006") {
+    if (error.sqlstate() == pg::sqlstate::object_in_use) {
         throw Error(
             error.kind(),
             error.code(),

@@ -45,8 +45,7 @@ WHERE schemaname = $1 AND matviewname = $2 AND ispopulated
 std::string dump_schema(
     const pg::ConnectOptions& connect, pg::Session& session, const pg::Exclusions& excluded
 ) {
-    const auto version =
-        session.run("SELECT current_setting('server_version_num')::int")[0].integer(0);
+    const auto version = session.integer("SELECT current_setting('server_version_num')::int");
     const auto programs = pg::client_programs(static_cast<int>(version / 10'000));
     // In memory, so that a kill leaves no file.
     const FileDescriptor memory(::memfd_create("schema", MFD_CLOEXEC));

@@ -160,7 +160,7 @@ DatabaseState inspect_database(
         state.revisions = revision::Ledger(session).heads(LineageName::app);
         collect(problems, [&] { find_rules(session, state); });
         if (!state.rules.empty() && !level::has(session, level::Feature::settling) &&
-            session.run(lacks_card_guest_sql)[0].boolean(0)) {
+            session.boolean(lacks_card_guest_sql)) {
             add_problem(
                 problems,
                 "missing_column",

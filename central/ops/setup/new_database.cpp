@@ -25,8 +25,8 @@ void upgrade_all(const revision::LineageSet& set, const pg::ConnectOptions& conn
 }  // namespace
 
 bool lacks_tables(pg::Session& session) {
-    return access::is_empty(session) || (revision::is_being_connected(session) &&
-                                         !session.run(has_other_tables_sql)[0].boolean(0));
+    return access::is_empty(session) ||
+           (revision::is_being_connected(session) && !session.boolean(has_other_tables_sql));
 }
 
 void create_tables(const pg::ConnectOptions& connect, bool charges) {

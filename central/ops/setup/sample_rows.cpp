@@ -155,7 +155,7 @@ void insert_guest(pg::Session& session, const std::string& tap_id, const std::st
 
 offline::TrialPour insert_sample_rows(pg::Session& session, std::int64_t volume_ml) {
     try {
-        const std::int64_t tap_id = session.run(free_tap_sql)[0].integer(0);
+        const std::int64_t tap_id = session.integer(free_tap_sql);
         const std::string tap = std::to_string(tap_id);
         insert_guest(session, tap, insert_tap(session, tap));
         return {sample_card, tap_id, volume_ml};

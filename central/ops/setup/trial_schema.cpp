@@ -20,7 +20,7 @@ void create_trial_schema(pg::Session& session) {
         return;
     }
     // Our first revision names this column. In production, the bar drops it after that has run.
-    const bool has_card_holder = session.run(has_card_holder_sql)[0].boolean(0);
+    const bool has_card_holder = session.boolean(has_card_holder_sql);
     if (!has_card_holder) {
         session.run("ALTER TABLE public.cards ADD COLUMN guest_id uuid");
     }

@@ -215,7 +215,7 @@ std::vector<Leftover> read_leftovers(pg::Session& session) {
 }  // namespace
 
 bool is_installed(pg::Session& session) {
-    return session.run("SELECT to_regnamespace('tapline') IS NOT NULL")[0].boolean(0);
+    return session.boolean("SELECT to_regnamespace('tapline') IS NOT NULL");
 }
 
 std::vector<Leftover> find_leftovers(pg::Session& session) {

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/json_text.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::webhook {
 
@@ -13,14 +14,7 @@ namespace {
 constexpr std::string_view zero_width_space = "\u200B";
 
 std::string shortened(const std::string& text, std::size_t max_bytes = max_text_bytes) {
-    if (text.size() <= max_bytes) {
-        return text;
-    }
-    std::size_t end = max_bytes;
-    while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U) {
-        --end;
-    }
-    return text.substr(0, end) + "…";
+    return text.size() <= max_bytes ? text : utf8_prefix(text, max_bytes) + "…";
 }
 
 /// Some chats act on @name and [label](url) even in plain text, and have no escape for them.

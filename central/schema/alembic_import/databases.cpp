@@ -47,7 +47,7 @@ void Databases::set_base(const revision::LineageSet& set, const std::vector<std:
 
 void Databases::remember_roles() {
     pg::Session session(connect("template1"));
-    base_roles_ = session.run("SELECT array_agg(oid)::text FROM pg_roles")[0].text(0);
+    base_roles_ = session.text("SELECT array_agg(oid)::text FROM pg_roles");
 }
 
 void Databases::reset(const std::string& name) const {

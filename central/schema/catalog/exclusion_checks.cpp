@@ -168,15 +168,11 @@ std::string exclusion_advice(pg::Session& session) {
     if (patterns == pg::exclude_patterns(session)) {
         return {};
     }
-    pg::ArrayBuilder list;
-    for (const std::string& pattern : patterns) {
-        list.text(pattern);
-    }
     return fmt::format(
         "\n  Other roles own objects that the bar doesn't seem to use. To leave them out, also of "
         "backups, set this under [schema] in central.toml (docs/reference/hosted.md):\n  exclude = "
         "[{}]",
-        session.query(toml_list_sql, list)[0].text(0)
+        session.query(toml_list_sql, patterns)[0].text(0)
     );
 }
 

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::catalog {
 
@@ -34,11 +35,7 @@ std::string value_text(const Attributes& attributes, const std::string& name) {
         return name == "privileges" ? "(the default ones)" : "(nothing)";
     }
     const std::string& value = found->second;
-    std::size_t end = longest_shown;
-    while (end < value.size() && (static_cast<unsigned char>(value[end]) & 0xC0U) == 0x80U) {
-        ++end;  // not inside a character
-    }
-    return value.size() <= end ? value : value.substr(0, end) + " …";
+    return value.size() <= longest_shown ? value : utf8_prefix(value, longest_shown) + " …";
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/sqlstate.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/scratch_server.hpp"
 #include "central/schema/revision/execute.hpp"
@@ -14,8 +15,6 @@ namespace tapline::catalog {
 namespace {
 
 using revision::LineageName;
-
-constexpr std::string_view insufficient_privilege = "42501";
 
 Catalog replay_in(
     const revision::LineageSet& set,
@@ -87,7 +86,7 @@ void run_replay(const pg::ConnectOptions& home, const std::function<void(Placeme
     try {
         attempt(Placement::anywhere);
     } catch (const revision::StatementError& error) {
-        if (error.sqlstate() != insufficient_privilege || !has_private_server(home) ||
+        if (error.sqlstate() != pg::sqlstate::insufficient_privilege || !has_private_server(home) ||
             !why_no_scratch(home).empty()) {
             throw;
         }

@@ -4,6 +4,7 @@
 
 #include "central/db/pg/drop_database.hpp"
 #include "central/db/pg/idle_connections.hpp"
+#include "central/db/pg/quote.hpp"
 #include "central/db/pg/settings.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/schema/catalog/scratch_server.hpp"
@@ -134,7 +135,7 @@ void ScratchDatabase::create(
             options.find("LOCALE_PROVIDER") == options.npos) {
             options += " LOCALE_PROVIDER libc";
         }
-        options += owner.empty() ? "" : " OWNER " + quote_sql(owner, '"');
+        options += owner.empty() ? "" : " OWNER " + pg::quote_name(owner);
         session.run(fmt::format("CREATE DATABASE {} TEMPLATE template0 {}", name, options));
     };
     try {

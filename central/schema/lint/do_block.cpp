@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "central/schema/lint/bounds.hpp"
-#include "central/schema/lint/clip.hpp"
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
 #include "central/schema/lint/transaction.hpp"
@@ -138,7 +137,7 @@ void Block::judge_tree(const Tree& tree, const std::string& sql, bool looped) {
         whole_.find(
             Hazard::cannot_be_checked,
             "DO block",
-            fmt::format("'{}' can't be read: {}", clip(sql, 60), tree.problem()->message)
+            fmt::format("'{}' can't be read: {}", utf8_prefix(sql, 60), tree.problem()->message)
         );
         return;
     }

@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "central/schema/lint/clip.hpp"
 #include "central/schema/lint/expression.hpp"
 #include "common/revision/tokens.hpp"
 #include "common/strings.hpp"
@@ -165,7 +164,7 @@ void judge_names(Statement& s, const std::string& sql) {
                 fmt::format(
                     "the name is {} bytes long, so PostgreSQL cuts it to '{}'",
                     name.size(),
-                    clip(name, max_name_bytes)
+                    utf8_prefix(name, max_name_bytes)
                 )
             );
         }

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/quote.hpp"
 #include "central/db/settling_rules/added_columns.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/sql/text.hpp"
@@ -125,7 +126,7 @@ bool has_default(const std::string& addition) {
 std::string insert_rules_sql(const bar::StoredRules& rules) {
     return fmt::format(
         "INSERT INTO tapline.settling_rules (name, body) VALUES ({}, $rules${}$rules$);\n",
-        quote_sql(rules.name, '\''),
+        pg::quote_literal(rules.name),
         rules.body
     );
 }
@@ -175,7 +176,7 @@ void retire_rules(const PourTable& table, const std::string& name, ColumnRevisio
                 "first give each column a rule of its own, in a revision"
             );
         } else {
-            contract.sql += fmt::format(delete_rules_sql, quote_sql(rules.name, '\''));
+            contract.sql += fmt::format(delete_rules_sql, pg::quote_literal(rules.name));
             contract.downgrade_sql += insert_rules_sql(rules);
         }
     }
@@ -193,7 +194,7 @@ void retire_rules(const PourTable& table, const std::string& name, ColumnRevisio
                  name
              )}
         );
-        pair.rules.downgrade_sql = fmt::format(delete_rules_sql, quote_sql(successor, '\''));
+        pair.rules.downgrade_sql = fmt::format(delete_rules_sql, pg::quote_literal(successor));
     }
 }
 
@@ -243,7 +244,7 @@ ColumnRevisions add_column(
         );
     }
     pair.app.downgrade_sql =
-        (app.empty() ? "" : fmt::format(delete_rules_sql, quote_sql(rule.name, '\''))) +
+        (app.empty() ? "" : fmt::format(delete_rules_sql, pg::quote_literal(rule.name))) +
         fmt::format("ALTER TABLE {} DROP COLUMN {};\n", sql::quote(table.name), name);
     return pair;
 }

@@ -13,6 +13,7 @@
 #include "central/schema/revision/lineages/known_heads.hpp"
 #include "common/counted.hpp"
 #include "common/json_mapping.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::preflight {
 
@@ -71,11 +72,7 @@ std::string abbreviate(const std::string& sql) {
         }
         line += c;
         if (line.size() > max_shown_sql_bytes) {
-            // Not in the middle of a character.
-            while (!line.empty() && (static_cast<unsigned char>(line.back()) & 0x80U) != 0) {
-                line.pop_back();
-            }
-            return line + "…";
+            return utf8_prefix(line, max_shown_sql_bytes) + "…";
         }
     }
     return line;

@@ -232,8 +232,7 @@ void refuse_row_losses(
         for (const std::string& table : dropped_tables(catalog, set[step.part], step.step)) {
             const pg::Result name = session.query("SELECT to_regclass($1)::text", table);
             if (!name[0].is_null(0) &&
-                session.run(fmt::format("SELECT EXISTS (SELECT 1 FROM {})", name[0].text(0)))[0]
-                    .boolean(0)) {
+                session.boolean(fmt::format("SELECT EXISTS (SELECT 1 FROM {})", name[0].text(0)))) {
                 non_empty.push_back(fmt::format("{} ({})", table, step.step.id));
             }
         }

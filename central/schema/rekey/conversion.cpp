@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/quote.hpp"
 #include "central/schema/autogenerate/model/name.hpp"
 
 namespace tapline::rekey {
@@ -124,9 +125,7 @@ std::string Conversion::copy_grants(const Member& table, const Pair& pair) const
 }
 
 std::string text_array(const Names& texts) {
-    Names literals;
-    std::ranges::transform(texts, std::back_inserter(literals), draft::literal);
-    return "ARRAY[" + joined(literals) + "]::text[]";
+    return pg::text_array(texts, draft::literal);
 }
 
 std::string is_promoted(const Member& table) {

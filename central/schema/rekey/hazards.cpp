@@ -148,14 +148,6 @@ ORDER BY 2, 3
 
 constexpr std::string_view hazard_limits = "SET LOCAL lock_timeout = '10s'; SET LOCAL jit = off";
 
-pg::ArrayBuilder name_parameter(const Names& names) {
-    pg::ArrayBuilder array;
-    for (const std::string& name : names) {
-        array.text(name);
-    }
-    return array;
-}
-
 std::string related_functions(const Conversion& conversion, const Names& ignored) {
     Names rows;
     for (const Member& member : conversion.members) {
@@ -233,8 +225,8 @@ class HazardFinder {
 
     void check_dependents(const Member& member) {
         pg::Transaction limited(session_, hazard_limits);
-        pg::ArrayBuilder old_columns = name_parameter(member.old_columns());
-        pg::ArrayBuilder new_columns = name_parameter(member.new_columns());
+        const Names old_columns = member.old_columns();
+        const Names new_columns = member.new_columns();
         const pg::Result rows = session_.query(
             column_dependents_sql, member.name, old_columns, new_columns, conversion_.name
         );

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/quote.hpp"
 #include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/rekey/triggers.hpp"
 #include "common/strings.hpp"
@@ -91,11 +92,11 @@ class PhaseWriter {
             sql.up += analyze + under_lock({member.name}, triggers.up);
             sql.up += fmt::format(
                 "-- tapline: batch table={} key={} rows={} pause={}ms while={}\n{};\n",
-                quote_sql(member.name, '"'),
-                quote_sql(key, '"'),
+                pg::quote_name(member.name),
+                pg::quote_name(key),
                 paging.rows,
                 paging.pause_ms,
-                quote_sql(is_unfilled(member), '"'),
+                pg::quote_name(is_unfilled(member)),
                 fill_statement(conversion_, member, fmt::format("t.{} = ANY(:keys)", key))
             );
             sql.up += under_lock({member.name}, triggers.down) + analyze + "\n";

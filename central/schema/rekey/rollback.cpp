@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/sqlstate.hpp"
 #include "central/schema/rekey/files.hpp"
 #include "central/schema/rekey/verify.hpp"
 #include "central/schema/revision/alone.hpp"
@@ -98,7 +99,7 @@ void go_down(
             runner.downgrade(target);
             return;
         } catch (const Error& error) {
-            if (error.sqlstate() != "23503" ||
+            if (error.sqlstate() != pg::sqlstate::foreign_key_violation ||
                 lineage.with_ancestors({target}).contains(conversion.name + "_dual") ||
                 !pass_over_validation(runner.session(), lineage)) {
                 throw;
@@ -153,7 +154,7 @@ std::int64_t chosen_keys(pg::Session& session, const Conversion& conversion) {
             const auto sql = fmt::format(
                 chosen_sql, conversion.map(member.number), conversion.schema(), member.number
             );
-            count += session.run(sql)[0].integer(0);
+            count += session.integer(sql);
         }
     }
     return count;

@@ -57,13 +57,8 @@ std::string beside(const std::string& table, const std::string& name) {
     return names_in(table).at(0) + "." + name;
 }
 
-std::string clipped_name(std::string text) {
-    std::size_t size = std::min(text.size(), max_name_bytes);
-    while (size > 0 && (static_cast<unsigned char>(text[size]) & 0xC0U) == 0x80U) {
-        --size;
-    }
-    text.resize(size);
-    return draft::identifier(text);
+std::string clipped_name(const std::string& text) {
+    return draft::identifier(utf8_prefix(text, max_name_bytes));
 }
 
 std::string word_pattern(const Names& names) {

@@ -25,7 +25,7 @@ inline constexpr std::size_t max_name_bytes = 63;
 /// A name in the schema of the table.
 [[nodiscard]] std::string beside(const std::string& table, const std::string& name);
 /// Quotes it, cut to max_name_bytes between two characters.
-[[nodiscard]] std::string clipped_name(std::string text);
+[[nodiscard]] std::string clipped_name(const std::string& text);
 /// An SQL literal: the regular expression that finds any of the names as a whole word.
 [[nodiscard]] std::string word_pattern(const Names& names);
 

@@ -170,7 +170,7 @@ Parts parts_of(pg::Session& session, const Conversion& conversion, const Member&
         }
     };
     Parts parts;
-    parts.promoted = session.run("SELECT " + is_promoted(member))[0].boolean(0);
+    parts.promoted = session.boolean("SELECT " + is_promoted(member));
     Names missing_columns;
     for (const Pair& pair : member.pairs) {
         expect("column ", pair.old_column, missing_columns);
@@ -212,7 +212,7 @@ std::vector<TableStatus> table_statuses(pg::Session& session, const Position& po
                 member.name,
                 parts.has_columns ? is_unfilled(member) : "true"
             );
-            status.rows_left = session.run(count)[0].integer(0);
+            status.rows_left = session.integer(count);
         }
         status.phase = phase_of(position, parts, status.rows_left);
     }

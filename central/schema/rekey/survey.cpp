@@ -87,7 +87,7 @@ void by_values(
         for (const Member& member : conversion.members) {
             const std::string matches =
                 fmt::format(matches_sql, member.name, member.pairs[0].old_column);
-            if (member.has_key && session.query(matches, field.text(1))[0].boolean(0)) {
+            if (member.has_key && session.boolean(matches, field.text(1))) {
                 parents.push_back(member.name);
             }
         }
@@ -229,7 +229,7 @@ std::optional<Estimate> estimate(
         }
         return std::nullopt;
     }
-    const std::int64_t bytes = session.run(sample_bytes_sql)[0].integer(0);
+    const std::int64_t bytes = session.integer(sample_bytes_sql);
     const auto begin = std::chrono::steady_clock::now();
     session.run(sample_work(table, conversion, member));
     const auto took =
@@ -237,8 +237,7 @@ std::optional<Estimate> estimate(
     const auto scaled = [&](std::int64_t value) {
         return rows == 0 ? value : value * std::max(table.rows, rows) / rows;
     };
-    return Estimate{
-        rows, scaled(session.run(sample_bytes_sql)[0].integer(0) - bytes), scaled(took.count())};
+    return Estimate{rows, scaled(session.integer(sample_bytes_sql) - bytes), scaled(took.count())};
 }
 
 }  // namespace tapline::rekey

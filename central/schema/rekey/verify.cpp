@@ -60,8 +60,7 @@ class TableCheck {
         : session_(session), table_(std::move(table)), findings_(findings) {}
 
     void narrow_to(std::int64_t slice) {
-        const std::int64_t older =
-            session_.query(blocks_sql, table_)[0].integer(0) / slice_blocks - 1;
+        const std::int64_t older = session_.integer(blocks_sql, table_) / slice_blocks - 1;
         if (older > 0) {
             ranges_ = {
                 in_blocks(slice % older * slice_blocks, slice_blocks),
@@ -75,7 +74,7 @@ class TableCheck {
         for (const std::string& range : ranges_) {
             const auto sql =
                 fmt::format("SELECT count(*) FROM {} t WHERE {} AND ({})", table_, range, where);
-            count += session_.run(sql)[0].integer(0);
+            count += session_.integer(sql);
         }
         if (count > 0) {
             findings_.push_back({code, table_, what + " " + counted(count, "row")});
@@ -156,7 +155,7 @@ void by_blocks(
     const std::string& table,
     const std::function<std::string(const std::string& range)>& statement
 ) {
-    const std::int64_t blocks = session.query(blocks_sql, table)[0].integer(0);
+    const std::int64_t blocks = session.integer(blocks_sql, table);
     for (std::int64_t first = 0; first < blocks; first += repaired_blocks) {
         session.run(short_lock_sql + statement(in_blocks(first, repaired_blocks)));
     }

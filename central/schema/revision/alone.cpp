@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/quote.hpp"
 #include "central/db/sql/parse_tree.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
@@ -22,19 +23,16 @@ constexpr const char* closed_list =
     "TABLE, ALTER TABLE … DETACH PARTITION … CONCURRENTLY, ALTER TYPE … ADD VALUE IF NOT EXISTS, "
     "ALTER TABLE … VALIDATE CONSTRAINT, VACUUM, ANALYZE and batch steps";
 
-std::string quoted(const std::string& name) {
-    return quote_sql(name, '"');
-}
-
 std::string relation_name(sql::Node range) {
     const std::string schema = range["schemaname"].text();
-    return (schema.empty() ? "" : quoted(schema) + ".") + quoted(range["relname"].text());
+    return (schema.empty() ? "" : pg::quote_name(schema) + ".") +
+           pg::quote_name(range["relname"].text());
 }
 
 std::string dotted_name(sql::Node strings) {
     std::string name;
     for (const std::string& part : strings.strings()) {
-        name += (name.empty() ? "" : ".") + quoted(part);
+        name += (name.empty() ? "" : ".") + pg::quote_name(part);
     }
     return name;
 }

@@ -96,18 +96,15 @@ bool AloneProbe::happened(const std::string& before) {
     return false;
 }
 
-void AloneProbe::drop_index(
-    std::string_view name, const std::function<void(const std::string&)>& say
-) {
-    if (say) {
-        say(fmt::format("  dropping the invalid index {}, which a failed attempt left behind", name)
-        );
-    }
+void AloneProbe::drop_index(std::string_view name, const Reporter& reporter) {
+    reporter.say(
+        fmt::format("  dropping the invalid index {}, which a failed attempt left behind", name)
+    );
     // regclass::text quotes what needs it, and names the schema where the search_path doesn't.
     session_.run(fmt::format("DROP INDEX CONCURRENTLY IF EXISTS {}", name));
 }
 
-void AloneProbe::clear_leftovers(const std::function<void(const std::string&)>& say) {
+void AloneProbe::clear_leftovers(const Reporter& reporter) {
     pg::Result found;
     if (statement_.kind == AloneKind::create_index) {
         found = session_.query(invalid_index_sql, statement_.relation, statement_.name);
@@ -115,7 +112,7 @@ void AloneProbe::clear_leftovers(const std::function<void(const std::string&)>& 
         found = session_.query(reindex_leftovers_sql, statement_.relation);
     }
     for (const pg::Row row : found) {
-        drop_index(row.text(0), say);
+        drop_index(row.text(0), reporter);
     }
 }
 

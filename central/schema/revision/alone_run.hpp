@@ -2,11 +2,11 @@
 // a crash.
 #pragma once
 
-#include <functional>
 #include <string>
 
 #include "central/db/pg/session.hpp"
 #include "central/schema/revision/alone.hpp"
+#include "common/reporter.hpp"
 
 namespace tapline::revision {
 
@@ -22,7 +22,7 @@ class AloneProbe {
     [[nodiscard]] bool happened(const std::string& before);
     /// Clears away what an attempt that died or failed has left: invalid indexes. Tells through
     /// say.
-    void clear_leftovers(const std::function<void(const std::string&)>& say);
+    void clear_leftovers(const Reporter& reporter);
     /// A DETACH … CONCURRENTLY that was cut off: the parent's queries see its rows no more.
     [[nodiscard]] bool is_half_detached();
     /// The SQL that is to run now: the statement's own, or what finishes a half-done one.
@@ -32,7 +32,7 @@ class AloneProbe {
 
   private:
     [[nodiscard]] bool yes(std::string_view sql, const std::string& a, const std::string& b);
-    void drop_index(std::string_view oid, const std::function<void(const std::string&)>& say);
+    void drop_index(std::string_view oid, const Reporter& reporter);
 
     pg::Session& session_;
     const AloneStatement& statement_;

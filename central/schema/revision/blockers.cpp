@@ -104,11 +104,9 @@ void BlockerWatch::watch(const std::stop_token& stop) {
     }
 }
 
-BuildWatch::BuildWatch(
-    pg::ConnectOptions connect, int pid, std::function<void(const std::string& line)> say
-)
-    : connect_(std::move(connect)), pid_(pid), say_(std::move(say)) {
-    if (say_) {
+BuildWatch::BuildWatch(pg::ConnectOptions connect, int pid, Reporter reporter)
+    : connect_(std::move(connect)), pid_(pid), reporter_(std::move(reporter)) {
+    if (!reporter_.is_silent()) {
         thread_ = std::jthread([this](const std::stop_token& stop) { watch(stop); });
     }
 }
@@ -139,10 +137,10 @@ void BuildWatch::watch(const std::stop_token& stop) {
                 session.emplace(connect_);
             }
             if (const std::string line = look(*session); !line.empty()) {
-                say_(line);
+                reporter_.say(line);
             }
         } catch (const Error& error) {
-            say_(fmt::format("  progress is unknown: {}", error.what()));
+            reporter_.say(fmt::format("  progress is unknown: {}", error.what()));
             session.reset();
         }
         lock.lock();

@@ -4,13 +4,13 @@
 
 #include <chrono>
 #include <condition_variable>
-#include <functional>
 #include <mutex>
 #include <optional>
 #include <string>
 #include <thread>
 
 #include "central/db/pg/session.hpp"
+#include "common/reporter.hpp"
 
 namespace tapline::revision {
 
@@ -47,9 +47,7 @@ class BlockerWatch {
 /// is (pg_stat_progress_create_index) and for whom it waits. Connects only if it takes that long.
 class BuildWatch {
   public:
-    BuildWatch(
-        pg::ConnectOptions connect, int pid, std::function<void(const std::string& line)> say
-    );
+    BuildWatch(pg::ConnectOptions connect, int pid, Reporter reporter);
 
   private:
     void watch(const std::stop_token& stop);
@@ -57,7 +55,7 @@ class BuildWatch {
 
     pg::ConnectOptions connect_;
     int pid_;
-    std::function<void(const std::string& line)> say_;
+    Reporter reporter_;
     std::mutex mutex_;
     std::condition_variable_any wake_;
     std::jthread thread_;

@@ -6,6 +6,7 @@
 #include <boost/algorithm/string/replace.hpp>
 #include <fmt/format.h>
 
+#include "central/db/pg/quote.hpp"
 #include "central/db/sql/parse_tree.hpp"
 #include "common/error.hpp"
 #include "common/revision/tokens.hpp"
@@ -139,11 +140,11 @@ std::string stand_in_for(
                 "first run `tapline-central upgrade` on a database of this server; on a server "
                 "that "
                 "is only for checks, `CREATE ROLE {}` is enough",
-                quote_sql(role, '"')
+                pg::quote_name(role)
             )
         );
     }
-    return name.empty() ? if_dropped : quote_sql(name, '"');
+    return name.empty() ? if_dropped : pg::quote_name(name);
 }
 
 /// Returns a role of the list that isn't dropped, or "". Naming it twice changes nothing.
@@ -154,7 +155,7 @@ std::string surviving_role(sql::Node roles, const RoleHistory& missing) {
             return role["roletype"].text().substr(std::string_view("ROLESPEC_").size());
         }
         if (!missing.final_names.contains(name)) {
-            return quote_sql(name, '"');
+            return pg::quote_name(name);
         }
         if (!missing.final_names.at(name).empty()) {
             return stand_in_for(name, missing, "");

@@ -40,8 +40,7 @@ void refuse_if_touched(const std::string& step, const std::vector<std::string>& 
 ExclusionGuard::ExclusionGuard(pg::Session& session)
     : session_(session), before_(pg::read_exclusions(session)) {
     if (!before_.names.empty()) {
-        descriptions_ =
-            session.query(describe_excluded_sql, before_.catalogs, before_.objects)[0].text(0);
+        descriptions_ = session.text(describe_excluded_sql, before_.catalogs, before_.objects);
     }
 }
 

@@ -101,12 +101,6 @@ Runner::Runner(const LineageSet& set, RunOptions options)
       ledger_(session_),
       state_(options_.connect, session_) {}
 
-void Runner::say(const std::string& line) const {
-    if (options_.say) {
-        options_.say(line);
-    }
-}
-
 AppliedHeads Runner::applied() {
     AppliedHeads heads;
     for (const DatabaseLineage& one : set_) {

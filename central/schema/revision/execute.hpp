@@ -110,7 +110,8 @@ class Runner {
     );
     void forget_half_done(LineageName lineage);
     void stamp_one(std::size_t index, const std::vector<std::string>& after);
-    void say(const std::string& line) const;
+
+    void say(const std::string& line) const { options_.reporter.say(line); }
 
     const LineageSet& set_;
     RunOptions options_;

@@ -123,21 +123,13 @@ const VersionSql& sql_of(LineageName lineage) {
     return lineage == LineageName::app ? app : ours;
 }
 
-std::string array_literal(const std::vector<std::string>& texts) {
-    pg::ArrayBuilder array;
-    for (const std::string& text : texts) {
-        array.text(text);
-    }
-    return array.literal();
-}
-
 /// Queues a statement that takes the parameters of write_log_sql.
 void log_entry(pg::Session& session, const pg::Statement& statement, const LogEntry& entry) {
     static const std::string system_user = who();
     pg::enqueue(
         session,
         statement,
-        array_literal(entry.heads_after),
+        pg::array_literal(entry.heads_after),
         to_string(entry.lineage),
         entry.id,
         entry.action,
@@ -147,7 +139,7 @@ void log_entry(pg::Session& session, const pg::Statement& statement, const LogEn
         system_user,
         entry.downgrade_sql,
         entry.error,
-        array_literal(entry.heads_before)
+        pg::array_literal(entry.heads_before)
     );
 }
 
@@ -253,7 +245,7 @@ void Ledger::move_heads(
     const std::vector<std::string>& after
 ) {
     lock_heads(lineage, before);
-    const std::string ids = array_literal(after);
+    const std::string ids = pg::array_literal(after);
     session_.query(sql_of(lineage).remove, ids);
     session_.query(sql_of(lineage).insert, ids);
 }
@@ -292,7 +284,7 @@ void Ledger::write(const LogEntry& entry) {
 void Ledger::write_notices(const Step& step, NoticeList& notices) {
     if (const std::vector<std::string> lines = notices.take_unlogged(); !lines.empty()) {
         session_.query(
-            write_notices_sql, step.id, to_string(step.direction), who(), array_literal(lines)
+            write_notices_sql, step.id, to_string(step.direction), who(), pg::array_literal(lines)
         );
     }
 }

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/quote.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/schema/revision/half_done.hpp"
 #include "central/schema/revision/ledger.hpp"
@@ -97,7 +98,7 @@ std::string is_legacy_sql(const std::string& id) {
     return fmt::format(
         "EXISTS (SELECT FROM ({}) u WHERE revision_id = {} AND NOT switched)",
         unmarked_applied_sql,
-        quote_sql(id, '\'')
+        pg::quote_literal(id)
     );
 }
 
@@ -122,13 +123,13 @@ std::string mark_revision_sql(const std::string& id, const std::string& author) 
         "INSERT INTO tapline.revision_log (lineage, revision_id, action, outcome, heads_after, "
         "duration_ms, system_user_name) VALUES ('sql_settings', {}, 'stamp', 'done', '{{}}', 0, "
         "{})",
-        quote_sql(id, '\''),
-        quote_sql(author, '\'')
+        pg::quote_literal(id),
+        pg::quote_literal(author)
     );
 }
 
 void record_settings_switch(pg::Session& session) {
-    if (!session.query("SELECT pg_try_advisory_xact_lock($1)", runner_lock_key)[0].boolean(0)) {
+    if (!session.boolean("SELECT pg_try_advisory_xact_lock($1)", runner_lock_key)) {
         throw Error(
             ErrorKind::refused,
             "runner_busy",

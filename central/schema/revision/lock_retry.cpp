@@ -53,11 +53,9 @@ void LockRetry::run(const std::string& what, const std::function<void()>& attemp
         }
         stop_if_asked(options_, what);
         const milliseconds wait = jittered(pause);
-        if (options_.say) {
-            options_.say(
-                fmt::format("  a lock is held by {}; next try in {} ms", *blockers, wait.count())
-            );
-        }
+        options_.reporter.say(
+            fmt::format("  a lock is held by {}; next try in {} ms", *blockers, wait.count())
+        );
         std::this_thread::sleep_for(wait);
         pause = std::min(pause * 2, max_pause);
     }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "central/db/level/capabilities.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/schema/revision/execute.hpp"
@@ -17,11 +18,6 @@ namespace {
 /// The revision that the start script stands for. Later ones run as everywhere.
 constexpr const char* begun_at = "t0008_rules";
 
-// Not to_regclass: that fails for a role without USAGE on the schema.
-constexpr std::string_view has_settings_sql =
-    "SELECT EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
-    "WHERE n.nspname = 'tapline' AND c.relname = 'setting' "
-    "AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'))";
 constexpr std::string_view keep_alembic_sql =
     "INSERT INTO tapline.setting (key, value) VALUES ('tables', 'alembic') ON CONFLICT DO NOTHING";
 constexpr std::string_view leave_alembic_sql = "DELETE FROM tapline.setting WHERE key = 'tables'";
@@ -74,7 +70,7 @@ void make_schema(pg::Session& session, const Lineage& lineage) {
 }
 
 void refuse_existing_schema(pg::Session& session) {
-    if (session.run(has_settings_sql)[0].boolean(0)) {
+    if (level::may(session, "setting")) {
         throw Error(
             ErrorKind::refused,
             "started_already",
@@ -96,31 +92,29 @@ void refuse_existing_schema(pg::Session& session) {
 }  // namespace
 
 bool has_own_tables(pg::Session& session) {
-    return session.run(has_settings_sql)[0].boolean(0) &&
-           session.query(tables_are_sql, "own")[0].boolean(0);
+    return level::may(session, "setting") && session.boolean(tables_are_sql, "own");
 }
 
 bool is_being_connected(pg::Session& session) {
-    const auto holds = [&session](std::string_view sql) { return session.run(sql)[0].boolean(0); };
+    const auto holds = [&session](std::string_view sql) { return session.boolean(sql); };
     return has_own_tables(session) && !holds(has_settled_sql) &&
            !(level::has(session, level::Feature::periods) && holds(has_archived_sql));
 }
 
 bool has_recording_table(pg::Session& session) {
-    return has_own_tables(session) && session.run(has_recording_sql)[0].boolean(0);
+    return has_own_tables(session) && session.boolean(has_recording_sql);
 }
 
 bool has_standard_tables(pg::Session& session) {
-    return session.run(has_bar_tables_sql)[0].boolean(0);
+    return session.boolean(has_bar_tables_sql);
 }
 
 bool keeps_alembic(pg::Session& session) {
-    return session.run(has_settings_sql)[0].boolean(0) &&
-           session.query(tables_are_sql, "alembic")[0].boolean(0);
+    return level::may(session, "setting") && session.boolean(tables_are_sql, "alembic");
 }
 
 void set_keeps_alembic(pg::Session& session, bool keeps) {
-    if (keeps != keeps_alembic(session) && session.run(has_settings_sql)[0].boolean(0)) {
+    if (keeps != keeps_alembic(session) && level::may(session, "setting")) {
         session.run(keeps ? keep_alembic_sql : leave_alembic_sql);
     }
 }
@@ -132,11 +126,11 @@ bool is_at_foreign_revision(pg::Session& session) {
 }
 
 bool is_migrated_by_alembic(pg::Session& session) {
-    if (!session.run(has_app_version_sql)[0].boolean(0)) {
+    if (!session.boolean(has_app_version_sql)) {
         return false;
     }
     return level::has(session, level::Feature::revision_log)
-               ? session.run(migrated_by_alembic_sql)[0].boolean(0)
+               ? session.boolean(migrated_by_alembic_sql)
                : !Ledger(session).heads(LineageName::app).empty();
 }
 

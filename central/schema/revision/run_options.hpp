@@ -11,6 +11,7 @@
 #include "central/db/pg/session.hpp"
 #include "central/schema/revision/lineages/lineage_set.hpp"
 #include "central/schema/revision/notices.hpp"
+#include "common/reporter.hpp"
 #include "common/revision/plan.hpp"
 #include "common/revision/revision.hpp"
 
@@ -55,15 +56,16 @@ struct RunOptions {
     /// In the transaction of each step that is one: before its first statement, and once more
     /// (done) before it commits; throws to take the step back.
     std::function<void(pg::Session& session, const std::string& step, bool done)> inside{};
-    std::function<void(const std::string& line)> say{};        ///< for people; may be empty
+    Reporter reporter{};
     std::function<void(const StatementProgress&)> progress{};  ///< may be empty
-    /// If set, this gets the line that announces each step, and `say` does not.
+    /// If set, this gets the line that announces each step, and the reporter does not.
     std::function<void(const std::string& line)> announce_step{};
-    /// Gets each notice that `say` gets, while its statement runs. It must not use the session.
+    /// Gets each notice that the reporter gets, while its statement runs. It must not use the
+    /// session.
     std::function<void(const Notice&)> on_notice{};
     /// Gets the version rows after each step has committed, under the runner's lock.
     std::function<void(const AppliedHeads&)> after_step{};
-    bool guards_exclusions = false;  ///< see exclusion_guard.hpp
+    bool guards_exclusions = false;     ///< see exclusion_guard.hpp
     bool skips_failing_writes = false;  ///< see ScratchRun::run()
 };
 

@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/exclusions.hpp"
+#include "central/db/pg/quote.hpp"
+#include "central/db/pg/sqlstate.hpp"
 #include "central/db/sql/parse_tree.hpp"
 #include "central/db/sql/text.hpp"
 #include "common/error.hpp"
@@ -93,14 +95,16 @@ Omission create_extension(
         session.run(sql);
         savepoint.release();
     } catch (const Error& error) {
-        if (error.sqlstate() != "42501" && error.sqlstate() != "0A000") {
+        if (error.sqlstate() != pg::sqlstate::insufficient_privilege &&
+            error.sqlstate() != pg::sqlstate::feature_not_supported) {
             throw;
         }
         const pg::Result role = session.run(
             "SELECT current_user FROM pg_roles WHERE rolname = session_user AND rolname <> "
             "current_user AND rolsuper"
         );
-        if (role.empty() || error.sqlstate() != "42501" || is_rehearsal) {
+        if (role.empty() || error.sqlstate() != pg::sqlstate::insufficient_privilege ||
+            is_rehearsal) {
             throw Error(
                 error.kind(),
                 error.code(),
@@ -177,7 +181,7 @@ void ScratchRun::adopt_owner() {
     session_.run(fmt::format(
         "ALTER DATABASE {} OWNER TO {}",
         session_.run(scratch_kind_sql)[0].text(1),
-        quote_sql(owner, '"')
+        pg::quote_name(owner)
     ));
     object_owner_ = session_.variable(object_owner_variable);
 }
@@ -195,7 +199,8 @@ Omission ScratchRun::run(const std::string& sql, bool skips_failing_writes) {
         return omission;
     } catch (const Error& error) {
         // A baseline has the grants that an administrator made on the members of extensions.
-        if (kind == Skippable::grant ? error.sqlstate() != "42501" : !depends_on_contents(error)) {
+        if (kind == Skippable::grant ? error.sqlstate() != pg::sqlstate::insufficient_privilege
+                                     : !depends_on_contents(error)) {
             throw;
         }
         return {split_at(error.what(), '\n').front(), failed_write_severity};

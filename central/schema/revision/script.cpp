@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/db/access/environment.hpp"
+#include "central/db/pg/quote.hpp"
 #include "central/db/pg/settings.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/schema/revision/alone.hpp"
@@ -19,19 +20,6 @@
 namespace tapline::revision {
 
 namespace {
-
-std::string literal(std::string_view text) {
-    return quote_sql(text, '\'');
-}
-
-std::string text_array(const std::vector<std::string>& texts) {
-    std::vector<std::string> quoted;
-    quoted.reserve(texts.size());
-    for (const std::string& text : texts) {
-        quoted.push_back(literal(text));
-    }
-    return fmt::format("ARRAY[{}]::text[]", joined(quoted));
-}
 
 std::string version_table(LineageName name) {
     return name == LineageName::app ? "public.alembic_version" : "tapline.alembic_version";
@@ -55,7 +43,7 @@ std::string guard(LineageName name, const std::vector<std::string>& heads) {
         "    END IF;\n"
         "END $tapline$;\n",
         version_table(name),
-        text_array(heads),
+        pg::text_array(heads),
         to_string(name)
     );
 }
@@ -64,7 +52,9 @@ std::string guard(LineageName name, const std::vector<std::string>& heads) {
 std::string digest_guard(const DatabaseLineage& one, const std::vector<std::string>& heads) {
     std::vector<std::string> values;
     for (const std::string& id : one.lineage.with_ancestors(heads)) {
-        values.push_back(fmt::format("({}, {})", literal(id), literal(digest(one.lineage.at(id)))));
+        values.push_back(fmt::format(
+            "({}, {})", pg::quote_literal(id), pg::quote_literal(digest(one.lineage.at(id)))
+        ));
     }
     if (values.empty()) {
         return {};
@@ -85,7 +75,7 @@ std::string digest_guard(const DatabaseLineage& one, const std::vector<std::stri
         "    END IF;\n"
         "END $tapline$;\n",
         joined(values),
-        literal(to_string(one.name))
+        pg::quote_literal(to_string(one.name))
     );
 }
 
@@ -202,7 +192,7 @@ std::string rows_guard(const std::vector<std::string>& tables) {
             "        END IF;\n"
             "    END IF;\n"
             "END $tapline$;\n",
-            literal(table)
+            pg::quote_literal(table)
         );
     }
     return text;
@@ -242,7 +232,7 @@ std::string one_step(
     text +=
         "SET CONSTRAINTS ALL IMMEDIATE;\nRESET SESSION AUTHORIZATION; RESET ROLE; RESET ALL;\n" +
         script_settings();
-    const std::string after = text_array(step.heads_after);
+    const std::string after = pg::text_array(step.heads_after);
     text += fmt::format(
         "DELETE FROM {0} WHERE version_num <> ALL ({1});\n"
         "INSERT INTO {0} (version_num) SELECT unnest({1}) ON CONFLICT DO NOTHING;\n"
@@ -252,11 +242,11 @@ std::string one_step(
         "'offline script', nullif({6}, ''));\n",
         version_table(one.name),
         after,
-        literal(to_string(one.name)),
-        literal(step.id),
-        literal(to_string(step.direction)),
-        literal(digest(revision)),
-        literal(revision.downgrade.raw)
+        pg::quote_literal(to_string(one.name)),
+        pg::quote_literal(step.id),
+        pg::quote_literal(to_string(step.direction)),
+        pg::quote_literal(digest(revision)),
+        pg::quote_literal(revision.downgrade.raw)
     );
     return text + settings_marks(one.name, revision, step.direction) + "COMMIT;\n";
 }

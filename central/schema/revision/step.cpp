@@ -87,12 +87,6 @@ StepRunner::StepRunner(
       half_done_(session),
       retry_(options, state.watch) {}
 
-void StepRunner::say(const std::string& line) const {
-    if (options_.say) {
-        options_.say(line);
-    }
-}
-
 void StepRunner::tell(std::size_t index, bool executed) const {
     test_stop_at("revision.statement");
     // A check may replay the revisions in a scratch database first. This point doesn't count those.
@@ -157,7 +151,7 @@ void StepRunner::report(int line, std::string_view severity, std::string message
     say("  " + to_string(notice));
     if (options_.on_notice) {
         options_.on_notice(notice);
-    } else if (!options_.say && (severity == "SKIPPED" || severity == undone_severity)) {
+    } else if (options_.reporter.is_silent() && (severity == "SKIPPED" || severity == undone_severity)) {
         // Even a quiet run must not hide that its result is incomplete.
         fmt::print(stderr, "{}\n", to_string(notice));
     }

@@ -91,7 +91,8 @@ class StepRunner {
     void run_statements(const Piece& piece);
     void mark_settings();
     void tell(std::size_t index, bool executed = false) const;
-    void say(const std::string& line) const;
+
+    void say(const std::string& line) const { options_.reporter.say(line); }
 
     pg::Session& session_;
     const RunOptions& options_;

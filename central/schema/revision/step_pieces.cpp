@@ -289,7 +289,7 @@ void StepRunner::run_alone(const Piece& piece, HalfDone& at) {
         section_.statement_timeout.value_or(milliseconds(0))
     );
     if (!at.started || !probe.happened(at.before)) {
-        probe.clear_leftovers(options_.say);
+        probe.clear_leftovers(options_.reporter);
         if (!at.started) {
             at.started = true;
             at.before = probe.before();
@@ -328,7 +328,7 @@ void StepRunner::run_alone(const Piece& piece, HalfDone& at) {
             section_.statements[piece.first].line
         ));
         // A REINDEX that was cut off at its end leaves the old index, which every write pays for.
-        probe.clear_leftovers(options_.say);
+        probe.clear_leftovers(options_.reporter);
     }
     advance(at);
 }
@@ -337,7 +337,7 @@ void StepRunner::execute_alone(const Piece& piece, const std::string& sql, bool 
     const Statement& one = section_.statements[piece.first];
     AloneProbe probe(session_, piece.alone);
     try {
-        const BuildWatch watch(options_.connect, session_.backend_pid(), options_.say);
+        const BuildWatch watch(options_.connect, session_.backend_pid(), options_.reporter);
         with_notices(one.line, [&] { session_.run(sql); });
     } catch (const Error& error) {
         if (error.code() == "lock_timeout") {
@@ -345,7 +345,7 @@ void StepRunner::execute_alone(const Piece& piece, const std::string& sql, bool 
         }
         // What a failed build leaves would be paid for by every write until the next run.
         if (session_.is_open()) {
-            probe.clear_leftovers(options_.say);
+            probe.clear_leftovers(options_.reporter);
         }
         throw StatementError(
             revision_.file,

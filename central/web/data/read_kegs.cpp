@@ -133,7 +133,7 @@ void place_idle_kegs(pg::Session& session, std::vector<Keg>& kegs) {
 }
 
 void read_keg_sizes(pg::Session& session, bool is_recorded, std::vector<Keg>& kegs) {
-    if (!is_recorded && !session.run(has_keg_sizes_sql)[0].boolean(0)) {
+    if (!is_recorded && !session.boolean(has_keg_sizes_sql)) {
         return;
     }
     pg::ArrayBuilder ids;

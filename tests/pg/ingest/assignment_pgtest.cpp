@@ -12,6 +12,7 @@
 #include "common/system/clock.hpp"
 #include "tests/pg/ingest/later_bar.hpp"
 #include "tests/support/pg_cluster.hpp"
+#include "tests/support/resolve.hpp"
 
 namespace tapline::test {
 
@@ -105,7 +106,7 @@ struct AssignmentFixture {
     std::string resolve(const settle::Assignment& given) {
         settle::Override instead;
         instead.given = given;
-        const auto result = settle::resolve_quarantined(session, 1, instead, {"tester", "asked"});
+        const auto result = test::resolve_quarantined(session, 1, instead, {"tester", "asked"});
         return result.code.empty() ? result.outcome : result.code;
     }
 };

@@ -4,6 +4,7 @@
 #include "central/ops/rollback/lost_decisions.hpp"
 #include "common/error.hpp"
 #include "tests/pg/ingest/outage_fixture.hpp"
+#include "tests/support/resolve.hpp"
 
 namespace tapline::test {
 
@@ -43,7 +44,7 @@ struct InterruptedFixture : OutageFixture {
     }
 
     std::string charge() {
-        return settle::resolve_quarantined(session, waiting_id(), {}, operator_word).outcome;
+        return test::resolve_quarantined(session, waiting_id(), {}, operator_word).outcome;
     }
 };
 
@@ -168,7 +169,7 @@ TEST_CASE_METHOD(
     settle::Override booked;
     booked.volume_ml = 417;
     CHECK_THROWS_WITH(
-        settle::resolve_quarantined(session, waiting_id(), booked, operator_word),
+        test::resolve_quarantined(session, waiting_id(), booked, operator_word),
         Catch::Contains("may include other pours")
     );
     const std::int64_t first =
@@ -275,7 +276,7 @@ TEST_CASE_METHOD(
     settle::QuarantineFilter order;
     order.newest_first = GENERATE(true, false);
     for (const auto& item : settle::list_quarantine(session, order)) {
-        CHECK(settle::resolve_quarantined(session, item.id, {}, operator_word).device_may_hold_it);
+        CHECK(test::resolve_quarantined(session, item.id, {}, operator_word).device_may_hold_it);
     }
     check_books(100 + 317 + 100);
 }
@@ -302,7 +303,7 @@ TEST_CASE_METHOD(
         settle::Override guess;
         guess.volume_ml = 300;
         if (GENERATE(true, false)) {
-            settle::resolve_quarantined(session, waiting_id(), guess, operator_word);
+            test::resolve_quarantined(session, waiting_id(), guess, operator_word);
         } else {
             settle::write_off_quarantined(session, waiting_id(), operator_word);
         }
@@ -333,7 +334,7 @@ TEST_CASE_METHOD(
         bar.number("SELECT quarantine_id FROM tapline.quarantine WHERE client_tx_id = 'cut-60'");
     const std::int64_t before_cents = bar.balance_cents(1);
     const auto shown = settle::preview_resolving(session, id, {}, operator_word).result;
-    settle::resolve_quarantined(session, id, {}, operator_word);
+    test::resolve_quarantined(session, id, {}, operator_word);
     CHECK(shown.balance_cents == bar.balance_cents(1));
     CHECK(shown.balance_change_cents() == bar.balance_cents(1) - before_cents);
     CHECK(shown.booking.value_or(settle::MatchedBooking()).volume_ml == (is_booked ? 400 : 0));
@@ -403,7 +404,7 @@ TEST_CASE_METHOD(
     retry_all();
     CHECK(paid_cents() == 220);
     for (const auto& item : settle::list_quarantine(session, {"booking_ambiguous", ""})) {
-        settle::resolve_quarantined(session, item.id, {}, operator_word);
+        test::resolve_quarantined(session, item.id, {}, operator_word);
     }
     CHECK(charge() == "settled");
     check_books(100 + 120 + 317);
@@ -422,7 +423,7 @@ TEST_CASE_METHOD(
     settle::Override booked;
     booked.volume_ml = 317;
     CHECK(
-        settle::resolve_quarantined(session, waiting_id(), booked, operator_word).outcome ==
+        test::resolve_quarantined(session, waiting_id(), booked, operator_word).outcome ==
         "duplicate"
     );
     CHECK(paid_cents() == 100 + 317);

@@ -11,6 +11,7 @@
 #include "common/system/clock.hpp"
 #include "tests/pg/ingest/later_bar.hpp"
 #include "tests/support/pg_cluster.hpp"
+#include "tests/support/resolve.hpp"
 
 namespace tapline::test {
 
@@ -109,7 +110,7 @@ struct OutageFixture {
     void resolve_all(const settle::Override& instead = {}) {
         for (const auto& item : settle::list_quarantine(session, {})) {
             const auto result =
-                settle::resolve_quarantined(session, item.id, instead, {"tester", "checked"});
+                test::resolve_quarantined(session, item.id, instead, {"tester", "checked"});
             INFO(result.detail);
             CHECK(result.detail.empty());
         }

@@ -8,6 +8,7 @@
 #include "central/ingest/settle/quarantine/interruption_finder.hpp"
 #include "common/error.hpp"
 #include "tests/pg/ingest/outage_fixture.hpp"
+#include "tests/support/resolve.hpp"
 
 namespace tapline::test {
 
@@ -35,7 +36,7 @@ TEST_CASE("An undated pour is resolved against the booking of its own volume", "
     f.deliver();
     REQUIRE(f.quarantined() == "a booking_ambiguous, b booking_ambiguous");
     CHECK(
-        settle::resolve_quarantined(f.session, 2, {}, {"tester", "checked"}).outcome == "duplicate"
+        test::resolve_quarantined(f.session, 2, {}, {"tester", "checked"}).outcome == "duplicate"
     );
     CHECK(f.bar.text("SELECT short_id FROM pours WHERE client_tx_id = 'b'") == "111111");
     f.resolve_all();
@@ -175,7 +176,7 @@ TEST_CASE("The booking of an interrupted pour doesn't pay for the guest's next p
     settle::Override instead;
     instead.separate = true;
     for (const auto& item : settle::list_quarantine(f.session, {"booking_ambiguous", ""})) {
-        settle::resolve_quarantined(f.session, item.id, instead, {"tester", "checked"});
+        test::resolve_quarantined(f.session, item.id, instead, {"tester", "checked"});
     }
     f.resolve_all();
     f.check_books(450 + next_ml);

@@ -9,6 +9,7 @@
 #include "common/error.hpp"
 #include "tests/pg/ingest/bar.hpp"
 #include "tests/support/pg_cluster.hpp"
+#include "tests/support/resolve.hpp"
 
 namespace tapline::test {
 
@@ -123,7 +124,7 @@ TEST_CASE("a resolve puts the operator's card, volume, tap or keg in place") {
     SECTION("legacy") {
         id = room.keep("legacy_status", Text{"failed"});
     }
-    const auto result = settle::resolve_quarantined(room.session, id, instead, word);
+    const auto result = test::resolve_quarantined(room.session, id, instead, word);
     CHECK(result.outcome == "settled");
     CHECK(result.detail.empty());
     room.check_settled();
@@ -141,7 +142,7 @@ TEST_CASE("retry never charges what only an operator may") {
 TEST_CASE("a volume is never made up") {
     QuarantineRoom room;
     const auto id = room.keep("volume_ml", Text{"much"});
-    const auto result = settle::resolve_quarantined(room.session, id, {}, word);
+    const auto result = test::resolve_quarantined(room.session, id, {}, word);
     CHECK(result.outcome == "waiting");
     CHECK(result.code == "volume_not_integer");
     CHECK(room.bar.number("SELECT count(*) FROM tapline.quarantine") == 1);
@@ -152,7 +153,7 @@ TEST_CASE("a mistyped replacement doesn't become the cause for which a pour wait
     const auto id = room.keep("card_uid", Text{"DEADBEEF"});
     settle::Override instead;
     instead.tap_id = -1;
-    CHECK(settle::resolve_quarantined(room.session, id, instead, word).code == "tap_out_of_range");
+    CHECK(test::resolve_quarantined(room.session, id, instead, word).code == "tap_out_of_range");
     CHECK(settle::find_quarantined(room.session, id).code == "unknown_card");
 }
 
@@ -163,7 +164,7 @@ TEST_CASE("a conflict that is another pour gets an id of its own") {
     REQUIRE(ack(send(room.settler, "tap-1", room.journal.all())).quarantined.size() == 1);
     const auto id = room.bar.number("SELECT quarantine_id FROM tapline.quarantine");
     CHECK(settle::retry_quarantined(room.session, id, word).code == "conflict");
-    CHECK(settle::resolve_quarantined(room.session, id, {}, word).outcome == "settled");
+    CHECK(test::resolve_quarantined(room.session, id, {}, word).outcome == "settled");
     CHECK(room.bar.number("SELECT count(*) FROM pours") == 2);
     CHECK(room.bar.balance_cents(1) == 10'000 - 450 - 225);
 }
@@ -171,7 +172,7 @@ TEST_CASE("a conflict that is another pour gets an id of its own") {
 TEST_CASE("a row settled from quarantine doesn't come back with a later epoch") {
     QuarantineRoom room;
     const auto id = room.keep("client_tx_id", {});
-    CHECK(settle::resolve_quarantined(room.session, id, {}, word).outcome == "settled");
+    CHECK(test::resolve_quarantined(room.session, id, {}, word).outcome == "settled");
     room.session.run(
         "INSERT INTO tapline.cursor (journal_id, epoch) SELECT journal_id, 2 FROM tapline.journal"
     );
@@ -187,7 +188,7 @@ TEST_CASE("a pour charged to the operator's card is no conflict when its row com
     settle::Override instead;
     instead.card_uid = "8c5efc0c";
     const auto id = room.keep("card_uid", Text{"ffffffff"});
-    CHECK(settle::resolve_quarantined(room.session, id, instead, word).outcome == "settled");
+    CHECK(test::resolve_quarantined(room.session, id, instead, word).outcome == "settled");
     room.session.run(
         "INSERT INTO tapline.cursor (journal_id, epoch) SELECT journal_id, 2 FROM tapline.journal"
     );
@@ -244,7 +245,7 @@ TEST_CASE("a cut row is only settled by an operator's word") {
     REQUIRE(ack(send(room.settler, "tap-1", batch)).quarantined.size() == 1);
     const auto id = room.bar.number("SELECT quarantine_id FROM tapline.quarantine");
     CHECK(settle::retry_quarantined(room.session, id, word).code == "row_too_large");
-    CHECK(settle::resolve_quarantined(room.session, id, {}, word).outcome == "settled");
+    CHECK(test::resolve_quarantined(room.session, id, {}, word).outcome == "settled");
 }
 
 TEST_CASE("the list filters by code and journal and pages by id") {
@@ -292,7 +293,7 @@ TEST_CASE("what a salvage found under a second id isn't charged again") {
     CHECK(ack(send(room.settler, "tap-1", room.journal.all())).quarantined.size() == 1);
     const auto waiting = room.bar.number("SELECT quarantine_id FROM tapline.quarantine");
     CHECK(code_of([&] {
-              static_cast<void>(settle::resolve_quarantined(room.session, waiting, {}, word));
+              static_cast<void>(test::resolve_quarantined(room.session, waiting, {}, word));
           }) == "settled_already");
     CHECK(room.bar.number("SELECT count(*) FROM tapline.quarantine") == 1);
     CHECK(room.bar.balance_cents(1) == balance);
@@ -306,10 +307,10 @@ TEST_CASE("A named guest pays for a card that nobody held", "[quarantine]") {
     const auto id = room.keep("card_uid", Text{"ffffffff"});
     settle::Override instead;
     instead.given.guest_id = guest_id(9);
-    CHECK(settle::resolve_quarantined(room.session, id, instead, word).code == "unknown_guest");
+    CHECK(test::resolve_quarantined(room.session, id, instead, word).code == "unknown_guest");
     CHECK(room.bar.quarantined_code() == "card_without_guest");
     instead.given.guest_id = guest_id(1);
-    CHECK(settle::resolve_quarantined(room.session, id, instead, word).amount_cents == 450);
+    CHECK(test::resolve_quarantined(room.session, id, instead, word).amount_cents == 450);
     room.check_settled();
 }
 
@@ -323,12 +324,12 @@ TEST_CASE("A conflict that is also in doubt can be resolved by a candidate", "[q
     set(undated, "recorded_at", {});
     room.journal.add(undated);
     REQUIRE(ack(send(room.settler, "tap-1", room.journal.all())).quarantined.size() == 1);
-    CHECK(settle::resolve_quarantined(room.session, 1, {}, word).code == "assignment_uncertain");
+    CHECK(test::resolve_quarantined(room.session, 1, {}, word).code == "assignment_uncertain");
     const auto candidates = settle::candidates_of(room.session, 1);
     REQUIRE(candidates.size() == 2);
     settle::Override instead;
     instead.given = candidates.front().assignment();
-    CHECK(settle::resolve_quarantined(room.session, 1, instead, word).keg_id == keg_id(1));
+    CHECK(test::resolve_quarantined(room.session, 1, instead, word).keg_id == keg_id(1));
 }
 
 TEST_CASE("A write-off deducts the beer once, from the keg of its time", "[quarantine]") {

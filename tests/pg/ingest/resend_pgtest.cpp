@@ -21,6 +21,7 @@
 #include "tests/pg/ingest/bar.hpp"
 #include "tests/pg/ingest/later_bar.hpp"
 #include "tests/support/pg_cluster.hpp"
+#include "tests/support/resolve.hpp"
 
 namespace tapline::test {
 
@@ -173,7 +174,7 @@ TEST_CASE_METHOD(RestoreFixture, "A resent pour keeps its warning through quaran
     add_guest_and_keg();
     const bool resolves = GENERATE(true, false);
     const auto result =
-        resolves ? settle::resolve_quarantined(session, waiting_id(), {}, anna) : retry();
+        resolves ? test::resolve_quarantined(session, waiting_id(), {}, anna) : retry();
     REQUIRE(result.outcome == "settled");
     CHECK(
         flags(journal) == (resolves ? "{inactive_card,resolved,resent}" : "{inactive_card,resent}")
@@ -209,7 +210,7 @@ TEST_CASE_METHOD(RestoreFixture, "A resent pour waits for its guest and keg", "[
         settle::Override instead;
         instead.given.guest_id = guest_id(3);
         instead.keg_id = keg_id(3);
-        settle::resolve_quarantined(session, waiting_id(), instead, anna);
+        test::resolve_quarantined(session, waiting_id(), instead, anna);
         CHECK(bar.balance_cents(3) == 8'600);
         CHECK(bar.keg_volume_ml(3) == 49'000);
     }
@@ -249,14 +250,14 @@ TEST_CASE_METHOD(RestoreFixture, "A resolved pour gets evidence with its release
     instead.given.guest_id = guest_id(2);
     instead.keg_id = keg_id(2);
     instead.volume_ml = GENERATE(1'000, 500);
-    settle::resolve_quarantined(session, waiting_id(), instead, anna);
+    test::resolve_quarantined(session, waiting_id(), instead, anna);
     batch.evidence = {{1, say_hello(journal, 1).released.at(0).evidence}};
     restore();
     deliver(batch);
     if (instead.volume_ml == 500) {
         CHECK(bar.quarantined_code() == "first_volume_differs");
         CHECK(retry().code == "first_volume_differs");
-        settle::resolve_quarantined(session, waiting_id(), {}, anna);
+        test::resolve_quarantined(session, waiting_id(), {}, anna);
     }
     check_first_charge();
 }

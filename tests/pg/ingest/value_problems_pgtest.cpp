@@ -6,6 +6,7 @@
 #include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "common/strings.hpp"
 #include "tests/pg/ingest/values_fixture.hpp"
+#include "tests/support/resolve.hpp"
 
 namespace tapline::test {
 
@@ -83,8 +84,8 @@ TEST_CASE_METHOD(
     settle::Override instead;
     instead.values = {{"foam", Text{"7"}}};
     std::ignore =
-        settle::resolve_quarantined(session, waiting[0].id, instead, {"tester", "measured"});
-    std::ignore = settle::resolve_quarantined(session, waiting[1].id, {}, {"tester", "unknown"});
+        test::resolve_quarantined(session, waiting[0].id, instead, {"tester", "measured"});
+    std::ignore = test::resolve_quarantined(session, waiting[1].id, {}, {"tester", "unknown"});
     CHECK(column("foam") == "7 0");
     CHECK_THAT(stored(), Catch::Contains("lots"));
     CHECK(fill("foam") == 0);

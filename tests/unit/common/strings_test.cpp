@@ -50,3 +50,9 @@ TEST_CASE("A list is cut only past its limit, and says how much is left out") {
     CHECK(first_few({"a", "b", "c"}, 2) == "a, b and 1 more");
     CHECK(first_few({"a", "b", "c"}, 1, "; ") == "a; and 2 more");
 }
+
+TEST_CASE("A text is never cut inside a character") {
+    CHECK(utf8_prefix("aяя", 4) == "aя");
+    CHECK(utf8_prefix("aяя", 5) == "aяя");
+    CHECK(utf8_prefix("я", 1).empty());
+}

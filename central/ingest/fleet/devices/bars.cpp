@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
+#include "central/db/level/capabilities.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/pours/bar_days.hpp"
@@ -188,7 +189,7 @@ std::optional<std::int64_t> find_move_time_us(
         return std::nullopt;
     }
     const std::int64_t now_us =
-        session.run("SELECT (extract(epoch FROM now()) * 1000000)::bigint")[0].integer(0);
+        session.integer("SELECT (extract(epoch FROM now()) * 1000000)::bigint");
     if (since_us > now_us) {
         throw Error(
             ErrorKind::usage,
@@ -255,7 +256,7 @@ void require_bar_days(pg::Session& session, std::string_view feature) {
 
 std::vector<std::string> bar_names(pg::Session& session) {
     auto names = pg::decode_all<std::string>(session.run(
-        session.run(can_read_bars_sql)[0].boolean(0)
+        level::may(session, "bar")
             ? "SELECT name FROM tapline.bar b WHERE (to_jsonb(b) ->> 'removed')::boolean IS NOT "
               "TRUE"
             : "SELECT DISTINCT bar FROM tapline.controller WHERE bar IS NOT NULL"
@@ -265,7 +266,7 @@ std::vector<std::string> bar_names(pg::Session& session) {
 }
 
 std::string bar_spelling(pg::Session& session, const std::string& name) {
-    if (!session.run(can_read_bars_sql)[0].boolean(0)) {
+    if (!level::may(session, "bar")) {
         return known_spelling(
             name,
             level::has(session, level::Feature::page) ? bar_names(session)

@@ -14,9 +14,6 @@
 
 namespace tapline::fleet {
 
-inline constexpr const char* can_read_bars_sql =
-    "SELECT has_table_privilege(to_regclass('tapline.bar'), 'SELECT') IS TRUE";
-
 struct Bar {
     std::string name;
     std::optional<std::string> time_zone;

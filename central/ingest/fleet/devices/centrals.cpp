@@ -1,14 +1,12 @@
 #include "central/ingest/fleet/devices/centrals.hpp"
 
+#include "central/db/level/capabilities.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
 namespace tapline::fleet {
 
 namespace {
-
-constexpr std::string_view can_read_centrals_sql =
-    "SELECT has_table_privilege(to_regclass('tapline.central'), 'SELECT') IS TRUE";
 
 constexpr std::string_view trust_differs_sql = R"sql(
 SELECT count(DISTINCT root_ids) > 1 OR count(DISTINCT issuer_id) > 1 FROM tapline.central
@@ -18,8 +16,8 @@ WHERE NOT stopped AND seen_at >= now() - make_interval(secs => $1::bigint)
 }  // namespace
 
 bool centrals_differ_in_trust(pg::Session& session) {
-    return session.run(can_read_centrals_sql)[0].boolean(0) &&
-           session.query(trust_differs_sql, central_silent_after_s)[0].boolean(0);
+    return level::may(session, "central") &&
+           session.boolean(trust_differs_sql, central_silent_after_s);
 }
 
 void forget_central(pg::Session& session, const std::string& name) {

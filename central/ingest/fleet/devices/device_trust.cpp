@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
+#include "central/db/level/capabilities.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/devices/centrals.hpp"
 #include "central/ingest/settle/core/stored_hash.hpp"
@@ -20,10 +21,6 @@ namespace {
 
 constexpr std::string_view trust_timeouts_sql =
     "SET LOCAL lock_timeout = '1s'; SET LOCAL statement_timeout = '10s'";
-
-constexpr pg::Statement may_use_trust{
-    "trust_usable",
-    "SELECT has_table_privilege(to_regclass('tapline.device_trust'), $1::text) IS TRUE"};
 
 constexpr pg::Statement find_announced{
     "trust_announced", "SELECT value FROM tapline.setting WHERE key = 'announced_address'"};
@@ -85,7 +82,7 @@ template <typename Work>
 bool in_trust_transaction(pg::Session& session, Work work) {
     try {
         pg::Transaction transaction(session, trust_timeouts_sql);
-        work(session.exec(may_use_trust, "INSERT")[0].boolean(0));
+        work(level::may(session, "device_trust", level::Right::insert));
         transaction.commit();
         return true;
     } catch (const Error& error) {
@@ -102,7 +99,7 @@ std::vector<std::string> split_root_ids(std::string_view text) {
 }
 
 bool can_read_trust(pg::Session& session) {
-    return session.query(may_use_trust.sql, "SELECT")[0].boolean(0);
+    return level::may(session, "device_trust");
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/sqlstate.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/booking/column_value.hpp"
 #include "central/ingest/settle/booking/copy_values.hpp"
@@ -123,7 +124,7 @@ void refuse_required_misfits(const bar::Rules& rules, const CopyResult& copied) 
                     "the column {} is NOT NULL, and the pour's value doesn't fit it", column
                 ),
                 "`tapline-central quarantine resolve` leaves the column at its default",
-                "22P02"  // invalid_text_representation
+                pg::sqlstate::invalid_text_representation
             );
         }
     }

@@ -14,12 +14,8 @@ std::vector<Authorisation> read_authorisations(
     if (tap_ids.empty() || rules.authorisations.empty()) {
         return {};
     }
-    pg::ArrayBuilder taps;
-    for (const std::int64_t tap_id : tap_ids) {
-        taps.integer(tap_id);
-    }
     std::vector<Authorisation> authorisations;
-    for (const auto row : bar::ask(session, rules.authorisations, 5, taps)) {
+    for (const auto row : bar::ask(session, rules.authorisations, 5, tap_ids)) {
         Authorisation& open = authorisations.emplace_back();
         std::string_view card_uid;
         std::optional<std::int64_t> first_us;

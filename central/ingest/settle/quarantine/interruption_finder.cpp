@@ -137,8 +137,8 @@ std::vector<OpenEnd> read_open_ends(pg::Session& session, const bar::Rules& rule
 }  // namespace
 
 void InterruptionFinder::notice_outage(pg::Session& session) {
-    const std::int64_t last_us = now_us_ > 0 ? now_us_ : session.run(last_hello_sql)[0].integer(0);
-    now_us_ = session.run("SELECT (extract(epoch FROM now()) * 1000000)::bigint")[0].integer(0);
+    const std::int64_t last_us = now_us_ > 0 ? now_us_ : session.integer(last_hello_sql);
+    now_us_ = session.integer("SELECT (extract(epoch FROM now()) * 1000000)::bigint");
     if (now_us_ - last_us > longest_pause_us) {
         devices_are_back_us_ = now_us_ + std::min(now_us_ - last_us, longest_backoff_us);
     }

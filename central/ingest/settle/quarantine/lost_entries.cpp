@@ -178,7 +178,7 @@ LostEntry find_replaced_entry(pg::Session& session, const Replacement& replaceme
 void require_usable_key(pg::Session& session, const Replacement& replacement) {
     constexpr std::string_view may_replace_sql =
         "SELECT has_column_privilege('tapline.quarantine', 'first_charge', 'UPDATE')";
-    if (!session.run(may_replace_sql)[0].boolean(0)) {
+    if (!session.boolean(may_replace_sql)) {
         throw Error(
             ErrorKind::refused,
             "missing_grants",

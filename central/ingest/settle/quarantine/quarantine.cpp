@@ -345,15 +345,6 @@ void retry_all(
     }
 }
 
-MoveResult resolve_quarantined(
-    pg::Session& session, std::int64_t id, const Override& instead, const OperatorWord& word
-) {
-    pg::Transaction transaction(session);
-    auto result = resolve_in_transaction(session, id, instead, word).result;
-    transaction.commit();
-    return result;
-}
-
 Preview preview_resolving(
     pg::Session& session, std::int64_t id, const Override& instead, const OperatorWord& word
 ) {

@@ -140,14 +140,6 @@ void retry_all(
     const std::function<void(const MoveResult&)>& use
 );
 
-/// By the operator's word: legacy rows are charged; an id that is missing, unusable or in conflict
-/// is replaced by "tapline-<row hash>"; times and prices that can't be read count as unknown. A
-/// volume is never made up: without a usable one the pour waits until the operator names it.
-/// A pour that matches a booking by hand claims it, and corrects it if the volumes differ.
-MoveResult resolve_quarantined(
-    pg::Session& session, std::int64_t id, const Override& instead, const OperatorWord& word
-);
-
 struct Preview {
     MoveResult result;
     std::string guest_id;  ///< this and the rest: only if the outcome is "settled"
@@ -156,7 +148,7 @@ struct Preview {
     std::int64_t amount_cents = 0;
 };
 
-/// What resolve_quarantined would do now. It does the same work, and rolls it back.
+/// What resolve_if would do now. It does the same work, and rolls it back.
 [[nodiscard]] Preview preview_resolving(
     pg::Session& session, std::int64_t id, const Override& instead, const OperatorWord& word
 );
@@ -167,7 +159,11 @@ struct Preview {
     pg::Session& session, const QuarantineItem& item, const OperatorWord& word
 );
 
-/// resolve_quarantined, but rolled back unless `agrees` accepts what it has done.
+/// By the operator's word: legacy rows are charged; an id that is missing, unusable or in conflict
+/// is replaced by "tapline-<row hash>"; times and prices that can't be read count as unknown. A
+/// volume is never made up: without a usable one the pour waits until the operator names it.
+/// A pour that matches a booking by hand claims it, and corrects it if the volumes differ.
+/// It is rolled back unless `agrees` accepts what it has done.
 [[nodiscard]] std::optional<Preview> resolve_if(
     pg::Session& session,
     std::int64_t id,

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/db/access/environment.hpp"
+#include "central/db/level/capabilities.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/booking/charge.hpp"
@@ -39,7 +40,7 @@ bool is_salvage_report(const WaitingRow& item) {
 
 void require_write_offs(pg::Session& session) {
     level::require(session, level::Feature::periods, "a write-off");
-    if (!session.run("SELECT has_table_privilege('tapline.write_off', 'INSERT')")[0].boolean(0)) {
+    if (!level::may(session, "write_off", level::Right::insert)) {
         throw Error(
             ErrorKind::refused,
             "missing_grants",

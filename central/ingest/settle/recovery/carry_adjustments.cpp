@@ -121,8 +121,7 @@ bool try_draw(pg::Session& to, const std::string& keg_id, const Draw& draw) {
 }
 
 bool has_standard_corrections(pg::Session& session) {
-    return level::has(session, level::Feature::corrections) &&
-           session.run(no_own_tables_sql)[0].boolean(0);
+    return level::has(session, level::Feature::corrections) && session.boolean(no_own_tables_sql);
 }
 
 }  // namespace

@@ -131,7 +131,7 @@ SELECT a.gap_id, b.journal_id, b.epoch, b.after_seq, b.through_seq FROM added a 
 
 std::string table_as_json(pg::Session& session, std::string_view table) {
     const auto select = fmt::format("SELECT coalesce(json_agg(t), '[]') FROM {} t", table);
-    return std::string(session.run(select)[0].text(0));
+    return session.text(select);
 }
 
 void copy_gaps(pg::Session& failed, pg::Session& restored) {

@@ -29,7 +29,7 @@ void leave_out_new_keys(
         for (const std::string& column : member.new_columns()) {
             added.text(rekey::bare(column));
         }
-        sums[member.name].hash = session.query(fmt::format(sum_sql, member.name), added)[0].text(0);
+        sums[member.name].hash = session.text(fmt::format(sum_sql, member.name), added);
     }
 }
 

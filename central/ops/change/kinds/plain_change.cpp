@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/sqlstate.hpp"
 #include "central/ingest/settle/core/statements.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/kinds/change_kind.hpp"
@@ -53,7 +54,8 @@ bool list_downgrade_losses(const ChangeContext& context, const Plan& plan, Losse
         return tried.whole || !writes_rows;
     } catch (const Error& error) {
         // lock_not_available and transaction_rollback
-        if (error.sqlstate() != "55P03" && !error.sqlstate().starts_with("40")) {
+        if (error.sqlstate() != pg::sqlstate::lock_not_available &&
+            !error.sqlstate().starts_with("40")) {
             throw;
         }
         return false;

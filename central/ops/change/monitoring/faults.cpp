@@ -74,7 +74,7 @@ std::vector<Fault> read_faults(const pg::ConnectOptions& connect) {
     const std::string excluded = pg::read_exclusions(session).relations;
     add(FaultKind::invalid_index, session.query(invalid_sql, excluded));
     for (const pg::Row key : session.query(doubtful_keys_sql, excluded)) {
-        if (const std::int64_t rows = session.run(key.text(0))[0].integer(0); rows > 0) {
+        if (const std::int64_t rows = session.integer(key.text(0)); rows > 0) {
             faults.push_back({FaultKind::orphans, std::string(key.text(1)), rows, key.integer(2)});
         }
     }

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/level/capabilities.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/reporter.hpp"
@@ -119,9 +120,7 @@ void announce(const pg::ConnectOptions& connect, const Record& record) {
 }
 
 void withdraw_window(pg::Session& session) {
-    constexpr std::string_view may_use_view_sql =
-        "SELECT WHERE has_table_privilege(to_regclass('tapline.planned_window'), 'DELETE')";
-    if (!session.run(may_use_view_sql).empty()) {
+    if (level::may(session, "planned_window", level::Right::remove)) {
         session.run("DELETE FROM tapline.planned_window");
     } else if (level::has(session, level::Feature::settling)) {
         session.run("DELETE FROM tapline.setting WHERE key = 'planned_window'");

@@ -105,7 +105,8 @@ TEST_CASE("Batch.AStoppedRunGoesOnFromItsCursor") {
     stop = false;
     std::vector<std::string> said;
     room.options.progress = {};
-    room.options.say = [&](const std::string& line) { said.push_back(line); };
+    room.options.reporter =
+        tapline::Reporter([&](const std::string& line) { said.push_back(line); });
     room.up();
     room.check_each_once(95);
     REQUIRE(said.size() >= 3);

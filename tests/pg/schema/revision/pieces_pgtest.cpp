@@ -224,11 +224,11 @@ TEST_CASE("Pieces.ADetachThatMeetsAReaderIsFinishedByTheNextTry") {
     auto options = options_for(room.database);
     options.lock_timeout = std::chrono::milliseconds(300);
     int waited = 0;
-    options.say = [&](const std::string& line) {
+    options.reporter = tapline::Reporter([&](const std::string& line) {
         if (line.find("next try") != std::string::npos && ++waited == 2) {
             reader.run("COMMIT");
         }
-    };
+    });
     Runner(room.files.load(), options).upgrade("heads");
     CHECK(waited >= 2);
     CHECK(room.text("SELECT count(*) FROM pg_inherits WHERE inhparent = 'p'::regclass") == "0");

@@ -305,11 +305,11 @@ TEST_CASE("Revision.ABlockedRevisionTriesAgainAndNamesWhoBlocks") {
     }
     pg::Transaction holding(holder);
     holder.run("SELECT count(*) FROM a");
-    options.say = [&](const std::string& line) {
+    options.reporter = tapline::Reporter([&](const std::string& line) {
         if (holder.in_transaction() && line.find("next try in") != std::string::npos) {
             holding.rollback();
         }
-    };
+    });
     options.table_lock_wait = milliseconds(20'000);
     revision::Runner(set, options).upgrade("heads");
     CHECK(heads_of(database, set).front() == std::vector<std::string>{"bbbb"});
