@@ -1,4 +1,4 @@
-# What the three toolchain files share. They set TAPLINE_TARGET (pi64, pi32, pi-zero), TAPLINE_TRIPLE and
+# What the two toolchain files share. They set TAPLINE_TARGET (pi64, pi-zero), TAPLINE_TRIPLE and
 # TAPLINE_EMULATOR; the sysroot is made by cross/sysroot when it isn't there.
 set(CMAKE_SYSTEM_NAME Linux)
 # CMake reads this file again for each of its trial programs, in a project that has no cache yet.

@@ -6,8 +6,6 @@
 . "${BASH_SOURCE[0]%/*}/system.sh"
 # An older bash couldn't even read the rest.
 [ "${BASH_VERSINFO[0]}" -ge 5 ] || require_debian
-# shellcheck source=tests/support/progress.sh
-. "${BASH_SOURCE[0]%/*}/progress.sh"
 
 # Compilers spend much of their time on page faults and TLB misses. This makes malloc ask for huge pages.
 huge_pages=glibc.malloc.hugetlb=1
@@ -50,12 +48,7 @@ install_packages() {
     echo "create_main_cluster = false" | as_root tee "$drop_in" >/dev/null
     local ok=0
     # shellcheck disable=SC2086  # a list of words
-    if [ "$(id -u)" = 0 ] || sudo -n true 2>/dev/null; then
-        with_progress apt "installing packages" apt_steps $missing </dev/null || ok=$?
-    else
-        # sudo wants a password each time, and its question must not meet a line that is rewritten.
-        apt_steps $missing </dev/null | sed -u -E '/^(@stage |(dl|pm)status:)/d' >&2 || ok=$?
-    fi
+    { apt_get update && apt_get install --no-install-recommends $missing; } </dev/null >&2 || ok=$?
     as_root rm -f "$drop_in"
     return $ok
 }
@@ -85,18 +78,9 @@ install_cluster_packages() {
     return $ok
 }
 
-# apt_steps <package...>
-apt_steps() {
-    echo "@stage lists"
-    apt_get update && echo "@stage install" && apt_get install --no-install-recommends "$@"
-}
-
-# sudo closes every descriptor but the first three, so the one for apt's progress is made behind it.
 apt_get() {
-    # shellcheck disable=SC2016  # expanded by the inner shell
-    as_root sh -c 'exec "$@" 3>&1' sh env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 LC_ALL=C.UTF-8 \
-        apt-get -q -y -o APT::Status-Fd=3 -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold \
-        -o Acquire::Retries=3 "$@"
+    as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 LC_ALL=C.UTF-8 apt-get -q -y -o DPkg::Lock::Timeout=300 \
+        -o Dpkg::Options::=--force-confold -o Acquire::Retries=3 "$@"
 }
 
 # private_apt <absolute directory> <argument...>: apt-get with that directory's sources.list and a state of its own.
@@ -252,7 +236,8 @@ configure_preset() {
     if [ "$1" = release ] && ! grep -qs '^TAPLINE_SCRIPT_TESTS:BOOL=ON' "$root/build/CMakeCache.txt"; then
         set -- "$@" --fresh
     fi
-    with_progress cmake "configuring preset $1" cmake --preset "$@"
+    say "configuring preset $1"
+    quietly cmake --preset "$@"
 }
 
 # build_preset <preset> [target...]
@@ -260,8 +245,21 @@ build_preset() {
     local preset=$1 targets=()
     shift
     [ $# = 0 ] || targets=(--target "$@")
-    GLIBC_TUNABLES=$huge_pages NINJA_STATUS='@step %f %t ' with_progress ninja "building preset $preset" \
-        cmake --build --preset "$preset" -j "$(build_jobs)" "${targets[@]}"
+    say "building preset $preset"
+    GLIBC_TUNABLES=$huge_pages NINJA_STATUS='[%f/%t, %e s] ' \
+        cmake --build --preset "$preset" -j "$(build_jobs)" "${targets[@]}" >&2
+}
+
+# run_ctest <build directory> <argument of CTest...>
+# CTest hides what a passing test prints, so tests write their figures to $TAPLINE_REPORT, which is shown at the end.
+run_ctest() {
+    local directory=$1 figures status=0
+    shift
+    figures=$(mktemp)
+    TAPLINE_REPORT=$figures ctest --test-dir "$directory" --progress --output-on-failure "$@" || status=$?
+    cat "$figures"
+    rm -f "$figures"
+    return $status
 }
 
 # What later stages will need: each is "<build directory> <target>...".

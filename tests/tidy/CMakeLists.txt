@@ -9,10 +9,10 @@ set(busy TIMEOUT 600 RESOURCE_GROUPS halves:2)
 tapline_tidy_test(house_rules house_rules.py PROPERTIES TIMEOUT 60)
 # It starts early, so that the run does not end with it alone.
 tapline_tidy_test(lint lint.py PROPERTIES ${busy} COST 45)
-foreach(name IN ITEMS build_lock ci progress version)
+foreach(name IN ITEMS build_lock ci version)
     tapline_tidy_test(${name} ${name}_test.py PROPERTIES TIMEOUT 120)
 endforeach()
-foreach(name IN ITEMS clang_tidy_test compile_alone_test lint_test source_build_test)
+foreach(name IN ITEMS clang_tidy_test compile_alone_test lint_test pytest_test source_build_test)
     tapline_tidy_test(${name} ${name}.py PROPERTIES ${busy})
 endforeach()
 # What it tests runs only on an idle core.

@@ -8,8 +8,7 @@ import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-REAL = (".ci/run", ".ci/full", ".ci/stages.sh", "tests/support/setup.sh", "tests/support/system.sh",
-        "tests/support/progress.sh")
+REAL = (".ci/run", ".ci/full", ".ci/stages.sh", "tests/support/setup.sh", "tests/support/system.sh")
 CHECKS = ("test", ".ci/tidy", ".ci/alone", "tests/tidy/lint.py", "tests/tidy/house_rules.py")
 CHECK = """#!/usr/bin/python3
 import os, sys

@@ -87,12 +87,12 @@ def work_directory(prefix="tapline-lab-", on_disk=False):
 
 def report(text):
     """A figure that a person wants to see although the test passed. CTest keeps a passing test's output
-    to itself, so ./test gives a pipe to write to."""
+    to itself, so ./test gives a file to write to."""
     print(text, flush=True)
     pipe = os.environ.get("TAPLINE_REPORT")
     if pipe:
         try:
-            descriptor = os.open(pipe, os.O_WRONLY | os.O_NONBLOCK)
+            descriptor = os.open(pipe, os.O_WRONLY | os.O_APPEND)
         except OSError:
             return  # nobody reads any more
         with os.fdopen(descriptor, "w", encoding="utf-8") as out:
