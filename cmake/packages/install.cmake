@@ -101,9 +101,9 @@ if(TAPLINE_CENTRAL)
     tapline_install_service(central)
     install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs ${doc_links} DESTINATION share/doc/tapline-central COMPONENT central)
     install(DIRECTORY ${CMAKE_SOURCE_DIR}/monitoring DESTINATION share/tapline COMPONENT central)
-    # The compose example builds its image from a clone.
+    # The compose example and the demo need a clone.
     install(DIRECTORY ${CMAKE_SOURCE_DIR}/examples DESTINATION share/tapline COMPONENT central
-        PATTERN configure EXCLUDE PATTERN compose EXCLUDE PATTERN tap EXCLUDE)
+        PATTERN configure EXCLUDE PATTERN compose EXCLUDE PATTERN demo EXCLUDE PATTERN tap EXCLUDE)
     install(PROGRAMS ${CMAKE_SOURCE_DIR}/examples/cluster/configure
         DESTINATION share/tapline/examples/cluster COMPONENT central)
     foreach(task IN ITEMS backup remind)

@@ -2,7 +2,8 @@ find_program(TAPLINE_PYTHON python3 PATHS /usr/bin NO_DEFAULT_PATH REQUIRED)
 
 # Each script in a feature's folder is one test. Its line "# ctest: ..." says how it runs; see tests/README.md.
 set(known_words quick busy busy_if_long serial serial_if_long only_long slow pg18)
-set(environment TAPLINE_BIN=${TAPLINE_E2E_BIN} PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/support PYTHONUNBUFFERED=1)
+set(environment TAPLINE_BIN=${TAPLINE_E2E_BIN} PYTHONUNBUFFERED=1
+    PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/support:${CMAKE_SOURCE_DIR}/examples/demo)
 set(timeout 1200)
 set(busy_halves 1)
 if(TAPLINE_LONG)

@@ -21,7 +21,7 @@ from lab.lan import Loopback
 from lab.long_run import only_long
 from lab.programs import ROOT
 
-DEMO = [sys.executable, "-B", f"{ROOT}/tests/support/demo_cluster.py", "--cluster", "--json"]
+DEMO = [sys.executable, "-B", f"{ROOT}/examples/demo/demo_cluster.py", "--cluster", "--json"]
 
 
 class Files(unittest.TestCase):

@@ -25,7 +25,7 @@ class Demo(unittest.TestCase):
         self.output = self.directory / "output"
 
     def start(self, *options):
-        command = ["env", "--default-signal", sys.executable, "-B", f"{ROOT}/tests/support/demo.py", *options,
+        command = ["env", "--default-signal", sys.executable, "-B", f"{ROOT}/examples/demo/demo.py", *options,
                    f"--seed={choose_seed()}"]
         env = {"TAPLINE_BIN": os.path.dirname(program("tapline-central")), "TAPLINE_WORK_IN": str(self.directory)}
         self.demo = Program("demo", self.directory, command, env)

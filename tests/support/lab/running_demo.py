@@ -17,8 +17,9 @@ from .waiting import wait_until, work_directory
 def running_demo() -> Iterator[dict[str, Any]]:
     """Yields what `./demo --live --json` prints."""
     directory = work_directory(on_disk=True)
-    command = [sys.executable, "-B", f"{ROOT}/tests/support/demo.py", "--live", "--json", "--seed", "1"]
-    env = {"TAPLINE_BIN": os.path.abspath(os.path.dirname(program("tapline-central"))), "TAPLINE_WORK_IN": directory}
+    command = [sys.executable, "-B", f"{ROOT}/examples/demo/demo.py", "--live", "--json", "--seed", "1"]
+    env = {"TAPLINE_BIN": os.path.abspath(os.path.dirname(program("tapline-central"))), "TAPLINE_WORK_IN": directory,
+           "PYTHONPATH": f"{ROOT}/tests/support"}
     demo = Program("demo", directory, command, env)
     demo.output = output = Path(directory, "output")
     output.write_text("")

@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 import time
+from typing import Any
 
 import psycopg2
 
@@ -19,10 +20,10 @@ from lab.lan import Loopback
 POURS_PER_S = 40
 
 
-def run(options):
+def run(options: argparse.Namespace) -> dict[str, Any]:
     started = time.monotonic()
 
-    def say(text):
+    def say(text: str) -> None:
         print(f"{time.monotonic() - started:6.1f} s  {text}", file=sys.stderr if options.json else None, flush=True)
 
     synchronous = "false" if options.asynchronous else "true"
@@ -49,7 +50,7 @@ def run(options):
                 "seed": options.seed, "seconds": round(time.monotonic() - started, 1)}
 
 
-def table(result):
+def table(result: dict[str, Any]) -> str:
     rows = [
         ("written (printed by the taps after COMMIT)", result["written"]),
         ("in pours", result["in_pours"]),
@@ -65,7 +66,7 @@ def table(result):
     return "\n".join([*lines, "all as expected" if result["ok"] else "NOT as expected"])
 
 
-def parse_options():
+def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="./demo",
         description="Installs what is missing, builds, and runs examples/cluster on the loopback. While taps pour, it"
@@ -84,7 +85,7 @@ def parse_options():
     return options
 
 
-def main():
+def main() -> int:
     options = parse_options()
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
