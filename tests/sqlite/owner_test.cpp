@@ -12,6 +12,7 @@
 #include "agent/journal/journal.hpp"
 #include "agent/journal/schema/adoption/adopt.hpp"
 #include "tests/sqlite/files.hpp"
+#include "tests/support/skip.hpp"
 
 namespace fs = std::filesystem;
 using namespace tapline;
@@ -53,10 +54,7 @@ fs::path make_owned(const TempDir& dir) {
 }  // namespace
 
 TEST_CASE("root works on a journal as its owner, and the tap's program can go on writing") {
-    if (::geteuid() != 0) {
-        WARN("skipped: needs root");
-        return;
-    }
+    SKIP_UNLESS(::geteuid() == 0, "root")
     const TempDir dir;
     const auto file = make_owned(dir);
     CHECK(in_child([&] {
@@ -85,10 +83,7 @@ TEST_CASE("root works on a journal as its owner, and the tap's program can go on
 }
 
 TEST_CASE("a fresh journal made by root belongs to the directory's owner") {
-    if (::geteuid() != 0) {
-        WARN("skipped: needs root");
-        return;
-    }
+    SKIP_UNLESS(::geteuid() == 0, "root")
     const TempDir dir;
     give(dir.path());
     const auto file = dir / "fresh.db";
@@ -97,10 +92,7 @@ TEST_CASE("a fresh journal made by root belongs to the directory's owner") {
 }
 
 TEST_CASE("another user is refused before anything is opened") {
-    if (::geteuid() != 0) {
-        WARN("skipped: needs root");
-        return;
-    }
+    SKIP_UNLESS(::geteuid() == 0, "root")
     const TempDir dir;
     const auto file = make_owned(dir);
     fs::permissions(dir.path(), fs::perms::all);
@@ -125,10 +117,7 @@ TEST_CASE("another user is refused before anything is opened") {
 }
 
 TEST_CASE("a -wal that a wrong user made is named with the fix") {
-    if (::geteuid() != 0) {
-        WARN("skipped: needs root");
-        return;
-    }
+    SKIP_UNLESS(::geteuid() == 0, "root")
     const TempDir dir;
     const auto file = make_owned(dir);
     CHECK(in_child([&] {

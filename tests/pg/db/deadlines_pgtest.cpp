@@ -10,6 +10,7 @@
 #include "common/error.hpp"
 #include "tests/support/long_run.hpp"
 #include "tests/support/pg_cluster.hpp"
+#include "tests/support/skip.hpp"
 
 namespace tapline::test {
 
@@ -109,10 +110,8 @@ TEST_CASE("Deadlines.AServiceLosesAnIdleTransactionAndEndsACallThatIgnoresItsTim
     CHECK_THROWS_WITH(session.run("SELECT pg_sleep(60)"), Catch::Contains("answered in time"));
 }
 
-TEST_CASE("Deadlines.AHungServerBlocksNeitherACancelNorAStatementNorPgDump") {
-    if (!is_long_run()) {
-        return;
-    }
+TEST_CASE("Deadlines.AHungServerBlocksNeitherACancelNorAStatementNorPgDump", "[may_skip]") {
+    SKIP_UNLESS(is_long_run(), "./test --long")
     const TestDatabase database(TestDatabase::Schema::empty);
     const ShortLimit limit("SILENCE_LIMIT_MS", "500");
     pg::Session session = database.connect();

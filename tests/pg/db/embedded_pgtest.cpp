@@ -5,7 +5,6 @@
 #include <thread>
 #include <vector>
 
-#include <linux/capability.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -13,10 +12,12 @@
 
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
+#include <linux/capability.h>
 
 #include "central/db/pg/embedded.hpp"
 #include "central/db/pg/session.hpp"
 #include "common/error.hpp"
+#include "tests/support/skip.hpp"
 
 namespace tapline::test {
 
@@ -242,10 +243,8 @@ TEST_CASE("Embedded.ALongPathGetsAShortSocket") {
     fs::remove_all(home.path().parent_path());
 }
 
-TEST_CASE("Embedded.AParentThatPostgresCannotEnterIsNamed") {
-    if (geteuid() != 0) {
-        return;
-    }
+TEST_CASE("Embedded.AParentThatPostgresCannotEnterIsNamed", "[may_skip]") {
+    SKIP_UNLESS(geteuid() == 0, "root")
     Home home("/closed/inside");
     const fs::path closed = home.path().parent_path();
     fs::create_directories(closed);

@@ -21,6 +21,7 @@
 #include "tests/pg/ingest/later_bar.hpp"
 #include "tests/support/long_run.hpp"
 #include "tests/support/pg_cluster.hpp"
+#include "tests/support/skip.hpp"
 
 namespace tapline::test {
 
@@ -161,10 +162,10 @@ TEST_CASE("Assumed rules run in the database's time zone, whatever the session u
     CHECK(f.bar.number("SELECT count(*) FROM pours WHERE zone = 'Asia/Tokyo'") == 3);
 }
 
-TEST_CASE("Another session renews the rules, so that no pour reads the catalog", "[trips]") {
-    if (!is_long_run()) {
-        return;
-    }
+TEST_CASE(
+    "Another session renews the rules, so that no pour reads the catalog", "[trips][may_skip]"
+) {
+    SKIP_UNLESS(is_long_run(), "./test --long")
     RoundTripFixture f("0001");
     f.settle_pour();
     f.settle_pour();

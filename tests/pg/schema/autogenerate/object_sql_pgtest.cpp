@@ -11,6 +11,7 @@
 #include "central/schema/catalog/read.hpp"
 #include "common/error.hpp"
 #include "tests/support/pg_cluster.hpp"
+#include "tests/support/skip.hpp"
 
 namespace tapline::test {
 
@@ -244,11 +245,10 @@ TEST_CASE_METHOD(ObjectSqlFixture, "ObjectSql.SequencesNeverRepeatAValue") {
     CHECK_THROWS_AS(run(draft::alter_sql(schema, sequence, before).value()), Error);
 }
 
-TEST_CASE_METHOD(ObjectSqlFixture, "ObjectSql.WritesVirtualColumnsAndNotNullConstraintsOn18") {
-    if (read().server_major < 18) {
-        WARN("skipped: needs PostgreSQL 18");
-        return;
-    }
+TEST_CASE_METHOD(
+    ObjectSqlFixture, "ObjectSql.WritesVirtualColumnsAndNotNullConstraintsOn18", "[may_skip]"
+) {
+    SKIP_UNLESS(read().server_major >= 18, "PostgreSQL 18")
     run(R"sql(
 CREATE TABLE t (a int, b int NOT NULL, c int NOT NULL, d int NOT NULL,
     v int GENERATED ALWAYS AS (a * 2) VIRTUAL, w int GENERATED ALWAYS AS (a * 2) STORED)

@@ -15,17 +15,14 @@
 #include "common/error.hpp"
 #include "tests/pg/schema/catalog/rich.hpp"
 #include "tests/support/long_run.hpp"
+#include "tests/support/skip.hpp"
 
 namespace tapline::test {
 
 namespace {
 
-bool server_is_before_18() {
-    const bool older = PgCluster::shared().connect("postgres").server_version() < 180'000;
-    if (older) {
-        WARN("skipped: it needs PostgreSQL 18 (./test --suite pg18)");
-    }
-    return older;
+bool server_has_18() {
+    return PgCluster::shared().connect("postgres").server_version() >= 180'000;
 }
 
 constexpr const char* schema_of_18 = R"sql(
@@ -97,10 +94,8 @@ class ProgramsOnPath {
 
 }  // namespace
 
-TEST_CASE("Each feature of PostgreSQL 18 causes exactly one finding", "[versions]") {
-    if (server_is_before_18()) {
-        return;
-    }
+TEST_CASE("Each feature of PostgreSQL 18 causes exactly one finding", "[versions][may_skip]") {
+    SKIP_UNLESS(server_has_18(), "PostgreSQL 18")
     const CopyOf original("template0");
     original.connect().run(schema_of_18);
     const std::pair<const char*, const char*> cases[] = {
@@ -135,10 +130,10 @@ TEST_CASE("Each feature of PostgreSQL 18 causes exactly one finding", "[versions
     }
 }
 
-TEST_CASE("The features of PostgreSQL 18 are equal after a dump and restore", "[versions]") {
-    if (server_is_before_18()) {
-        return;
-    }
+TEST_CASE(
+    "The features of PostgreSQL 18 are equal after a dump and restore", "[versions][may_skip]"
+) {
+    SKIP_UNLESS(server_has_18(), "PostgreSQL 18")
     const CopyOf original("template0");
     const CopyOf restored("template0");
     original.connect().run(schema_of_18);
