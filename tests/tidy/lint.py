@@ -23,13 +23,10 @@ LINTERS = [f"tests/tidy/{name}.py" for name in ("lint", "clang_tidy", "compile_a
 ENDINGS = {".sh": "shell", ".bash": "shell", ".py": "python", ".cpp": "c++", ".hpp": "c++", ".h": "c++"}
 SHEBANG = re.compile(rb"#!.*[/ ](?:(?P<shell>(?:ba|da)?sh)|(?P<python>python3?))\b")
 
-# The settings of whoever runs this don't count, so that everybody gets the same findings.
-SHELLCHECK = ("shellcheck", "--norc", "--external-sources", "--format=gcc")
-FLAKE8 = ("flake8", "--isolated", "--jobs=1", "--max-line-length=120",
-          "--format=%(path)s:%(row)d:%(col)d: error: %(text)s [%(code)s]")
-# New code may call old code, which has no types, and libraries, whose types Debian packages apart.
-MYPY = ("mypy", "--strict", "--config-file=", "--cache-dir=/dev/null", "--scripts-are-modules",
-        "--follow-imports=silent", "--allow-untyped-calls", "--disable-error-code=import")
+# The settings stand in .shellcheckrc, .flake8 and pyproject.toml, where editors find them too.
+SHELLCHECK = ("shellcheck", "--format=gcc")
+FLAKE8 = ("flake8", "--config=.flake8", "--jobs=1", "--format=%(path)s:%(row)d:%(col)d: error: %(text)s [%(code)s]")
+MYPY = ("mypy", "--config-file=pyproject.toml", "--cache-dir=/dev/null")
 CLANG_FORMAT = ("clang-format-14", "--style=file", "--fallback-style=none", "--dry-run", "-Werror")
 
 # All four tools print this form.

@@ -20,7 +20,8 @@ class Lint(unittest.TestCase):
         self.tree = pathlib.Path(tempfile.mkdtemp(prefix="tapline-lint-"))
         self.addCleanup(shutil.rmtree, self.tree)
         self.tools = None
-        shutil.copy(ROOT / ".clang-format", self.tree)
+        for settings in (".clang-format", ".flake8", ".shellcheckrc", "pyproject.toml"):
+            shutil.copy(ROOT / settings, self.tree)
         self.write(".gitignore", "/build/\n__pycache__/\n")
         self.write(EXEMPT, "")
 

@@ -13,9 +13,8 @@ from lab.programs import ROOT, must, program, run_command
 
 NAMES = ("tapline-central", "tapline-agent")
 PARSE_ONLY = {"TAPLINE_TEST_STOP_AT": "command.parsed:1"}
-COMMANDS = {command.path: command for name in NAMES for command in read_help(program(name), name)}
-OPTIONS = [(path, option.names[-1], option.value.partition(" ")[0], option.text)
-           for path, command in COMMANDS.items() for option in command.options]
+COMMANDS = {}
+OPTIONS = []
 
 
 def objection(words):
@@ -25,6 +24,9 @@ def objection(words):
 
 
 def setUpModule():
+    COMMANDS.update({command.path: command for name in NAMES for command in read_help(program(name), name)})
+    OPTIONS.extend((path, option.names[-1], option.value.partition(" ")[0], option.text)
+                   for path, command in COMMANDS.items() for option in command.options)
     for name in NAMES:
         done = run_command(name, ["status", "--config", "/nonexistent"], env=PARSE_ONLY)
         assert done.returncode == -signal.SIGKILL, "without test hooks, the advised commands would really run"

@@ -9,8 +9,11 @@ import pathlib
 import subprocess
 import unittest
 
-from selenium import webdriver
-from selenium.webdriver.common.keys import Keys
+try:
+    from selenium import webdriver
+    from selenium.webdriver.common.keys import Keys
+except ImportError as missing:
+    raise unittest.SkipTest("needs the packages in tests/e2e/packages.txt") from missing
 
 from lab import wait_until
 from lab.browser import start_browser
