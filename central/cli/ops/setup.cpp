@@ -96,7 +96,7 @@ change::ApplyResult apply_or_offer_baseline(
         return change::apply_change(site, request);
     } catch (const change::SchemaMismatch& mismatch) {
         const auto is_own_table = [](const catalog::Finding& finding) {
-            return finding.change == catalog::Change::added && finding.object.starts_with("table ");
+            return finding.change == catalog::Change::added && finding.object.kind() == "table";
         };
         if (!request.plan.files.empty() ||
             std::ranges::none_of(mismatch.findings(), is_own_table)) {

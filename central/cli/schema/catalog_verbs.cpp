@@ -144,10 +144,10 @@ void tell_about_comments(const std::vector<catalog::Finding>& findings) {
 void tell_about_tables(const std::vector<catalog::Finding>& findings) {
     std::vector<std::string> tables;
     for (const catalog::Finding& finding : findings) {
-        const draft::Word object = draft::read_word(finding.object);
-        if (finding.change == catalog::Change::added && object.kind == "table" &&
-            object.part_kind.empty()) {
-            tables.push_back(object.rest);
+        const catalog::ObjectId& object = finding.object;
+        if (finding.change == catalog::Change::added && object.kind() == "table" &&
+            object.part_kind().empty()) {
+            tables.push_back(object.rest());
         }
     }
     if (!tables.empty()) {
@@ -173,7 +173,7 @@ void tell_about_owners(
             expected->second != catalog::owner_word) {
             continue;
         }
-        const bool ours = finding.object.find(" tapline.") != std::string::npos;
+        const bool ours = finding.object.text().find(" tapline.") != std::string::npos;
         const std::string& owner = ours ? owners.tapline : owners.app;
         std::cerr << fmt::format(
             "@owner is {0}, who owns the other objects. As {0} or a superuser, run: ALTER {1} "

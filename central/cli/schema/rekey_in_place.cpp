@@ -40,9 +40,9 @@ void add_in_place_summary(
         }
     }
     rekey::Names sequences;
-    for (const std::string& object : plan.objects) {
-        if (const draft::Word name = draft::read_word(object); name.kind == "sequence") {
-            sequences.push_back(name.sql());
+    for (const catalog::ObjectId& object : plan.objects) {
+        if (object.kind() == "sequence") {
+            sequences.push_back(object.sql());
         }
     }
     out.json["to"] = "bigint";

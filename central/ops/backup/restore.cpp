@@ -238,7 +238,7 @@ std::vector<std::string> needs_at_home(
     const catalog::Snapshot schema = schema_of(store, manifest);
     const bool has_subscription =
         std::ranges::any_of(schema.catalog.objects, [](const auto& object) {
-            return object.first.starts_with("subscription ");
+            return object.first.kind() == "subscription";
         });
     if (purpose == Purpose::trial && !has_subscription &&
         omitted_extensions(schema, copy).empty()) {
@@ -257,13 +257,13 @@ std::vector<std::string> needs_at_home(
 
 /// A dump names no version of an extension, so the copy gets the server's default.
 bool is_extension_update(const catalog::Finding& finding) {
-    return finding.object.starts_with("extension ") && finding.change == catalog::Change::changed &&
+    return finding.object.kind() == "extension" && finding.change == catalog::Change::changed &&
            !finding.expected.contains("schema");
 }
 
 /// pg_dump leaves out what a failed CREATE INDEX CONCURRENTLY has left behind.
 bool is_invalid_index(const catalog::Finding& finding) {
-    return finding.object.starts_with("index ") && finding.change == catalog::Change::removed &&
+    return finding.object.kind() == "index" && finding.change == catalog::Change::removed &&
            catalog::value_of(finding.expected, "valid") == "no";
 }
 
@@ -377,12 +377,12 @@ void require_equal(
         }
     }
     for (const std::string& name : omitted_extensions(expected, copy)) {
-        expected.catalog.objects.erase("extension " + name);
+        expected.catalog.objects.erase(catalog::ObjectId("extension " + name));
     }
     for (const catalog::Finding& finding :
          catalog::compare(expected.catalog, catalog::read_catalog(whole))) {
         const bool left_out =
-            (purpose != Purpose::use && finding.object.starts_with("subscription ")) ||
+            (purpose != Purpose::use && finding.object.kind() == "subscription") ||
             (is_expected && is_expected(finding));
         const bool is_from_server = is_extension_update(finding) ||
                                     (!same_major && catalog::may_depend_on_version(finding));

@@ -38,10 +38,9 @@ WHERE k.contype = 'c' AND k.convalidated AND k.coninhcount = 0 AND c.oid >= 1638
 /// The comparison of rows and schema afterwards shows if a name has meant another object.
 std::string path_of_all_schemas(const catalog::Catalog& schema) {
     std::string path = "public";
-    for (const auto& entry : schema.objects) {
-        if (std::string_view name = entry.first;
-            take_prefix(name, "schema ") && name != "public" && name != "tapline") {
-            path += fmt::format(", {}", name);
+    for (const auto& [id, object] : schema.objects) {
+        if (id.kind() == "schema" && id.name() != "public" && id.name() != "tapline") {
+            path += ", " + id.rest();
         }
     }
     return path;
@@ -122,7 +121,7 @@ std::vector<std::string> restore_stepwise(
 
 bool is_left_by_stepwise_restore(const catalog::Finding& finding) {
     if (finding.change == catalog::Change::removed) {
-        return finding.object.starts_with("index ");
+        return finding.object.kind() == "index";
     }
     return finding.change == catalog::Change::changed && finding.found.size() == 1 &&
            (finding.found.contains("populated") ||

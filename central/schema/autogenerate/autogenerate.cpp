@@ -39,7 +39,7 @@ lint::Catalog lint_catalog_at(
 void question_omitted(
     const std::string& attribute, const Schema& head, const Schema& wanted, Chain& chain
 ) {
-    const auto is_set = [&](const Schema& schema, const std::string& object) {
+    const auto is_set = [&](const Schema& schema, const ObjectId& object) {
         const std::string value = schema.value(object, attribute);
         return !value.empty() && value != catalog::owner_word;
     };

@@ -21,7 +21,7 @@ std::string base_type(const std::string& type) {
 }
 
 /// The attributes that differ in meaning, not only in how they are printed.
-ObjectNames differing_attributes(
+std::set<std::string> differing_attributes(
     const catalog::Attributes& before, const catalog::Attributes& after
 ) {
     if (before == after) {
@@ -32,7 +32,7 @@ ObjectNames differing_attributes(
     left.objects["object"].attributes = before;
     right.objects["object"].attributes = after;
     const std::vector<catalog::Finding> findings = catalog::compare(left, right);
-    return findings.empty() ? ObjectNames()
+    return findings.empty() ? std::set<std::string>()
                             : catalog::attribute_names(findings[0].expected, findings[0].found);
 }
 
@@ -44,7 +44,7 @@ Changes::Changes(const Schema& source, const Schema& target, bool may_add_values
       old_graph(graph_of(source)),
       new_graph(graph_of(target)),
       may_add_values_(may_add_values) {
-    ObjectNames new_names;
+    std::set<std::string> new_names;
     for (const auto& [node, vertex] : new_graph) {
         if (!old_graph.contains(node)) {
             new_names.insert(claimed_name(node));
@@ -82,12 +82,12 @@ Changes::Changes(const Schema& source, const Schema& target, bool may_add_values
     collect();
 }
 
-bool Changes::stays_linked(const std::string& table) const {
+bool Changes::stays_linked(const ObjectId& table) const {
     const Node link{Kind::table_link, table};
     return old_graph.contains(link) && !dropped.contains(link);
 }
 
-std::string Changes::lasting_parent(const std::string& table) const {
+ObjectId Changes::lasting_parent(const ObjectId& table) const {
     const bool lasts =
         !from.value(table, "partition of").empty() && !differs(table, "partition of");
     return lasts ? from.parents_of(table).at(0) : "";
@@ -99,7 +99,7 @@ bool Changes::is_disturbed(const Node& node) const {
     });
 }
 
-bool Changes::differs(const std::string& object, const std::string& attribute) const {
+bool Changes::differs(const ObjectId& object, const std::string& attribute) const {
     return from.value(object, attribute) != to.value(object, attribute);
 }
 
@@ -113,7 +113,7 @@ catalog::Attributes Changes::attributes_before(const Node& node) const {
         old.erase("collation");
         old.erase("generated");
     }
-    ObjectNames ignored{
+    std::set<std::string> ignored{
         "partition of",
         "partition bound",
         "inherits",
@@ -163,7 +163,7 @@ catalog::Attributes Changes::attributes_before(const Node& node) const {
 }
 
 bool Changes::can_alter(const Node& node) const {
-    const std::string& name = node.object;
+    const ObjectId& name = node.object;
     if (node.is_link()) {
         return node.kind == Kind::default_link ||
                old_graph.at(node).link == new_graph.at(node).link;
@@ -187,7 +187,7 @@ bool Changes::can_alter(const Node& node) const {
 
 bool Changes::is_in_partition_key(const Node& column) const {
     return mentions_in(from.value(from.at(column.object).of, "partition key"))
-        .contains(read_word(column.object).part);
+        .contains(column.object.part());
 }
 
 void Changes::remove(const Node& node) {
@@ -208,7 +208,7 @@ void Changes::remove(const Node& node) {
 
 /// If new partitions take over values of a removed one, its rows are routed again. The parent is
 /// recreated for that, because its triggers must not see them as new rows.
-void Changes::keep_partition_rows(const std::string& table) {
+void Changes::keep_partition_rows(const ObjectId& table) {
     if (to.has(table) || from.value(table, "partition of").empty()) {
         return;
     }
@@ -227,7 +227,7 @@ void Changes::keep_partition_rows(const std::string& table) {
 }
 
 void Changes::change_column(const Node& column) {
-    const std::string& name = column.object;
+    const ObjectId& name = column.object;
     const Node table{Kind::table, from.at(name).of};
     // No ALTER makes a column purely inherited, and only NO INHERIT makes such a column local.
     if (differs(name, "inheritance") &&

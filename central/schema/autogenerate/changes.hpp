@@ -27,19 +27,19 @@ class Changes {
     Nodes parked;
 
     /// Whether the table has the same parents throughout, and so receives their changes.
-    [[nodiscard]] bool stays_linked(const std::string& table) const;
+    [[nodiscard]] bool stays_linked(const ObjectId& table) const;
     /// The table that this one is a partition of in both schemas, or "".
-    [[nodiscard]] std::string lasting_parent(const std::string& table) const;
+    [[nodiscard]] ObjectId lasting_parent(const ObjectId& table) const;
     /// Whether the old node has to go because of something that it needs.
     [[nodiscard]] bool is_disturbed(const Node& node) const;
 
   private:
     [[nodiscard]] catalog::Attributes attributes_before(const Node& node) const;
-    [[nodiscard]] bool differs(const std::string& object, const std::string& attribute) const;
+    [[nodiscard]] bool differs(const ObjectId& object, const std::string& attribute) const;
     [[nodiscard]] bool can_alter(const Node& node) const;
     [[nodiscard]] bool is_in_partition_key(const Node& column) const;
     void remove(const Node& node);
-    void keep_partition_rows(const std::string& table);
+    void keep_partition_rows(const ObjectId& table);
     void change_column(const Node& column);
     void replace(const Node& node);
     void displace(const Node& node, const Node& cause);

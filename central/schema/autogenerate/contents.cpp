@@ -16,7 +16,7 @@ namespace {
 
 /// The table and its partitions that cease to exist. Other partitions save their own rows.
 void add_row_sources(const Changes& changes, const Node& table, std::vector<std::string>& sources) {
-    sources.push_back(literal(read_word(table.object).sql()) + "::regclass");
+    sources.push_back(literal(table.object.sql()) + "::regclass");
     for (const Node& link : changes.old_graph.at(table).dependents) {
         if (link.kind == Kind::table_link && link.object != table.object &&
             !changes.to.has(link.object)) {
@@ -27,7 +27,7 @@ void add_row_sources(const Changes& changes, const Node& table, std::vector<std:
 
 /// Returns "" for a partitioned table whose partitions all remain.
 std::string saved_rows_source(const Changes& changes, const Node& table) {
-    const std::string name = read_word(table.object).sql();
+    const std::string name = table.object.sql();
     if (!changes.from.is_partitioned(table.object)) {
         return "ONLY " + name;
     }
@@ -38,22 +38,22 @@ std::string saved_rows_source(const Changes& changes, const Node& table) {
 }
 
 /// Forced row security would hide rows from the owner.
-std::string force_sql(const Schema& schema, const std::string& table, const char* action) {
+std::string force_sql(const Schema& schema, const ObjectId& table, const char* action) {
     if (!schema.value(table, "row security").ends_with("forced")) {
         return {};
     }
-    return fmt::format("ALTER TABLE {} {} ROW LEVEL SECURITY;\n", read_word(table).sql(), action);
+    return fmt::format("ALTER TABLE {} {} ROW LEVEL SECURITY;\n", table.sql(), action);
 }
 
 ContentsSql table_contents(const Changes& changes, const Node& table, const std::string& copy) {
     std::vector<std::string> names;
     std::vector<std::string> saved;
     std::vector<std::string> restored;
-    for (const std::string& column : changes.to.columns_of(table.object)) {
+    for (const ObjectId& column : changes.to.columns_of(table.object)) {
         if (!changes.from.has(column) || !changes.to.value(column, "generated").empty()) {
             continue;
         }
-        const std::string name = identifier(read_word(column).part);
+        const std::string name = identifier(column.part());
         const bool as_text = std::ranges::any_of(
             changes.old_graph.at({Kind::column, column}).needs,
             [&](const Node& needed) {
@@ -71,8 +71,8 @@ ContentsSql table_contents(const Changes& changes, const Node& table, const std:
     if (names.empty() || source.empty()) {
         return {};
     }
-    const std::string name = read_word(table.object).sql();
-    std::string root = table.object;
+    const std::string name = table.object.sql();
+    ObjectId root = table.object;
     while (!changes.lasting_parent(root).empty()) {
         root = changes.lasting_parent(root);
     }
@@ -89,7 +89,7 @@ ContentsSql table_contents(const Changes& changes, const Node& table, const std:
             "{0}INSERT INTO {1} ({2}) OVERRIDING SYSTEM VALUE\nSELECT {3} FROM {4};\n{5}DROP TABLE "
             "{4};",
             force_sql(changes.to, root, "NO FORCE"),
-            read_word(root).sql(),
+            root.sql(),
             joined(names),
             joined(restored),
             copy,
@@ -101,9 +101,9 @@ ContentsSql sequence_contents(
     const Changes& changes, const Node& sequence, const std::string& copy
 ) {
     const Schema& to = changes.to;
-    const std::string& object = sequence.object;
-    const std::string name = read_word(object).sql();
-    const std::string& column = to.at(object).of;
+    const ObjectId& object = sequence.object;
+    const std::string name = object.sql();
+    const ObjectId& column = to.at(object).of;
     if (changes.from.has(object)) {
         // The ALTER changes nothing, but its lock stops nextval() until the transaction ends.
         return {
@@ -149,8 +149,9 @@ END
 $triggers$;
 DROP TABLE {0};)sql";
 
-std::vector<std::string> row_fields(const Schema& schema, const std::string& type) {
-    std::vector<std::string> fields = schema.columns_of(type);
+std::vector<std::string> row_fields(const Schema& schema, const ObjectId& type) {
+    const std::vector<ObjectId> columns = schema.columns_of(type);
+    std::vector<std::string> fields(columns.begin(), columns.end());
     for (const std::string& definition : split_list(schema.value(type, "attributes"))) {
         std::string_view rest = definition;
         fields.push_back(catalog::take_identifier(rest));
@@ -176,23 +177,23 @@ ContentsSql contents_sql(const Changes& changes, const Node& created, std::size_
         return sequence_contents(changes, created, copy);
     }
     if (created.kind == Kind::table && changes.dropped.contains(created) &&
-        read_word(created.object).kind == "table") {
+        created.object.kind() == "table") {
         return table_contents(changes, created, copy);
     }
     return {};
 }
 
 ContentsSql history_triggers_sql(const Changes& changes, const Node& created, std::size_t number) {
-    const Word table = read_word(created.object);
-    if (created.kind != Kind::table || table.kind != "table" ||
+    const ObjectId& table = created.object;
+    if (created.kind != Kind::table || table.kind() != "table" ||
         !changes.dropped.contains(created)) {
         return {};
     }
     // The triggers that the draft knows have steps of their own.
     std::string exclusions;
     for (const Node& part : changes.old_graph.at(created).dependents) {
-        if (const Word word = read_word(part.object); word.part_kind == "trigger") {
-            exclusions += " AND tgname <> " + literal(word.part);
+        if (const ObjectId& word = part.object; word.part_kind() == "trigger") {
+            exclusions += " AND tgname <> " + literal(word.part());
         }
     }
     const std::string copy = fmt::format("tapline_saved_{}", number);
@@ -220,10 +221,9 @@ std::string moved_field_problem(const Changes& changes, const Node& type) {
     return {};
 }
 
-std::string park_sql(const Schema& schema, const std::string& column) {
-    const Word word = read_word(column);
+std::string park_sql(const Schema& schema, const ObjectId& column) {
     const std::string alter =
-        fmt::format("ALTER TABLE {} ALTER COLUMN {} ", word.sql(), identifier(word.part));
+        fmt::format("ALTER TABLE {} ALTER COLUMN {} ", column.sql(), identifier(column.part()));
     return (schema.value(column, "generated").empty() ? "" : alter + "DROP EXPRESSION;\n") + alter +
            "TYPE text;";
 }

@@ -29,6 +29,6 @@ struct ContentsSql {
 [[nodiscard]] std::string moved_field_problem(const Changes& changes, const Node& type);
 
 /// Turns a column into plain text, so that it depends on nothing.
-[[nodiscard]] std::string park_sql(const Schema& schema, const std::string& column);
+[[nodiscard]] std::string park_sql(const Schema& schema, const ObjectId& column);
 
 }  // namespace tapline::draft

@@ -9,12 +9,12 @@
 namespace tapline::draft {
 
 struct Item {
-    std::string object;  ///< as in the finding
-    std::string up{};    ///< statements, each with its semicolon
+    catalog::ObjectId object;  ///< as in the finding
+    std::string up{};          ///< statements, each with its semicolon
     /// Instead of running: what the author has to decide. Empty: it is written out.
     std::string decide{};
     /// For a proposed rename, the object under its new name.
-    std::string renamed_to{};
+    catalog::ObjectId renamed_to{};
 
     [[nodiscard]] bool proposed() const noexcept { return !decide.empty(); }
 };

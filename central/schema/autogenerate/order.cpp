@@ -50,7 +50,7 @@ class Grouping {
   private:
     /// A part that leads to a relation through another object could close a cycle.
     [[nodiscard]] bool is_self_contained(const Node& node) const {
-        const std::string& table = schema_.at(node.object).of;
+        const ObjectId& table = schema_.at(node.object).of;
         Nodes seen;
         return std::ranges::none_of(graph_.at(node).needs, [&](const Node& needed) {
             return needed.object != table && schema_.at(needed.object).of != table &&
@@ -63,7 +63,7 @@ class Grouping {
         if (!object.follows.empty() && !schema_.value(object.of, "inherits").empty()) {
             return true;
         }
-        return read_word(node.object).part_kind == "constraint" &&
+        return node.object.part_kind() == "constraint" &&
                object.attributes.size() == 1 + object.attributes.count("comment") &&
                !schema_.value(node.object, "definition").ends_with(" NOT VALID") &&
                (node.kind == Kind::check || !schema_.is_partitioned(object.of)) &&
@@ -71,7 +71,7 @@ class Grouping {
     }
 
     [[nodiscard]] bool joins_container(const Node& node) const {
-        const std::string& name = node.object;
+        const ObjectId& name = node.object;
         if (node.kind == Kind::column || node.kind == Kind::identity) {
             return true;
         }

@@ -14,7 +14,7 @@ struct Task {
     Node node;
     /// Nodes that the same SQL creates or drops, such as a table's columns, and the node itself.
     Nodes members{};
-    ObjectNames waits_for{};  ///< The objects of the tasks that must run first.
+    ObjectIds waits_for{};  ///< The objects of the tasks that must run first.
 };
 
 /// Drops come as early as their dependents allow. Parking a column counts as its drop. Tasks in a

@@ -16,34 +16,33 @@ namespace tapline::draft {
 
 namespace {
 
-std::string table_rebuild_decision(const Changes& changes, const std::string& table) {
+std::string table_rebuild_decision(const Changes& changes, const ObjectId& table) {
     std::string text =
         "ALTER TABLE can't make this change, so the table is recreated and its rows are copied in "
         "one transaction";
-    for (const std::string& column : changes.from.columns_of(table)) {
+    for (const ObjectId& column : changes.from.columns_of(table)) {
         const std::string loss =
             changes.to.has(column)
                 ? data_loss(changes.to, column, changes.from.at(column).attributes)
                 : "its data is deleted";
-        text += loss.empty() ? "" : fmt::format("; column {}: {}", read_word(column).part, loss);
+        text += loss.empty() ? "" : fmt::format("; column {}: {}", column.part(), loss);
     }
     return text;
 }
 
-bool rows_move_to_parent(const Changes& changes, const std::string& table) {
+bool rows_move_to_parent(const Changes& changes, const ObjectId& table) {
     if (changes.from.value(table, "partition of").empty()) {
         return false;
     }
-    const std::string parent = changes.from.parents_of(table).at(0);
+    const ObjectId parent = changes.from.parents_of(table).at(0);
     return changes.to.has(parent) ? changes.created.contains({Kind::table, parent})
                                   : rows_move_to_parent(changes, parent);
 }
 
 std::string decision_for(const Changes& changes, const Task& task) {
-    const std::string& object = task.node.object;
+    const ObjectId& object = task.node.object;
     const Kind kind = task.node.kind;
-    if (task.action == Action::create || task.node.is_link() ||
-        read_word(object).kind == "foreign table") {
+    if (task.action == Action::create || task.node.is_link() || object.kind() == "foreign table") {
         return {};
     }
     const catalog::Attributes& old = changes.from.at(object).attributes;
@@ -72,15 +71,15 @@ std::string copied_keys_drop_sql(const Changes& changes, const Node& link) {
     if (link.kind != Kind::table_link || changes.dropped.contains({Kind::table, link.object})) {
         return sql;
     }
-    for (std::string table = link.object; !changes.from.value(table, "partition of").empty();) {
+    for (ObjectId table = link.object; !changes.from.value(table, "partition of").empty();) {
         table = changes.from.parents_of(table).at(0);
         for (const auto& [key, vertex] : changes.old_graph) {
             if (key.kind == Kind::foreign_key && changes.from.at(key.object).of == table &&
                 !changes.dropped.contains(key)) {
                 sql += fmt::format(
                     "\nALTER TABLE {} DROP CONSTRAINT IF EXISTS {};",
-                    read_word(link.object).sql(),
-                    identifier(read_word(key.object).part)
+                    link.object.sql(),
+                    identifier(key.object.part())
                 );
             }
         }
@@ -93,9 +92,9 @@ std::string copied_keys_drop_sql(const Changes& changes, const Node& link) {
 std::string task_drop_sql(const Schema& schema, const Task& task) {
     std::string sql = drop_sql(schema, task.node.object);
     const bool has_constraints = std::ranges::any_of(task.members, [](const Node& member) {
-        return read_word(member.object).part_kind == "constraint";
+        return member.object.part_kind() == "constraint";
     });
-    if (has_constraints && read_word(task.node.object).kind == "index") {
+    if (has_constraints && task.node.object.kind() == "index") {
         sql.insert(sql.rfind(';'), " CASCADE");
     }
     return sql;
@@ -127,7 +126,7 @@ class Planner {
     /// A new key takes over an equal index of its name, instead of building it again.
     void find_promoted_indexes() {
         for (const Node& key : changes_.created) {
-            const Node index{Kind::index, "index " + claimed_name(key)};
+            const Node index{Kind::index, ObjectId("index " + claimed_name(key))};
             if (key.kind == Kind::index && key != index && changes_.dropped.contains(index) &&
                 !changes_.is_disturbed(index) &&
                 key_index(changes_.to, key.object) == changes_.from.at(index.object).attributes) {
@@ -162,8 +161,8 @@ class Planner {
 
     [[nodiscard]] std::string creation_sql(const Task& task) const {
         const Schema& to = changes_.to;
-        const std::string& object = task.node.object;
-        ObjectNames inlined;
+        const ObjectId& object = task.node.object;
+        ObjectIds inlined;
         for (const Node& member : task.members) {
             const bool is_inherited =
                 !to.at(member.object).follows.empty() && !to.value(object, "inherits").empty();

@@ -18,16 +18,16 @@ enum class Consent {
 };
 
 struct Step {
-    std::string object;
+    ObjectId object;
     Kind kind = Kind::other;
     Action action = Action::alter;
     std::string sql{};
     std::string decision{};  ///< What the author has to agree to, if anything.
     std::string problem{};   ///< Why the step can't run, if it can't.
     std::string note{};      ///< What the author should know, if anything.
-    std::string renamed_to{};
-    ObjectNames uses{};
-    ObjectNames waits_for{};
+    ObjectId renamed_to{};
+    ObjectIds uses{};
+    ObjectIds waits_for{};
     /// What lint blocks. Lines count from 0 within `sql`.
     std::vector<lint::Finding> hazards{};
     std::set<lint::Hazard> allowed{};  ///< Those that get an `allow` line.

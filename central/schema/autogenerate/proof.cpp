@@ -106,7 +106,7 @@ class Prover {
             return false;
         }
         const OpenSteps open(chain_, Consent::answer);
-        const auto is_open = [&](const std::string& object) {
+        const auto is_open = [&](const ObjectId& object) {
             return open.contains(object, direction);
         };
         Steps steps = plan(trial_.with_dependencies(reached), section.target);
@@ -145,8 +145,8 @@ class Prover {
             }
         }
         for (const auto& [name, object] : target.objects) {
-            const std::vector<std::string> wanted = target.columns_of(name);
-            const std::vector<std::string> found = reached.columns_of(name);
+            const std::vector<ObjectId> wanted = target.columns_of(name);
+            const std::vector<ObjectId> found = reached.columns_of(name);
             if (wanted != found && std::ranges::is_permutation(wanted, found)) {
                 proof.notes.push_back(fmt::format(
                     "after the {}, the columns of {} are in another order, because PostgreSQL adds "

@@ -14,7 +14,7 @@ inline constexpr int max_trial_runs = 12;
 
 struct Problem {
     revision::Direction direction = revision::Direction::upgrade;
-    std::string object;
+    ObjectId object;
     std::string text;
 };
 

@@ -33,8 +33,8 @@ OpenSteps::OpenSteps(const Chain& chain, Consent accepted) : accepted_(accepted)
 }
 
 void OpenSteps::spread(Causes& causes, const Steps& steps, bool by_order) {
-    const auto inherit = [&](const std::string& object, const ObjectNames& sources) {
-        for (const std::string& source : sources) {
+    const auto inherit = [&](const ObjectId& object, const ObjectIds& sources) {
+        for (const ObjectId& source : sources) {
             if (const auto cause = causes.find(source); cause != causes.end()) {
                 causes.emplace(object, cause->second);
             }
@@ -51,7 +51,7 @@ void OpenSteps::spread(Causes& causes, const Steps& steps, bool by_order) {
     }
 }
 
-bool OpenSteps::contains(const std::string& object, revision::Direction direction) const {
+bool OpenSteps::contains(const ObjectId& object, revision::Direction direction) const {
     return (direction == revision::Direction::upgrade ? upgrade_ : downgrade_).contains(object);
 }
 

@@ -14,7 +14,7 @@ class OpenSteps {
   public:
     OpenSteps(const Chain& chain, Consent accepted);
 
-    [[nodiscard]] bool contains(const std::string& object, revision::Direction direction) const;
+    [[nodiscard]] bool contains(const ObjectId& object, revision::Direction direction) const;
     /// The text of the step's DECIDE comment, or "" if the step is written out.
     [[nodiscard]] std::string reason(const Step& step, revision::Direction direction) const;
 

@@ -13,15 +13,15 @@ namespace {
 /// The names of a table's columns, or an enum's values.
 std::vector<std::string> member_names(const Schema& schema, const Node& node) {
     std::vector<std::string> names = split_list(schema.value(node.object, "values"));
-    for (const std::string& column : schema.columns_of(node.object)) {
-        names.push_back(read_word(column).part);
+    for (const ObjectId& column : schema.columns_of(node.object)) {
+        names.push_back(column.part());
     }
     return names;
 }
 
 std::vector<std::string> column_types(const Schema& schema, const Node& table) {
     std::vector<std::string> types;
-    for (const std::string& column : schema.columns_of(table.object)) {
+    for (const ObjectId& column : schema.columns_of(table.object)) {
         types.push_back(schema.value(column, "type"));
     }
     return types;
@@ -80,12 +80,11 @@ std::vector<Renamable> renamables(const Schema& schema, const Schema& other) {
             continue;
         }
         const Node node = node_of(schema, name);
-        const Word word = read_word(name);
-        const std::string whole = word.schema + '.' + word.name;
+        const std::string whole = name.schema() + '.' + name.name();
         if (node.kind == Kind::column) {
-            all.push_back({node, whole, word.part});
+            all.push_back({node, whole, name.part()});
         } else if (holds_data(schema, node) && !other.has(name)) {
-            all.push_back({node, word.schema, word.name});
+            all.push_back({node, name.schema(), name.name()});
         }
         const std::vector<std::string> kept = split_list(other.value(name, "values"));
         for (const std::string& value : split_list(schema.value(name, "values"))) {
@@ -101,26 +100,26 @@ std::vector<Renamable> renamables(const Schema& schema, const Schema& other) {
 }
 
 std::string rename_shape(const Schema& schema, const Node& node) {
-    const Word word = read_word(node.object);
+    const ObjectId& word = node.object;
     const catalog::Object& object = schema.at(node.object);
     if (!object.follows.empty() && node.kind != Kind::index) {
         return {};
     }
-    ObjectNames shape;
+    std::set<std::string> shape;
     const std::string definition = schema.value(node.object, "definition");
     if (node.kind == Kind::table) {
-        for (const std::string& column : schema.columns_of(node.object)) {
-            shape.insert(read_word(column).part + " " + schema.value(column, "type"));
+        for (const ObjectId& column : schema.columns_of(node.object)) {
+            shape.insert(column.part() + " " + schema.value(column, "type"));
         }
-    } else if (word.kind == "index") {
+    } else if (word.kind() == "index") {
         // The index's name stands between these two keywords.
         const std::size_t table = std::min(find_keyword(definition, "ON"), definition.size());
         shape.insert(
             definition.substr(0, find_keyword(definition, "INDEX")) + definition.substr(table)
         );
-    } else if (word.part_kind == "constraint") {
+    } else if (word.part_kind() == "constraint") {
         shape.insert(definition);
-    } else if (word.kind == "sequence") {
+    } else if (word.kind() == "sequence") {
         shape.insert(schema.value(node.object, "increment"));
     } else if (node.kind == Kind::column) {
         shape.insert(schema.value(node.object, "type"));
@@ -133,7 +132,7 @@ std::string rename_shape(const Schema& schema, const Node& node) {
     for (const char* attribute : {"generated", "identity", "partition key", "partition bound"}) {
         shape.insert(schema.value(node.object, attribute));
     }
-    return joined({word.kind, object.of, joined(shape, "\n")}, "\n");
+    return joined({word.kind(), object.of, joined(shape, "\n")}, "\n");
 }
 
 std::vector<RenamePair> likely_pairs(const Schema& from, const Schema& to) {
@@ -141,7 +140,7 @@ std::vector<RenamePair> likely_pairs(const Schema& from, const Schema& to) {
     const std::vector<Renamable> added = renamables(to, from);
     for (const Renamable& old : renamables(from, to)) {
         const std::string shape = rename_shape(from, old.node);
-        const std::string whole = old.is_part() ? read_word(old.node.object).name : "";
+        const std::string whole = old.is_part() ? old.node.object.name() : "";
         for (const Renamable& fresh : added) {
             if (!old.can_become(fresh)) {
                 continue;

@@ -23,7 +23,7 @@ struct Renamable {
     [[nodiscard]] std::string path() const { return container + '.' + name; }
 
     [[nodiscard]] std::string description() const {
-        return literal.empty() ? node.object : node.object + " value " + literal;
+        return node.object.text() + (literal.empty() ? "" : " value " + literal);
     }
 
     [[nodiscard]] bool can_become(const Renamable& other) const {

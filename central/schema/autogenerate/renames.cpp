@@ -15,33 +15,33 @@ namespace tapline::draft {
 
 namespace {
 
-std::string rename_sql(const Word& old, const Word& fresh) {
-    const std::string alter = fmt::format("ALTER {} {}", upper_case(old.kind), old.sql());
-    if (!old.part_kind.empty()) {
+std::string rename_sql(const ObjectId& old, const ObjectId& fresh) {
+    const std::string alter = fmt::format("ALTER {} {}", upper_case(old.kind()), old.sql());
+    if (!old.part_kind().empty()) {
         return fmt::format(
             "{} RENAME {} {} TO {};",
             alter,
-            upper_case(old.part_kind),
-            identifier(old.part),
-            identifier(fresh.part)
+            upper_case(old.part_kind()),
+            identifier(old.part()),
+            identifier(fresh.part())
         );
     }
-    if (old.schema == fresh.schema) {
-        return fmt::format("{} RENAME TO {};", alter, identifier(fresh.name));
+    if (old.schema() == fresh.schema()) {
+        return fmt::format("{} RENAME TO {};", alter, identifier(fresh.name()));
     }
-    Word moved = old;
-    moved.schema = fresh.schema;
-    return fmt::format("{} SET SCHEMA {};", alter, identifier(fresh.schema)) +
-           (old.name == fresh.name ? "" : "\n" + rename_sql(moved, fresh));
+    const ObjectId moved(old.kind() + " " + catalog::qualified(fresh.schema(), old.name()));
+    return fmt::format("{} SET SCHEMA {};", alter, identifier(fresh.schema())) +
+           (old.name() == fresh.name() ? "" : "\n" + rename_sql(moved, fresh));
 }
 
 std::string rename_sql(const Renamable& old, const Renamable& fresh) {
-    const Word word = read_word(old.node.object);
-    return old.literal.empty()
-               ? rename_sql(word, read_word(fresh.node.object))
-               : fmt::format(
-                     "ALTER TYPE {} RENAME VALUE {} TO {};", word.sql(), old.literal, fresh.literal
-                 );
+    return old.literal.empty() ? rename_sql(old.node.object, fresh.node.object)
+                               : fmt::format(
+                                     "ALTER TYPE {} RENAME VALUE {} TO {};",
+                                     old.node.object.sql(),
+                                     old.literal,
+                                     fresh.literal
+                                 );
 }
 
 bool path_ends_with(std::string path, std::string typed) {
@@ -218,8 +218,8 @@ class RenameFinder {
 
     void add(const RenamePair& pair, Consent consent) {
         const Node& node = pair.removed.node;
-        const std::string home = read_word(pair.added.node.object).schema;
-        const std::string schema = "schema " + catalog::quoted(home);
+        const std::string home = pair.added.node.object.schema();
+        const ObjectId schema("schema " + catalog::quoted(home));
         if (to_.has(schema) && !from_.has(schema) && offered_.insert(schema).second) {
             const std::string rest = fmt::format(" SCHEMA {};", identifier(home));
             renames_.push_back(
@@ -228,7 +228,7 @@ class RenameFinder {
         }
         Step step{node.object, node.kind, Action::alter, rename_sql(pair.removed, pair.added)};
         step.renamed_to = pair.added.node.object;
-        const std::string& container = from_.at(node.object).of;
+        const ObjectId& container = from_.at(node.object).of;
         step.uses = {container, from_.at(container).of};
         step.consent = consent;
         step.decision = fmt::format(
@@ -255,9 +255,7 @@ class RenameFinder {
     std::vector<Rename> renames_;
 };
 
-bool is_or_belongs_to(
-    const Schema& schema, const std::string& object, const std::string& container
-) {
+bool is_or_belongs_to(const Schema& schema, const ObjectId& object, const ObjectId& container) {
     return !object.empty() &&
            (object == container || is_or_belongs_to(schema, schema.at(object).of, container));
 }

@@ -13,7 +13,7 @@ namespace tapline::draft {
 struct Rename {
     Step step;
     std::string undo_sql;
-    ObjectNames tied{};  ///< Other candidates that fit about as well.
+    std::set<std::string> tied{};  ///< Other candidates that fit about as well.
 };
 
 /// A schema after renames.

@@ -56,7 +56,7 @@ std::vector<Item> repair_items(
 ) {
     drop_own_objects(expected.objects);
     drop_own_objects(live.objects);
-    ObjectNames reported;
+    ObjectIds reported;
     for (const catalog::Finding& finding : findings) {
         reported.insert(finding.object);
     }

@@ -19,7 +19,7 @@ bool has_hazard(const Step& step, lint::Hazard hazard) {
 /// What the existing rows get when a dropped column is added again.
 enum class Refill { null, same_value, own_value };
 
-Refill refill_of(const Schema& schema, const std::string& column) {
+Refill refill_of(const Schema& schema, const ObjectId& column) {
     const catalog::Attributes& attributes = schema.at(column).attributes;
     const auto varies = [](const std::string& word) {
         return word == "nextval" || word == "random" || word.starts_with("gen_random_") ||
@@ -33,18 +33,18 @@ Refill refill_of(const Schema& schema, const std::string& column) {
 }
 
 /// Whether some of these columns are unique by a key that loses none of its own.
-bool has_key_among(const Schema& before, const std::string& table, const ObjectNames& kept) {
+bool has_key_among(const Schema& before, const ObjectId& table, const ObjectIds& kept) {
     return std::ranges::any_of(before.dependencies, [&](const auto& key) {
         return before.at(key.first).of == table && before.is_unique(key.first) &&
                find_keyword(before.value(key.first, "definition"), "WHERE") == std::string::npos &&
-               std::ranges::all_of(key.second, [&](const std::string& used) {
-                   return kept.contains(used) || read_word(used).part_kind != "column";
+               std::ranges::all_of(key.second, [&](const ObjectId& used) {
+                   return kept.contains(used) || used.part_kind() != "column";
                });
     });
 }
 
 /// Whether this part of a table of `target` can't be created over the rows of `current`.
-bool fails_over_rows(const Schema& target, const Schema& current, const std::string& object) {
+bool fails_over_rows(const Schema& target, const Schema& current, const ObjectId& object) {
     const Kind kind = node_of(target, object).kind;
     if (kind == Kind::column) {
         return !target.value(object, "not null").empty() &&
@@ -55,9 +55,9 @@ bool fails_over_rows(const Schema& target, const Schema& current, const std::str
         return false;
     }
     std::set<Refill> refills;
-    ObjectNames kept;
+    ObjectIds kept;
     bool has_lost_parent = false;
-    for (const std::string& used : target.dependencies.at(object)) {
+    for (const ObjectId& used : target.dependencies.at(object)) {
         if (!target.has(used) || node_of(target, used).kind != Kind::column) {
             continue;
         }
@@ -100,7 +100,7 @@ void mark_irreversible(Chain& chain, const Schema& before, const Schema& wanted)
     if (main == chain.end()) {
         return;
     }
-    ObjectNames causes;
+    std::set<std::string> causes;
     for (const auto& [name, object] : before.objects) {
         if (wanted.has(object.of) && wanted.at(name).attributes != object.attributes &&
             !(wanted.has(name) && node_of(before, name).kind == Kind::column) &&

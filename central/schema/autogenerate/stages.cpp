@@ -79,7 +79,7 @@ class Deferral {
             schema.objects.erase(reference.object);
         }
         for (const Node& node : late_indexes_) {
-            const std::string name = "index " + claimed_name(node);
+            const ObjectId name("index " + claimed_name(node));
             catalog::Object index = schema.at(node.object);
             index.attributes = as_first_built(
                 name == node.object ? index.attributes : key_index(schema, node.object).value()
@@ -93,7 +93,7 @@ class Deferral {
 
     [[nodiscard]] Schema before_indexes(Schema schema) const {
         for (const Node& node : late_indexes_) {
-            schema.objects.erase("index " + claimed_name(node));
+            schema.objects.erase(ObjectId("index " + claimed_name(node)));
         }
         for (const Node& node : late_drops_) {
             schema.objects[node.object] = changes_.from.at(node.object);
@@ -106,7 +106,7 @@ class Deferral {
     }
 
   private:
-    [[nodiscard]] bool stays(const std::string& table) const {
+    [[nodiscard]] bool stays(const ObjectId& table) const {
         return changes_.to.has(table) && !changes_.created.contains(node_of(changes_.to, table));
     }
 
@@ -120,7 +120,7 @@ class Deferral {
 
     [[nodiscard]] bool can_drop_later(const Node& node) const {
         const catalog::Attributes& index = changes_.from.at(node.object).attributes;
-        if (!allows_concurrently(changes_.from, node) || read_word(node.object).kind != "index" ||
+        if (!allows_concurrently(changes_.from, node) || node.object.kind() != "index" ||
             changes_.is_disturbed(node) || !changes_.old_graph.at(node).dependents.empty() ||
             index != as_first_built(index)) {
             return false;
@@ -135,7 +135,7 @@ class Deferral {
         const Schema& to = changes_.to;
         if (!allows_concurrently(to, node) || freed_names_.contains(claimed_name(node)) ||
             (to.is_unique(node.object) && losing_keys_.contains(to.at(node.object).of)) ||
-            (read_word(node.object).kind != "index" && !key_index(to, node.object))) {
+            (node.object.kind() != "index" && !key_index(to, node.object))) {
             return false;
         }
         return std::ranges::all_of(
@@ -150,13 +150,13 @@ class Deferral {
         if (node.kind != Kind::check && node.kind != Kind::foreign_key) {
             return false;
         }
-        const std::string& table = changes_.to.at(node.object).of;
+        const ObjectId& table = changes_.to.at(node.object).of;
         const std::string definition = changes_.to.value(node.object, "definition");
         const bool is_validated =
             changes_.created.contains(node) ||
             changes_.from.value(node.object, "definition").ends_with(" NOT VALID");
         if (!is_validated || definition.ends_with(" NOT VALID") ||
-            definition.ends_with(" NOT ENFORCED") || read_word(table).kind != "table") {
+            definition.ends_with(" NOT ENFORCED") || table.kind() != "table") {
             return false;
         }
         if (node.kind == Kind::foreign_key) {
@@ -171,9 +171,9 @@ class Deferral {
 
     Changes changes_;
     bool links_tables_ = false;
-    ObjectNames new_names_;
-    ObjectNames freed_names_;
-    ObjectNames losing_keys_;
+    std::set<std::string> new_names_;
+    std::set<std::string> freed_names_;
+    ObjectIds losing_keys_;
     Nodes late_drops_;
     Nodes late_indexes_;
     Nodes late_references_;

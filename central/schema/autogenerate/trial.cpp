@@ -96,7 +96,7 @@ bool Trial::try_rename(const Step& step) {
             throw Error(
                 ErrorKind::usage,
                 "bad_rename",
-                step.object + " can't become " + step.renamed_to + ": " + error.what(),
+                fmt::format("{} can't become {}: {}", step.object, step.renamed_to, error.what()),
                 "rename each object once. If the new name is still taken, free it in an earlier "
                 "draft"
             );

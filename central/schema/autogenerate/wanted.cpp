@@ -198,18 +198,18 @@ void leave_out_accepted(Wanted& wanted, const Schema& head) {
     if (wanted.accepted.empty()) {
         return;
     }
-    ObjectNames foreign;
+    ObjectIds foreign;
     for (const auto& [object, digest] : wanted.accepted) {
         if (!head.has(object)) {
-            foreign.insert(object);
+            foreign.emplace(object);
         }
     }
     Schema& schema = wanted.schema;
-    ObjectNames extra;
+    ObjectIds extra;
     const std::set<std::string> rules = catalog::AcceptedRules(wanted.accepted).apply(head, schema);
     std::vector<std::string> left_out(rules.begin(), rules.end());
     for (const catalog::Finding& finding : catalog::compare(head, schema)) {
-        const std::string& name = finding.object;
+        const ObjectId& name = finding.object;
         // Another program's object stays out even after that program has changed it.
         if (!catalog::is_accepted(wanted.accepted, finding) && !foreign.contains(name) &&
             !foreign.contains("schema " + catalog::quoted(schema.at(name).home))) {

@@ -67,7 +67,7 @@ void write_accepted(
     pg::Session& session, const std::vector<Acceptance>& accepted, const std::string& who
 ) {
     for (const Acceptance& one : accepted) {
-        if (is_rule_name(one.finding.object)) {
+        if (is_rule_name(one.finding.object.text())) {
             session.query(write_sql, one.finding.object, rule_key(one.finding), one.reason, who);
             continue;
         }

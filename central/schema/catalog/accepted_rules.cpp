@@ -29,23 +29,22 @@ std::string swap_prefix(std::string_view name, std::string_view from, std::strin
 }
 
 /// Returns "" for an object that is no table's partition or child.
-std::string parent_of(const std::string& name, const Attributes& attributes) {
+std::string parent_of(const ObjectId& name, const Attributes& attributes) {
     const std::string parent =
         value_of(attributes, "partition of") + value_of(attributes, "inherits");
-    return parent.empty() || name.starts_with("index ")
+    return parent.empty() || name.kind() == "index"
                ? ""
                : fmt::format("{}{}", table_prefix, without_public(parent));
 }
 
 /// The tables that only `side` has below `parent`, at every level.
-std::set<std::string> extra_children(
-    const Objects& side, const Objects& other, const std::string& parent
-) {
-    std::set<std::string> children;
+ObjectIds extra_children(const Objects& side, const Objects& other, const std::string& parent) {
+    ObjectIds children;
     for (const auto& [name, object] : side) {
         std::string above = other.contains(name) ? "" : parent_of(name, object.attributes);
         while (above != parent && side.contains(above)) {
-            above = parent_of(above, side.at(above).attributes);
+            const auto& [id, table] = *side.find(above);
+            above = parent_of(id, table.attributes);
         }
         if (above == parent) {
             children.insert(name);
@@ -98,7 +97,7 @@ bool is_default_privileges(std::string_view object) {
 std::optional<Finding> find_rule(const std::string& name, const Catalog& live) {
     if (name.starts_with(partitions_prefix)) {
         return live.objects.contains(swap_prefix(name, partitions_prefix, table_prefix))
-                   ? std::optional(Finding{name, Change::added, {}, {}})
+                   ? std::optional(Finding{ObjectId(name), Change::added, {}, {}})
                    : std::nullopt;
     }
     std::set<std::string> words;
@@ -112,7 +111,7 @@ std::optional<Finding> find_rule(const std::string& name, const Catalog& live) {
     if (words.empty()) {
         return std::nullopt;
     }
-    return Finding{name, Change::added, {}, {{privileges_attribute, joined(words)}}};
+    return Finding{ObjectId(name), Change::added, {}, {{privileges_attribute, joined(words)}}};
 }
 
 std::string rule_key(const Finding& rule) {
@@ -251,7 +250,7 @@ std::set<std::string> AcceptedRules::apply(const Catalog& expected, Catalog& fou
         }
     }
     std::erase_if(found.objects, [](const auto& entry) {
-        return is_default_privileges(entry.first) && entry.second.attributes.empty();
+        return is_default_privileges(entry.first.text()) && entry.second.attributes.empty();
     });
     return used;
 }

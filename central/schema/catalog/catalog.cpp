@@ -17,10 +17,10 @@ std::set<std::string> attribute_names(const Attributes& expected, const Attribut
     return names;
 }
 
-Objects with_parts(const Objects& objects, std::set<std::string> names) {
+Objects with_parts(const Objects& objects, ObjectIds names) {
     Objects found;
     while (!names.empty()) {
-        std::set<std::string> parts;
+        ObjectIds parts;
         for (const auto& [name, object] : objects) {
             if (names.contains(name)) {
                 found.emplace(name, object);
@@ -33,7 +33,7 @@ Objects with_parts(const Objects& objects, std::set<std::string> names) {
     return found;
 }
 
-void drop_with_parts(Objects& objects, std::set<std::string> names) {
+void drop_with_parts(Objects& objects, ObjectIds names) {
     for (const auto& [name, object] : with_parts(objects, std::move(names))) {
         objects.erase(name);
     }

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "central/schema/catalog/object_id.hpp"
 #include "central/schema/revision/lineages/lineage_set.hpp"
 
 namespace tapline::catalog {
@@ -26,9 +27,9 @@ struct Object {
     Attributes attributes;
     /// The object that this one is a part of, so that a table that is gone doesn't report each of
     /// its columns. Empty: stands alone.
-    std::string of;
+    ObjectId of;
     /// The object of a parent table that this one was inherited from: what both say is said once.
-    std::string follows;
+    ObjectId follows;
     /// Schema that decides which lineage it belongs to. Of a trigger it is the function's, because
     /// the lineage `tapline` puts triggers on the bar's tables. Not compared.
     std::string home;
@@ -39,11 +40,11 @@ struct Object {
 
 /// Object words are those of `check --json`: "table pours column volume_ml", "index ix_x";
 /// `public.` is left out, other schemas are written, names that aren't plain are quoted.
-using Objects = std::map<std::string, Object>;
+using Objects = std::map<ObjectId, Object, std::less<>>;
 
 /// The named objects that exist, and their parts at every level.
-[[nodiscard]] Objects with_parts(const Objects& objects, std::set<std::string> names);
-void drop_with_parts(Objects& objects, std::set<std::string> names);
+[[nodiscard]] Objects with_parts(const Objects& objects, ObjectIds names);
+void drop_with_parts(Objects& objects, ObjectIds names);
 
 /// The roles that `@owner` stands for: those that own most of what each lineage made.
 struct Owners {

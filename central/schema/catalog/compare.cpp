@@ -34,7 +34,7 @@ bool is_sql_attribute(std::string_view attribute) noexcept {
 
 namespace {
 
-using Findings = std::map<std::string, Finding>;
+using Findings = std::map<ObjectId, Finding>;
 
 bool same_value(const std::string& attribute, const std::string& a, const std::string& b) {
     return a == b || (is_sql_attribute(attribute) && same_definition(a, b));
@@ -91,7 +91,7 @@ bool follows_from_container(const Findings& all, const Finding& finding, const O
     if (container->second.change == finding.change) {
         return true;
     }
-    return finding.object.starts_with("sequence ") && container->second.change == Change::changed &&
+    return finding.object.kind() == "sequence" && container->second.change == Change::changed &&
            attributes_of(container->second).contains("identity");
 }
 
@@ -102,7 +102,7 @@ void append(std::string& text, const std::string& name, const std::string& value
 }
 
 bool is_within(const Objects& objects, const Object& object, const std::string& container) {
-    for (const std::string* of = &object.of; !of->empty();) {
+    for (const ObjectId* of = &object.of; !of->empty();) {
         if (*of == container) {
             return true;
         }

@@ -19,7 +19,7 @@ enum class Change { added, removed, changed };
 
 /// "added": found has it, expected doesn't.
 struct Finding {
-    std::string object;
+    ObjectId object;
     Change change = Change::changed;
     /// Attribute values on each side; of a changed object only those that differ. An attribute that
     /// one side doesn't have is at its default there.

@@ -121,14 +121,14 @@ void complete_snapshots(
 
 /// The setting may have changed since the schema was recorded.
 void drop_excluded(Catalog& recorded, const Catalog& live, const pg::Exclusions& excluded) {
-    std::set<std::string> names(excluded.names.begin(), excluded.names.end());
+    ObjectIds names(excluded.names.begin(), excluded.names.end());
     for (std::string_view schema : excluded.names) {
         if (!take_prefix(schema, "schema ")) {
             continue;
         }
         const std::string qualifier = fmt::format(" {}.", schema);
         for (const auto& [name, object] : recorded.objects) {
-            if (name.find(qualifier) != std::string::npos && !live.objects.contains(name)) {
+            if (name.text().find(qualifier) != std::string::npos && !live.objects.contains(name)) {
                 names.insert(name);
             }
         }
@@ -304,7 +304,7 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
         }
     }
     for (const std::string& rule : options.stands ? used_rules : std::set<std::string>()) {
-        options.stands({rule, Change::added, {}, {}});
+        options.stands({ObjectId(rule), Change::added, {}, {}});
     }
     std::sort(findings.begin(), findings.end(), [](const Finding& a, const Finding& b) {
         return a.object < b.object;
@@ -320,8 +320,8 @@ std::vector<Finding> left_behind(
     const Catalog& found = live.of(name);
     std::vector<Finding> there = compare(nothing_made(found), found);
     std::erase_if(there, [](const Finding& finding) {
-        return is_bookkeeping(finding) || finding.object.starts_with("schema ") ||
-               finding.object.starts_with("extension ");
+        return is_bookkeeping(finding) || finding.object.kind() == "schema" ||
+               finding.object.kind() == "extension";
     });
     if (there.empty()) {
         return there;

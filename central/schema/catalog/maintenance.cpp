@@ -37,7 +37,7 @@ bool is_rotated_partition(const Object& table, const Objects& side, const Object
 }
 
 void drop_partitions(Objects& side, const Objects& other) {
-    std::set<std::string> rotated;
+    ObjectIds rotated;
     for (const auto& [name, object] : side) {
         if (!other.contains(name) && is_rotated_partition(object, side, other)) {
             rotated.insert(name);
@@ -69,7 +69,7 @@ void ignore_maintenance(Catalog& expected, Catalog& found) {
         Attributes& expected_attributes = before->second.attributes;
         for (Attributes* attributes : {&expected_attributes, &object.attributes}) {
             attributes->erase("clustered");
-            if (name.starts_with("extension ")) {
+            if (name.kind() == "extension") {
                 attributes->erase("version");
             }
         }

@@ -1,12 +1,49 @@
 #include "central/schema/catalog/names.hpp"
 
 #include <algorithm>
+#include <array>
+#include <unordered_map>
 
+#include <fmt/format.h>
+
+#include "central/db/sql/parse_tree.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::catalog {
 
 namespace {
+
+/// Our parser accepts these as names, as PostgreSQL 15 does, but later servers may not.
+constexpr std::array<std::string_view, 13> newer_keywords{
+    "json",
+    "json_array",
+    "json_arrayagg",
+    "json_exists",
+    "json_object",
+    "json_objectagg",
+    "json_query",
+    "json_scalar",
+    "json_serialize",
+    "json_table",
+    "json_value",
+    "merge_action",
+    "system_user"};
+
+/// Unreserved key words are names everywhere; the grammar itself says which these are.
+bool is_free_word(const std::string& word) {
+    if (has_item(newer_keywords, word)) {
+        return false;
+    }
+    thread_local std::unordered_map<std::string, bool> known;  // schemas repeat their names a lot
+    const auto found = known.find(word);
+    if (found != known.end()) {
+        return found->second;
+    }
+    const std::string sql = fmt::format(
+        "CREATE TABLE {0} (); CREATE FUNCTION {0}() RETURNS int LANGUAGE sql AS ''", word
+    );
+    return known[word] = !sql::Tree::parse(sql).problem();
+}
 
 bool is_plain(std::string_view name) noexcept {
     const auto letter = [](char c) { return (c >= 'a' && c <= 'z') || c == '_'; };
@@ -20,6 +57,11 @@ bool is_plain(std::string_view name) noexcept {
 
 std::string quoted(std::string_view name) {
     return is_plain(name) ? std::string(name) : quote_sql(name, '"');
+}
+
+std::string identifier(std::string_view name) {
+    const std::string plain = quoted(name);
+    return plain == name && !is_free_word(plain) ? quote_sql(plain, '"') : plain;
 }
 
 std::string qualified(std::string_view schema, std::string_view name) {

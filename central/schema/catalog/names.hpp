@@ -10,6 +10,10 @@ namespace tapline::catalog {
 /// quoted: these are words for people and programs, not SQL.
 [[nodiscard]] std::string quoted(std::string_view name);
 
+/// Quoted where PostgreSQL's grammar needs it anywhere: also for every key word that isn't
+/// unreserved, as quote_ident does.
+[[nodiscard]] std::string identifier(std::string_view name);
+
 /// "pours", "tapline.receipt"; an empty schema and `public` are left out.
 [[nodiscard]] std::string qualified(std::string_view schema, std::string_view name);
 

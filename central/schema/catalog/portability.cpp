@@ -42,7 +42,7 @@ bool may_depend_on_version(const Finding& finding) {
     return std::ranges::all_of(names, [&](const std::string& name) {
         // Versions before 18 discard the name of a NOT NULL constraint.
         if (name == "not null name" ||
-            (name == "comment" && finding.object.starts_with("extension "))) {
+            (name == "comment" && finding.object.kind() == "extension")) {
             return true;
         }
         // 16 prints queries differently, and 17 has added the privilege MAINTAIN.
@@ -55,12 +55,12 @@ bool may_depend_on_settings(const std::vector<Finding>& findings) {
     std::set<std::string_view> removed;
     for (const Finding& finding : findings) {
         if (finding.change == Change::removed) {
-            removed.insert(last_name_part(finding.object));
+            removed.insert(last_name_part(finding.object.text()));
         }
     }
     return std::ranges::any_of(findings, [&](const Finding& finding) {
         if (finding.change == Change::added) {
-            return removed.contains(last_name_part(finding.object));
+            return removed.contains(last_name_part(finding.object.text()));
         }
         return finding.change == Change::changed && changes_setting_dependent_value(finding);
     });

@@ -128,17 +128,18 @@ void Reader::link(const Columns& columns, const pg::Row& row, Object& object) co
     const Relation* on = relation(columns.rel, row);
     const std::string sub = text_at(row, columns.sub);
     if (columns.sub >= 0 && on != nullptr) {
-        object.of = on->object();
+        object.of = ObjectId(on->object());
     }
     if (const Relation* container = relation(columns.of, row)) {
-        object.of = columns.of_column < 0
-                        ? container->object()
-                        : part_name(*container, "column", row.text(columns.of_column));
+        object.of = ObjectId(
+            columns.of_column < 0 ? container->object()
+                                  : part_name(*container, "column", row.text(columns.of_column))
+        );
     }
     if (const Relation* parent = relation(columns.follows, row)) {
         const int name = columns.follows_name < 0 ? columns.name : columns.follows_name;
         object.follows =
-            columns.sub < 0 ? parent->object() : part_name(*parent, sub, row.text(name));
+            ObjectId(columns.sub < 0 ? parent->object() : part_name(*parent, sub, row.text(name)));
     }
 }
 
@@ -187,7 +188,8 @@ void Reader::add_row(const Columns& columns, const pg::Row& row) {
         home = on->schema;
     }
     const std::string& owner = owner_of(home);
-    Object& object = catalog_.objects[key_of(columns, row, owner)];
+    const ObjectId id(key_of(columns, row, owner));
+    Object& object = catalog_.objects[id];
     object.home = home;
     link(columns, row, object);
     add_roles(columns, row, owner, object);
@@ -204,8 +206,7 @@ void Reader::add_row(const Columns& columns, const pg::Row& row) {
         }
     }
     if (columns.role >= 0 && columns.acl >= 0 && object.attributes.empty()) {
-        catalog_.objects.erase(key_of(columns, row, owner)
-        );  // default privileges that `grants` set
+        catalog_.objects.erase(id);  // default privileges that `grants` set
     }
 }
 

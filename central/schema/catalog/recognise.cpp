@@ -114,7 +114,7 @@ bool is_bookkeeping(const Finding& finding) {
 
 bool is_version_table(const Finding& finding) {
     constexpr std::array<std::string_view, 2> tables{"alembic_version", "tapline.alembic_version"};
-    const std::string object = finding.object + ' ';
+    const std::string object = finding.object.text() + ' ';
     return std::any_of(tables.begin(), tables.end(), [&](std::string_view table) {
         return object.starts_with(fmt::format("table {} ", table)) ||
                object.ends_with(fmt::format(" on {} ", table));

@@ -9,7 +9,7 @@ namespace tapline::catalog {
 
 namespace {
 
-bool is_altered(const Objects& before, const Objects& after, const std::string& name) {
+bool is_altered(const Objects& before, const Objects& after, const ObjectId& name) {
     const auto equal = [](const auto& left, const auto& right) {
         return left.first == right.first && left.second.attributes == right.second.attributes;
     };
@@ -47,7 +47,7 @@ Catalog expected_after(
     const Objects before = step.before.objects;
     Objects& result = step.after.objects;
     ignore_maintenance(step.expected, step.before);
-    std::set<std::string> rotated;
+    ObjectIds rotated;
     for (const auto& [name, object] : before) {
         if (!step.before.objects.contains(name)) {
             rotated.insert(name);
@@ -67,9 +67,9 @@ Catalog expected_after(
     });
     const std::optional<Catalog> replayed = open.empty() ? std::nullopt : replay();
     const auto has_vanished = [&](const Finding& finding) {
-        const std::string& place = finding.change == Change::removed
-                                       ? step.expected.objects.at(finding.object).of
-                                       : finding.object;
+        const ObjectId& place = finding.change == Change::removed
+                                    ? step.expected.objects.at(finding.object).of
+                                    : finding.object;
         return !place.empty() && !result.contains(place) && !is_named(accepted, finding.object);
     };
     if (replayed && std::ranges::any_of(open, has_vanished)) {
@@ -77,7 +77,7 @@ Catalog expected_after(
     }
     const Objects& reference = replayed ? replayed->objects : step.expected.objects;
     for (const Finding& finding : findings) {
-        const std::string& name = finding.object;
+        const ObjectId& name = finding.object;
         if (finding.change == Change::added) {
             if (result.contains(name) &&
                 !(is_named(accepted, name) && is_altered(before, result, name))) {
@@ -88,7 +88,7 @@ Catalog expected_after(
             continue;
         } else if (finding.change == Change::changed && result.contains(name)) {
             restore_attributes(finding, before.at(name), reference.at(name), result.at(name));
-        } else if (const std::string& container = reference.at(name).of;
+        } else if (const ObjectId& container = reference.at(name).of;
                    finding.change == Change::removed && !result.contains(name) &&
                    (container.empty() || result.contains(container))) {
             result.merge(with_parts(reference, {name}));

@@ -16,7 +16,9 @@ namespace {
 /// A new object gets the grants of default privileges, which are no part of the revisions.
 void drop_default_grants(const ComparedSchemas& before, AcceptedDifferences rules, Catalog& after) {
     std::erase_if(rules, [](const auto& entry) { return !is_rule_name(entry.first); });
-    const auto is_default = [](const auto& entry) { return is_default_privileges(entry.first); };
+    const auto is_default = [](const auto& entry) {
+        return is_default_privileges(entry.first.text());
+    };
     if (rules.empty() || std::ranges::none_of(before.found.objects, is_default)) {
         return;
     }

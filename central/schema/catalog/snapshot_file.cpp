@@ -41,11 +41,11 @@ constexpr const char* follows_key = "follows";
 Json object_json(const std::string& name, const Object& object) {
     Json json = Json::object();
     // A column says in its own name what it is a part of.
-    if (!object.of.empty() && !name.starts_with(object.of + " ")) {
-        json[of_key] = object.of;
+    if (!object.of.empty() && !name.starts_with(object.of.text() + " ")) {
+        json[of_key] = object.of.text();
     }
     if (!object.follows.empty()) {
-        json[follows_key] = object.follows;
+        json[follows_key] = object.follows.text();
     }
     for (const auto& [attribute, value] : object.attributes) {
         json[attribute] = value;
@@ -54,12 +54,11 @@ Json object_json(const std::string& name, const Object& object) {
 }
 
 /// "table pours column x" is a part of "table pours".
-std::string container_of(const Objects& objects, const std::string& name) {
+ObjectId container_of(const Objects& objects, const std::string& name) {
     for (std::size_t at = name.rfind(' '); at != std::string::npos && at > 0;
          at = name.rfind(' ', at - 1)) {
-        std::string start = name.substr(0, at);
-        if (objects.contains(start)) {
-            return start;
+        if (const auto start = objects.find(name.substr(0, at)); start != objects.end()) {
+            return start->first;
         }
     }
     return {};
@@ -74,10 +73,11 @@ Object parse_object(const ReadJson& json, const std::string& source) {
         if (!value.is_string()) {
             bad_snapshot(source, fmt::format("attribute {} isn't a string", name));
         }
-        std::string& slot = name == of_key        ? object.of
-                            : name == follows_key ? object.follows
-                                                  : object.attributes[name];
-        slot = value.get<std::string>();
+        if (name == of_key || name == follows_key) {
+            (name == of_key ? object.of : object.follows) = ObjectId(value.get<std::string>());
+        } else {
+            object.attributes[name] = value.get<std::string>();
+        }
     }
     return object;
 }

@@ -188,8 +188,8 @@ void find_renames(const Scope& scope, Recognition& one) {
     }
     const std::vector<draft::Item> items = repair_items(scope, one);
     for (const draft::Item& item : items) {
-        const draft::Word object = draft::read_word(item.object);
-        if ((object.kind == "index" || object.part_kind == "constraint") &&
+        const catalog::ObjectId& object = item.object;
+        if ((object.kind() == "index" || object.part_kind() == "constraint") &&
             !item.renamed_to.empty() &&
             std::ranges::find(items, item.renamed_to, &draft::Item::object) != items.end()) {
             one.renames.push_back(item.up);
@@ -462,7 +462,7 @@ std::string repair_command(const std::vector<Recognition>& all, const Scope& sco
         targets += " " + joined(one.nearest.heads, " ");
         if (one.nearest.findings.size() <= most_accepted) {
             for (const catalog::Finding& finding : one.nearest.findings) {
-                extra += " --accept " + in_shell_quotes(finding.object + "=WHY");
+                extra += " --accept " + in_shell_quotes(finding.object.text() + "=WHY");
             }
         }
     }

@@ -36,10 +36,10 @@ draft::Schema with_populated_views(draft::Schema head) {
 
 /// The revision recreates objects as the files define them, which would undo changes made by hand.
 void refuse_drifted_objects(const InPlaceConversion& conversion, draft::Schema head) {
-    draft::ObjectNames touched =
+    draft::ObjectIds touched =
         recreated_objects(in_place_steps(head, widened(head, conversion.plan.objects)));
     touched.insert(conversion.recreated.begin(), conversion.recreated.end());
-    for (const std::string& object : conversion.plan.objects) {
+    for (const catalog::ObjectId& object : conversion.plan.objects) {
         touched.insert(object);
         if (!head.has(object)) {
             touched.insert(conversion.live.at(object).of);  // a new table is reported as a whole

@@ -11,7 +11,7 @@ namespace tapline::rekey {
 struct InPlaceConversion {
     draft::Schema live;
     InPlacePlan plan;
-    draft::ObjectNames recreated;  ///< Views and other objects that depend on the columns.
+    draft::ObjectIds recreated;  ///< Views and other objects that depend on the columns.
 };
 
 /// `tables` are names as they were typed. Throws as plan_conversion.

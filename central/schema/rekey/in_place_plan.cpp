@@ -14,10 +14,12 @@ namespace tapline::rekey {
 
 namespace {
 
-std::string column_object(const std::string& table, const std::string& column) {
-    return fmt::format(
-        "{} column {}", draft::read_word("table " + table).whole(), catalog::quoted(bare(column))
-    );
+using catalog::ObjectId;
+
+ObjectId column_object(const std::string& table, const std::string& column) {
+    return ObjectId(fmt::format(
+        "{} column {}", ObjectId("table " + table).whole(), catalog::quoted(bare(column))
+    ));
 }
 
 /// A sequence keeps a bound that isn't the limit of a narrower type, because somebody chose it.
@@ -39,14 +41,14 @@ class InPlacePlanner {
         for (const auto& [name, table] : schema.tables) {
             for (const ForeignKey& key : table.references) {
                 for (std::size_t i = 0; i < key.columns.size(); ++i) {
-                    const std::string child = column_object(name, key.columns[i]);
+                    const ObjectId child = column_object(name, key.columns[i]);
                     followers_[column_object(key.parent, key.parent_columns[i])].insert(child);
                     references_.insert(child);
                 }
             }
         }
         for (const auto& [name, object] : catalog.objects) {
-            if (is_sequence(name)) {
+            if (name.kind() == "sequence") {
                 sequences_[object.of].insert(name);
             } else if (!object.follows.empty()) {
                 // A column has one type in a table and all its partitions or children.
@@ -55,8 +57,8 @@ class InPlacePlanner {
             }
         }
         for (const auto& [column, used] : catalog.default_dependencies) {
-            for (const std::string& object : used) {
-                if (is_sequence(object)) {
+            for (const ObjectId& object : used) {
+                if (object.kind() == "sequence") {
                     sequences_[column].insert(object);
                 }
             }
@@ -87,17 +89,13 @@ class InPlacePlanner {
     }
 
   private:
-    static bool is_sequence(const std::string& object) {
-        return draft::read_word(object).kind == "sequence";
-    }
-
     /// In a composite key, only a column that a sequence fills can run out.
-    [[nodiscard]] Names own_key_columns(const std::string& name) const {
+    [[nodiscard]] std::vector<ObjectId> own_key_columns(const std::string& name) const {
         const Table& table = schema_.tables.at(name);
         const Names columns = table.primary() != nullptr ? table.primary()->columns : Names{};
-        Names own;
+        std::vector<ObjectId> own;
         for (const std::string& column : columns) {
-            const std::string object = column_object(name, column);
+            const ObjectId object = column_object(name, column);
             if (table.column(column)->is_integer() && !references_.contains(object) &&
                 (columns.size() == 1 || sequences_.contains(object))) {
                 own.push_back(object);
@@ -107,8 +105,8 @@ class InPlacePlanner {
     }
 
     /// Adds the columns that hold the same values, and their sequences.
-    [[nodiscard]] Names with_followers(Names objects) const {
-        const auto is_new = [&](const std::string& object) { return !has_item(objects, object); };
+    [[nodiscard]] std::vector<ObjectId> with_followers(std::vector<ObjectId> objects) const {
+        const auto is_new = [&](const ObjectId& object) { return !has_item(objects, object); };
         for (std::size_t i = 0; i < objects.size(); ++i) {
             for (const draft::Dependencies* links : {&followers_, &sequences_}) {
                 if (const auto linked = links->find(objects[i]); linked != links->end()) {
@@ -120,19 +118,19 @@ class InPlacePlanner {
     }
 
     void add_key(const std::string& table) {
-        const Names own = own_key_columns(table);
-        Names narrow = with_followers(own);
-        std::erase_if(narrow, [this](const std::string& object) {
+        const std::vector<ObjectId> own = own_key_columns(table);
+        std::vector<ObjectId> narrow = with_followers(own);
+        std::erase_if(narrow, [this](const ObjectId& object) {
             const catalog::Attributes& attributes = catalog_.at(object).attributes;
             return plan_.objects.contains(object) || as_bigint(attributes) == attributes;
         });
-        for (const std::string& object : narrow) {
+        for (const ObjectId& object : narrow) {
             if (const auto refusal = refusal_for(table, object)) {
                 plan_.refused.push_back(*refusal);
                 return;
             }
         }
-        for (const std::string& object : narrow) {
+        for (const ObjectId& object : narrow) {
             plan_.objects.insert(object);
             key_of_[object] = own.front();
         }
@@ -142,25 +140,24 @@ class InPlacePlanner {
     }
 
     [[nodiscard]] std::optional<Remark> refusal_for(
-        const std::string& table, const std::string& object
+        const std::string& table, const ObjectId& object
     ) const {
-        if (is_sequence(object)) {
+        if (object.kind() == "sequence") {
             return std::nullopt;
         }
-        const draft::Word column = draft::read_word(object);
         const auto refusal = [&](const char* code, const std::string& why) {
-            return Remark{code, table, fmt::format("{}.{} {}", column.sql(), column.part, why)};
+            return Remark{code, table, fmt::format("{}.{} {}", object.sql(), object.part(), why)};
         };
         if (std::ranges::any_of(schema_.on_the_wire, [&](const sql::ColumnPattern& wire) {
-                return wire.matches(column.name, column.part);
+                return wire.matches(object.name(), object.part());
             })) {
             return refusal("on_the_wire", "is the number that the taps report");
         }
         if (const Column typed{object, catalog_.value(object, "type")}; !typed.is_integer()) {
             return refusal("unsupported", "has the type " + typed.type);
         }
-        const std::string partition_key = catalog_.value(column.whole(), "partition key");
-        if (draft::mentions_in(partition_key).contains(column.part)) {
+        const std::string partition_key = catalog_.value(object.whole(), "partition key");
+        if (draft::mentions_in(partition_key).contains(object.part())) {
             return refusal("unsupported", "is in a partition key, whose type can't be altered");
         }
         return std::nullopt;
@@ -172,7 +169,7 @@ class InPlacePlanner {
         member.name = table;
         member.number = static_cast<int>(plan_.conversion.members.size()) + 1;
         for (const Column& column : schema_.tables.at(table).columns) {
-            const std::string object = column_object(table, column.name);
+            const ObjectId object = column_object(table, column.name);
             if (plan_.objects.contains(object)) {
                 const bool is_key = key_of_.at(object) == object;
                 member.has_key = member.has_key || is_key;
@@ -193,9 +190,8 @@ class InPlacePlanner {
         std::vector<Member>& members = plan_.conversion.members;
         for (Member& member : members) {
             for (Pair& pair : member.pairs) {
-                const std::string& key = key_of_.at(column_object(member.name, pair.old_column));
-                const auto owner =
-                    std::ranges::find(members, draft::read_word(key).sql(), &Member::name);
+                const ObjectId& key = key_of_.at(column_object(member.name, pair.old_column));
+                const auto owner = std::ranges::find(members, key.sql(), &Member::name);
                 pair.key = owner == members.end() ? member.number : owner->number;
             }
         }
@@ -205,8 +201,8 @@ class InPlacePlanner {
     const draft::Schema& catalog_;
     draft::Dependencies followers_;
     draft::Dependencies sequences_;
-    draft::ObjectNames references_;
-    std::map<std::string, std::string> key_of_;
+    draft::ObjectIds references_;
+    std::map<ObjectId, ObjectId> key_of_;
     InPlacePlan plan_;
 };
 
@@ -216,7 +212,7 @@ InPlacePlan plan_in_place(const Schema& schema, const draft::Schema& catalog, co
     return InPlacePlanner(schema, catalog).make(wanted);
 }
 
-draft::Schema widened(draft::Schema catalog, const draft::ObjectNames& objects) {
+draft::Schema widened(draft::Schema catalog, const draft::ObjectIds& objects) {
     for (auto& [name, object] : catalog.objects) {
         // The revisions may have partitions that a job has dropped from the live database.
         if (objects.contains(name) || objects.contains(object.follows)) {

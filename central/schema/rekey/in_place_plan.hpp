@@ -13,9 +13,9 @@ namespace tapline::rekey {
 inline constexpr std::int64_t max_recommended_bytes = 16 << 20;
 
 struct InPlacePlan {
-    Names keys;                  ///< The tables whose keys are converted.
-    draft::ObjectNames objects;  ///< Their narrow columns and sequences, as the catalog names them.
-    Conversion conversion;       ///< The same columns by table.
+    Names keys;                ///< The tables whose keys are converted.
+    draft::ObjectIds objects;  ///< Their narrow columns and sequences, as the catalog names them.
+    Conversion conversion;     ///< The same columns by table.
     std::vector<Remark> refused;  ///< The keys that are left out.
     std::int64_t bytes = 0;       ///< The size of the tables to rewrite, without indexes.
 };
@@ -27,6 +27,6 @@ struct InPlacePlan {
 );
 
 /// Returns the schema with these columns and sequences as bigint.
-[[nodiscard]] draft::Schema widened(draft::Schema catalog, const draft::ObjectNames& objects);
+[[nodiscard]] draft::Schema widened(draft::Schema catalog, const draft::ObjectIds& objects);
 
 }  // namespace tapline::rekey

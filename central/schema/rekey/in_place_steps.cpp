@@ -23,8 +23,7 @@ bool is_adapted_by_server(const draft::Schema& schema, const draft::Step& step) 
     using draft::Kind;
     constexpr Kind kinds[] = {
         Kind::default_link, Kind::check, Kind::foreign_key, Kind::index, Kind::index_link};
-    return has_item(kinds, step.kind) &&
-           draft::read_word(schema.at(step.object).of).kind == "table";
+    return has_item(kinds, step.kind) && schema.at(step.object).of.kind() == "table";
 }
 
 bool is_column_alteration(const draft::Step& step) {
@@ -36,12 +35,12 @@ bool is_column_alteration(const draft::Step& step) {
 draft::Steps in_place_steps(const draft::Schema& from, const draft::Schema& to) {
     draft::Steps steps = draft::plan(from, to);
     std::erase_if(steps, [&](const draft::Step& step) { return is_adapted_by_server(from, step); });
-    std::map<std::string, Names> clauses;
+    std::map<catalog::ObjectId, Names> clauses;
     for (draft::Step& step : steps) {
         if (is_column_alteration(step)) {
             clauses[to.at(step.object).of].push_back(fmt::format(
                 "ALTER COLUMN {} TYPE {}",
-                draft::identifier(draft::read_word(step.object).part),
+                draft::identifier(step.object.part()),
                 to.value(step.object, "type")
             ));
         } else if (step.kind == draft::Kind::column || step.kind == draft::Kind::table) {
@@ -54,7 +53,7 @@ draft::Steps in_place_steps(const draft::Schema& from, const draft::Schema& to) 
     Names tables;
     draft::Steps rewrites;
     for (const auto& [table, columns] : clauses) {
-        tables.push_back(draft::read_word(table).sql());
+        tables.push_back(table.sql());
         rewrites.push_back(
             {.object = table,
              .sql = fmt::format("ALTER TABLE {} {};", tables.back(), joined(columns, ",\n    "))}
@@ -76,8 +75,8 @@ draft::Steps in_place_steps(const draft::Schema& from, const draft::Schema& to) 
     return steps;
 }
 
-draft::ObjectNames recreated_objects(const draft::Steps& steps) {
-    draft::ObjectNames objects;
+draft::ObjectIds recreated_objects(const draft::Steps& steps) {
+    draft::ObjectIds objects;
     for (const draft::Step& step : steps) {
         if (step.action == draft::Action::create) {
             objects.insert(step.object);

@@ -10,6 +10,6 @@ namespace tapline::rekey {
 [[nodiscard]] draft::Steps in_place_steps(const draft::Schema& from, const draft::Schema& to);
 
 /// Returns the objects that the steps create again.
-[[nodiscard]] draft::ObjectNames recreated_objects(const draft::Steps& steps);
+[[nodiscard]] draft::ObjectIds recreated_objects(const draft::Steps& steps);
 
 }  // namespace tapline::rekey

@@ -65,7 +65,7 @@ std::string with_recreated_views(const Conversion& conversion) {
 }
 
 /// Returns these views with their triggers and rules, and without their rights.
-draft::Schema read_view_schema(pg::Session& session, const draft::ObjectNames& views) {
+draft::Schema read_view_schema(pg::Session& session, const draft::ObjectIds& views) {
     draft::Schema schema{catalog::read_catalog(session)};
     draft::read_dependencies(session, schema);
     std::erase_if(schema.objects, [&views](const auto& object) {
@@ -84,7 +84,7 @@ std::string drop_views_sql(const draft::Schema& schema) {
     Names outermost_first;
     for (const draft::Step& step : draft::plan(schema, {})) {
         if (step.kind == draft::Kind::view) {
-            outermost_first.push_back(draft::read_word(step.object).sql());
+            outermost_first.push_back(step.object.sql());
         }
     }
     return "    DROP VIEW IF EXISTS " + joined(outermost_first) + ";\n";
@@ -131,13 +131,13 @@ std::string view_blockers_sql(const Conversion& conversion) {
 
 RecreatedViews recreate_views(pg::Session& session, const Conversion& conversion) {
     RecreatedViews views;
-    draft::ObjectNames objects;
+    draft::ObjectIds objects;
     for (const pg::Row row :
          session.run(with_recreated_views(conversion).append(recreated_names_sql))) {
         views.names.push_back(
             draft::identifier(row.text(0)) + "." + draft::identifier(row.text(1))
         );
-        objects.insert("view " + catalog::qualified(row.text(0), row.text(1)));
+        objects.emplace("view " + catalog::qualified(row.text(0), row.text(1)));
     }
     if (!objects.empty()) {
         const draft::Schema schema = read_view_schema(session, objects);

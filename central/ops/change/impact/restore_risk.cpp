@@ -10,17 +10,12 @@ namespace tapline::change {
 namespace {
 
 /// Returns "" unless the object is a relation or a part of one.
-std::string relation_of(const catalog::Objects& objects, std::string name) {
+std::string relation_of(const catalog::Objects& objects, catalog::ObjectId name) {
     while (objects.contains(name) && !objects.at(name).of.empty()) {
         name = objects.at(name).of;
     }
-    std::string_view rest = name;
-    for (const std::string_view kind : {"table ", "view ", "materialized view ", "sequence "}) {
-        if (take_prefix(rest, kind)) {
-            return std::string(rest);
-        }
-    }
-    return {};
+    constexpr std::string_view relations[] = {"table", "view", "materialized view", "sequence"};
+    return has_item(relations, name.kind()) ? name.rest() : "";
 }
 
 /// PostgreSQL prints every operator, function call and predicate with parentheses.

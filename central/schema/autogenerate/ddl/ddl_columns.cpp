@@ -7,11 +7,11 @@ namespace tapline::draft::ddl {
 namespace {
 
 /// The name that PostgreSQL generates. It shortens the longer part until the name fits.
-std::string default_not_null_name(const Word& column) {
+std::string default_not_null_name(const ObjectId& column) {
     constexpr std::string_view suffix = "_not_null";
     constexpr std::size_t max_name_bytes = 63;
-    std::string table = column.name;
-    std::string name = column.part;
+    std::string table = column.name();
+    std::string name = column.part();
     while (table.size() + 1 + name.size() + suffix.size() > max_name_bytes) {
         (table.size() > name.size() ? table : name).pop_back();
     }
@@ -47,7 +47,7 @@ std::string add_not_null(const Diff& column) {
         "ALTER TABLE {} ADD{} NOT NULL {}{}",
         column.id.sql(),
         label,
-        identifier(column.id.part),
+        identifier(column.id.part()),
         flags
     );
 }
@@ -60,7 +60,7 @@ std::string alter_not_null(const Diff& column) {
             sql += statement("ALTER {} DROP NOT NULL", column_target(column.id));
         }
         if (column.has("not null")) {
-            sql += add_not_null(column) + not_null_comment({column.schema, column.object});
+            sql += add_not_null(column) + not_null_comment({column.schema, column.id});
         }
         return sql;
     }
@@ -81,10 +81,10 @@ std::string alter_not_null(const Diff& column) {
 }
 
 std::string using_clause(const Diff& column) {
-    const std::string name = identifier(column.id.part);
+    const std::string name = identifier(column.id.part());
     const std::string value =
         convert(column.schema, name, column.old_value("type"), column.value("type"));
-    return value == name || column.id.kind == "foreign table" ? "" : " USING " + value;
+    return value == name || column.id.kind() == "foreign table" ? "" : " USING " + value;
 }
 
 Alteration alter_generation(const Diff& column) {
@@ -132,14 +132,14 @@ std::string compression_method(const Diff& column) {
 
 }  // namespace
 
-std::string column_target(const Word& column) {
+std::string column_target(const ObjectId& column) {
     return fmt::format(
-        "{} {} ALTER COLUMN {}", upper_case(column.kind), column.sql(), identifier(column.part)
+        "{} {} ALTER COLUMN {}", upper_case(column.kind()), column.sql(), identifier(column.part())
     );
 }
 
 std::string column_definition(const Diff& column, bool with_default) {
-    std::string sql = identifier(column.id.part) + " " + column.value("type");
+    std::string sql = identifier(column.id.part()) + " " + column.value("type");
     sql += column.clause(" COMPRESSION ", "compression");
     sql += foreign_options(column, "server options");
     sql += column.clause(" COLLATE ", "collation");
@@ -152,8 +152,7 @@ std::string column_definition(const Diff& column, bool with_default) {
         );
     }
     // A partition has no sequence of its own. It gets its parent's identity when it is attached.
-    if (const std::string sequence = column.schema.identity_sequence(column.object);
-        !sequence.empty()) {
+    if (const ObjectId sequence = column.schema.identity_sequence(column.id); !sequence.empty()) {
         sql += " " + identity_clause({column.schema, sequence});
     }
     if (column.has("not null") && !column.has("not null valid")) {
@@ -171,8 +170,7 @@ std::string complete_column(const Diff& column) {
     }
     sql += column_settings(column.with_applied({"compression", "server options"}));
     sql += properties_sql(column);
-    if (const std::string sequence = column.schema.identity_sequence(column.object);
-        !sequence.empty()) {
+    if (const ObjectId sequence = column.schema.identity_sequence(column.id); !sequence.empty()) {
         sql += properties_sql({column.schema, sequence});
     }
     return sql;
@@ -230,7 +228,7 @@ std::string column_data_loss(const Diff& column) {
         return "the virtual column is replaced by an ordinary column, which starts without its "
                "values";
     }
-    return column.id.kind == "foreign table" ? "" : conversion_loss(column);
+    return column.id.kind() == "foreign table" ? "" : conversion_loss(column);
 }
 
 }  // namespace tapline::draft::ddl

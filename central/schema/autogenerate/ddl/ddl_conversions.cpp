@@ -52,7 +52,7 @@ DataType parse_data_type(const Schema& schema, std::string text) {
         type.name = text;
         // Users' types always have a schema, unlike built-in ones.
         const bool is_built_in = text.find('.') == std::string::npos;
-        text = is_built_in ? "" : schema.value(read_word("domain " + type.name).whole(), "type");
+        text = is_built_in ? "" : schema.value(ObjectId("domain " + type.name).whole(), "type");
     }
     const std::size_t open = type.name.rfind('(');
     if (open != std::string::npos && !type.name.ends_with('"')) {
@@ -128,7 +128,7 @@ std::string conversion_effect(const Schema& schema, const DataType& from, const 
     }
     if (from.name == to.name || (from.is_bits() && to.is_bits()) ||
         (from.name == "date" && to.name == "timestamp without time zone") ||
-        schema.value(read_word("type " + to.name).whole(), "kind") == "enum") {
+        schema.value(ObjectId("type " + to.name).whole(), "kind") == "enum") {
         return {};
     }
     if (to.is_timestamp() && has_assignment_cast(from, to)) {

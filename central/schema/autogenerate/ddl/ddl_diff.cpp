@@ -29,7 +29,7 @@ std::string qualify_type(const Diff& diff, const std::string& type) {
 }
 
 std::string cast_reference(const Diff& diff) {
-    const std::string types(trimmed(diff.id.rest, "()"));
+    const std::string types(trimmed(diff.id.rest(), "()"));
     const std::size_t as = find_keyword(types, "AS");
     return fmt::format(
         "CAST ({} AS {})",
@@ -40,12 +40,8 @@ std::string cast_reference(const Diff& diff) {
 
 }  // namespace
 
-Diff::Diff(const Schema& target, const std::string& key, catalog::Attributes previous)
-    : schema(target),
-      object(key),
-      id(read_word(key)),
-      before(std::move(previous)),
-      after(target.at(key).attributes) {}
+Diff::Diff(const Schema& target, const ObjectId& key, catalog::Attributes previous)
+    : schema(target), id(key), before(std::move(previous)), after(target.at(key).attributes) {}
 
 std::string Diff::value(const std::string& name, std::string_view fallback) const {
     return value_or(after, name, fallback);
@@ -56,7 +52,7 @@ std::string Diff::old_value(const std::string& name, std::string_view fallback) 
 }
 
 std::string Diff::detail(const std::string& name, std::string_view fallback) const {
-    return value_or(schema.at(object).details, name, fallback);
+    return value_or(schema.at(id).details, name, fallback);
 }
 
 std::string Diff::clause(const std::string& keywords, const std::string& name) const {
@@ -88,11 +84,11 @@ Diff Diff::with_applied(std::initializer_list<const char*> names) const {
 }
 
 const std::string& Diff::kind() const {
-    return id.part_kind.empty() ? id.kind : id.part_kind;
+    return id.part_kind().empty() ? id.kind() : id.part_kind();
 }
 
 std::string Diff::argument_types() const {
-    std::vector<std::string> types = split_list(id.arguments);
+    std::vector<std::string> types = split_list(id.arguments());
     for (std::string& type : types) {
         type = qualify_type(*this, type);
     }
@@ -102,10 +98,10 @@ std::string Diff::argument_types() const {
 std::string Diff::reference() const {
     const std::string keyword = upper_case(kind());
     if (kind() == "column") {
-        return fmt::format("COLUMN {}.{}", id.sql(), identifier(id.part));
+        return fmt::format("COLUMN {}.{}", id.sql(), identifier(id.part()));
     }
-    if (!id.part_kind.empty()) {
-        return fmt::format("{} {} ON {}", keyword, identifier(id.part), id.sql());
+    if (!id.part_kind().empty()) {
+        return fmt::format("{} {} ON {}", keyword, identifier(id.part()), id.sql());
     }
     if (kind() == "function" || kind() == "procedure") {
         return fmt::format("{} {}({})", keyword, id.sql(), argument_types());
@@ -114,7 +110,9 @@ std::string Diff::reference() const {
         return fmt::format("AGGREGATE {}({})", id.sql(), value("arguments", "*"));
     }
     if (kind() == "operator") {
-        return fmt::format("OPERATOR {}.{} ({})", identifier(id.schema), id.name, argument_types());
+        return fmt::format(
+            "OPERATOR {}.{} ({})", identifier(id.schema()), id.name(), argument_types()
+        );
     }
     if (kind() == "cast") {
         return cast_reference(*this);

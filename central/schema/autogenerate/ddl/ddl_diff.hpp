@@ -16,7 +16,7 @@ namespace tapline::draft::ddl {
 /// The catalog leaves out attributes that have their default value. A new object is therefore a
 /// diff from no attributes, and the code that alters a setting also sets it after CREATE.
 struct Diff {
-    Diff(const Schema& target, const std::string& key, catalog::Attributes previous = {});
+    Diff(const Schema& target, const ObjectId& key, catalog::Attributes previous = {});
 
     [[nodiscard]] bool has(const std::string& name) const { return after.contains(name); }
 
@@ -45,8 +45,7 @@ struct Diff {
     [[nodiscard]] std::string argument_types() const;
 
     const Schema& schema;
-    std::string object;
-    Word id;
+    ObjectId id;
     catalog::Attributes before;
     catalog::Attributes after;
 };

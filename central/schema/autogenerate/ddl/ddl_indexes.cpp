@@ -10,26 +10,26 @@ namespace {
 
 /// A constraint's index has the constraint's name.
 std::string index_name(const Diff& diff) {
-    return identifier(diff.kind() == "index" ? diff.id.name : diff.id.part);
+    return identifier(diff.kind() == "index" ? diff.id.name() : diff.id.part());
 }
 
 std::string index_reference(const Diff& diff) {
-    return fmt::format("INDEX {}.{}", identifier(diff.id.schema), index_name(diff));
+    return fmt::format("INDEX {}.{}", identifier(diff.id.schema()), index_name(diff));
 }
 
 std::string cluster_sql(const Diff& diff) {
     if (!diff.changed("clustered")) {
         return {};
     }
-    const std::string& table = diff.schema.at(diff.object).of;
+    const ObjectId& table = diff.schema.at(diff.id).of;
     if (diff.has("clustered")) {
-        return statement("ALTER TABLE {} CLUSTER ON {}", read_word(table).sql(), index_name(diff));
+        return statement("ALTER TABLE {} CLUSTER ON {}", table.sql(), index_name(diff));
     }
     // WITHOUT CLUSTER would also undo the choice of another index.
     const bool has_other = std::ranges::any_of(diff.schema.objects, [&](const auto& entry) {
         return entry.second.of == table && entry.second.attributes.contains("clustered");
     });
-    return has_other ? "" : statement("ALTER TABLE {} SET WITHOUT CLUSTER", read_word(table).sql());
+    return has_other ? "" : statement("ALTER TABLE {} SET WITHOUT CLUSTER", table.sql());
 }
 
 /// The attribute lists column numbers with their targets, such as "1: 300, 2: 50".
@@ -102,7 +102,7 @@ std::string create_constraint(const Diff& constraint) {
     const bool only = (is_key || definition.starts_with("EXCLUDE")) &&
                       constraint.schema.is_partitioned(constraint.id.whole());
     const std::string table = (only ? "ONLY " : "") + constraint.id.sql();
-    const std::string name = identifier(constraint.id.part);
+    const std::string name = identifier(constraint.id.part());
     return statement("ALTER TABLE {} ADD CONSTRAINT {} {}", table, name, definition) +
            index_settings(settings);
 }
@@ -116,7 +116,7 @@ Alteration alter_constraint(const Diff& constraint) {
         return statement(
             "ALTER TABLE {} VALIDATE CONSTRAINT {}",
             constraint.id.sql(),
-            identifier(constraint.id.part)
+            identifier(constraint.id.part())
         );
     }
     return alter_index(constraint);

@@ -117,7 +117,7 @@ std::string change_acl(Acl before, Acl after, const GrantTarget& target) {
 
 GrantTarget grant_target(const Diff& diff) {
     if (diff.kind() == "column") {
-        return {"TABLE " + diff.id.sql(), " (" + identifier(diff.id.part) + ")"};
+        return {"TABLE " + diff.id.sql(), " (" + identifier(diff.id.part()) + ")"};
     }
     if (diff.kind().ends_with("view") || diff.kind() == "foreign table") {
         return {"TABLE " + diff.id.sql()};
@@ -131,14 +131,13 @@ GrantTarget grant_target(const Diff& diff) {
 /// Returns the old and the new owner. A sequence that belongs to a column has its table's owner.
 std::pair<std::string, std::string> owners_of(const Diff& diff) {
     const std::string old_owner = diff.old_value("owner", catalog::owner_word);
-    const std::string& column = diff.schema.at(diff.object).of;
+    const ObjectId& column = diff.schema.at(diff.id).of;
     if (diff.kind() != "sequence" || diff.has("owner") || column.empty()) {
         return {old_owner, diff.value("owner", catalog::owner_word)};
     }
-    const std::string owner =
-        Diff(diff.schema, read_word(column).whole()).value("owner", catalog::owner_word);
-    const bool was_linked = diff.schema.is_identity_sequence(diff.object) ||
-                            (!diff.before.empty() && !diff.had("owner"));
+    const std::string owner = Diff(diff.schema, column.whole()).value("owner", catalog::owner_word);
+    const bool was_linked =
+        diff.schema.is_identity_sequence(diff.id) || (!diff.before.empty() && !diff.had("owner"));
     return {was_linked ? owner : old_owner, owner};
 }
 
@@ -171,7 +170,7 @@ std::string properties_sql(const Diff& diff) {
 
 std::string default_privileges_sql(const Diff& diff) {
     // The name is "ROLE [in schema SCHEMA] on KINDs".
-    const std::string_view name = diff.id.rest;
+    const std::string_view name = diff.id.rest();
     const std::size_t on = name.rfind(" on ");
     const std::string kinds(name.substr(on + 4));
     const std::string role(name.substr(0, std::min(on, name.find(" in schema "))));

@@ -94,9 +94,10 @@ std::string operator_option(
     if (!diff.has(attribute)) {
         return {};
     }
-    const Word id = read_word("operator " + diff.value(attribute));
-    const std::string schema = id.rest.starts_with(id.name) ? "pg_catalog" : identifier(id.schema);
-    return fmt::format(",\n    {} = OPERATOR({}.{})", option, schema, id.name);
+    const ObjectId id("operator " + diff.value(attribute));
+    const std::string schema =
+        id.rest().starts_with(id.name()) ? "pg_catalog" : identifier(id.schema());
+    return fmt::format(",\n    {} = OPERATOR({}.{})", option, schema, id.name());
 }
 
 constexpr std::pair<const char*, const char*> aggregate_options[] = {
@@ -170,7 +171,7 @@ std::string create_operator(const Diff& op) {
     options += op.has("hashes") ? ",\n    hashes" : "";
     options += op.has("merges") ? ",\n    merges" : "";
     return statement(
-        "CREATE OPERATOR {}.{} (\n    {}\n)", identifier(op.id.schema), op.id.name, options
+        "CREATE OPERATOR {}.{} (\n    {}\n)", identifier(op.id.schema()), op.id.name(), options
     );
 }
 

@@ -58,7 +58,7 @@ std::string sequence_options(const Diff& sequence) {
 }
 
 Diff from_default_options(const Diff& sequence) {
-    return {sequence.schema, sequence.object, default_sequence_options(sequence)};
+    return {sequence.schema, sequence.id, default_sequence_options(sequence)};
 }
 
 /// PostgreSQL refuses bounds that exclude the current value. Restarting is safe if the sequence is
@@ -93,7 +93,7 @@ END
 }
 
 Diff owning_column(const Diff& sequence) {
-    return {sequence.schema, sequence.schema.at(sequence.object).of};
+    return {sequence.schema, sequence.schema.at(sequence.id).of};
 }
 
 }  // namespace
@@ -101,7 +101,7 @@ Diff owning_column(const Diff& sequence) {
 std::string identity_clause(const Diff& sequence) {
     const Diff column = owning_column(sequence);
     std::string options;
-    if (sequence.id.name != fmt::format("{}_{}_seq", column.id.name, column.id.part)) {
+    if (sequence.id.name() != fmt::format("{}_{}_seq", column.id.name(), column.id.part())) {
         options = " SEQUENCE NAME " + sequence.id.sql();
     }
     options += sequence_options(from_default_options(sequence).with_applied({"type"}));
@@ -123,7 +123,7 @@ std::string advance_sequence(const Diff& sequence) {
         "SELECT setval({0}, {1}({2})) FROM {3}\n    WHERE {2} BETWEEN {4} AND {5}",
         literal(sequence.id.sql()),
         descending ? "min" : "max",
-        identifier(column.id.part),
+        identifier(column.id.part()),
         column.id.sql(),
         sequence.value(descending ? "minimum" : "start"),
         sequence.value(descending ? "start" : "maximum")
@@ -131,7 +131,7 @@ std::string advance_sequence(const Diff& sequence) {
 }
 
 std::string create_sequence(const Diff& sequence) {
-    if (sequence.schema.is_identity_sequence(sequence.object)) {
+    if (sequence.schema.is_identity_sequence(sequence.id)) {
         const std::string target = column_target(owning_column(sequence).id);
         return statement("ALTER {} ADD {}", target, identity_clause(sequence)) +
                advance_sequence(sequence);

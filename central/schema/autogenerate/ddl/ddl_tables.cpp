@@ -41,7 +41,7 @@ std::string table_settings(const Diff& table) {
 /// Sets the attributes in which a new table's inherited column differs from the parent's column.
 std::string complete_inherited_column(const Diff& inherited) {
     Diff column = inherited.with_applied({"type", "collation", "generated", "virtual"});
-    const Diff parent(column.schema, column.schema.at(column.object).follows);
+    const Diff parent(column.schema, column.schema.at(column.id).follows);
     for (const char* name : {"storage", "compression"}) {
         if (parent.has(name)) {
             column.before[name] = parent.value(name);
@@ -64,10 +64,10 @@ std::string table_clauses(const Diff& table) {
 
 }  // namespace
 
-std::string create_table(const Diff& table, const ObjectNames& inlined) {
+std::string create_table(const Diff& table, const ObjectIds& inlined) {
     std::vector<std::string> elements;
     std::string settings = table_settings(table) + properties_sql(table);
-    for (const std::string& object : table.schema.columns_of(table.object)) {
+    for (const ObjectId& object : table.schema.columns_of(table.id)) {
         const Diff column(table.schema, object);
         if (column.value("inheritance") == "inherited") {
             settings += complete_inherited_column(column);
@@ -76,12 +76,12 @@ std::string create_table(const Diff& table, const ObjectNames& inlined) {
             settings += complete_column(column);
         }
     }
-    const std::string prefix = table.object + " constraint ";
-    for (const std::string& object : inlined) {
-        if (object.starts_with(prefix)) {
+    const std::string prefix = table.id.text() + " constraint ";
+    for (const ObjectId& object : inlined) {
+        if (object.text().starts_with(prefix)) {
             const Diff constraint(table.schema, object);
             elements.push_back(fmt::format(
-                "CONSTRAINT {} {}", identifier(constraint.id.part), constraint.value("definition")
+                "CONSTRAINT {} {}", identifier(constraint.id.part()), constraint.value("definition")
             ));
             settings += properties_sql(constraint);
         }

@@ -29,7 +29,7 @@ std::string firing_mode(const Diff& trigger) {
         trigger.id.sql(),
         action,
         upper_case(trigger.kind()),
-        identifier(trigger.id.part)
+        identifier(trigger.id.part())
     );
 }
 

@@ -66,7 +66,7 @@ catalog::Attributes parse_field_comments(const catalog::Attributes& type) {
 }
 
 std::string field_comments(const Diff& type) {
-    Diff comments(type.schema, type.object, parse_field_comments(type.before));
+    Diff comments(type.schema, type.id, parse_field_comments(type.before));
     comments.after = parse_field_comments(type.after);
     std::string sql;
     for (const std::string& name : field_names(type.value("attributes"))) {

@@ -27,7 +27,9 @@ std::string view_column_settings(const Diff& view) {
     for (const std::string& definition : split_list(view.value("columns"))) {
         std::string_view type = definition;
         const std::string name = catalog::take_identifier(type);
-        Diff column(view.schema, fmt::format("{} column {}", view.object, catalog::quoted(name)));
+        Diff column(
+            view.schema, ObjectId(fmt::format("{} column {}", view.id, catalog::quoted(name)))
+        );
         column.before = view_column_attributes(view.before, name);
         column.after = view_column_attributes(view.after, name);
         if (column.before == column.after) {

@@ -34,7 +34,7 @@ using Alteration = std::optional<std::string>;
 
 // ddl_tables.cpp
 /// Includes the properties, because an identity sequence must have its owner before its grants.
-[[nodiscard]] std::string create_table(const Diff& table, const ObjectNames& inlined);
+[[nodiscard]] std::string create_table(const Diff& table, const ObjectIds& inlined);
 [[nodiscard]] Alteration alter_table(const Diff& table);
 
 // ddl_columns.cpp
@@ -46,7 +46,7 @@ using Alteration = std::optional<std::string>;
 [[nodiscard]] Alteration alter_column(const Diff& column);
 [[nodiscard]] std::string column_data_loss(const Diff& column);
 /// Returns "TABLE public.pours ALTER COLUMN x".
-[[nodiscard]] std::string column_target(const Word& column);
+[[nodiscard]] std::string column_target(const ObjectId& column);
 
 // ddl_conversions.cpp
 [[nodiscard]] std::string convert(

@@ -61,12 +61,12 @@ std::string finalize_sql(const std::string& sql) {
     return ddl::preserve_expressions(trimmed(sql, "\n"));
 }
 
-std::string create_statements(const ddl::Diff& diff, const ObjectNames& inlined) {
+std::string create_statements(const ddl::Diff& diff, const ObjectIds& inlined) {
     if (diff.kind() == "table" || diff.kind() == "foreign table") {
         return ddl::create_table(diff, inlined);
     }
     if (diff.kind() == "column") {
-        const std::string definition = ddl::column_definition(diff, inlined.contains(diff.object));
+        const std::string definition = ddl::column_definition(diff, inlined.contains(diff.id));
         return ddl::statement("ALTER TABLE {} ADD COLUMN {}", diff.id.sql(), definition) +
                ddl::complete_column(diff);
     }
@@ -83,14 +83,12 @@ std::string create_statements(const ddl::Diff& diff, const ObjectNames& inlined)
 
 }  // namespace
 
-std::string create_sql(
-    const Schema& schema, const std::string& object, const ObjectNames& inlined
-) {
+std::string create_sql(const Schema& schema, const ObjectId& object, const ObjectIds& inlined) {
     return finalize_sql(create_statements({schema, object}, inlined));
 }
 
 std::optional<std::string> alter_sql(
-    const Schema& schema, const std::string& object, const catalog::Attributes& before
+    const Schema& schema, const ObjectId& object, const catalog::Attributes& before
 ) {
     if (before == schema.at(object).attributes) {
         return "";
@@ -107,20 +105,18 @@ std::optional<std::string> alter_sql(
     return finalize_sql(*sql + ddl::properties_sql(diff));
 }
 
-std::string drop_sql(const Schema& schema, const std::string& object) {
+std::string drop_sql(const Schema& schema, const ObjectId& object) {
     ddl::Diff diff(schema, object);
     if (diff.kind() == "column" || diff.kind() == "constraint") {
         return fmt::format(
             "ALTER TABLE {} DROP {} {};",
             diff.id.sql(),
             upper_case(diff.kind()),
-            identifier(diff.id.part)
+            identifier(diff.id.part())
         );
     }
     if (schema.is_identity_sequence(object)) {
-        return fmt::format(
-            "ALTER {} DROP IDENTITY;", ddl::column_target(read_word(schema.at(object).of))
-        );
+        return fmt::format("ALTER {} DROP IDENTITY;", ddl::column_target(schema.at(object).of));
     }
     if (diff.kind() == default_privileges_kind) {
         diff.before.swap(diff.after);
@@ -130,7 +126,7 @@ std::string drop_sql(const Schema& schema, const std::string& object) {
 }
 
 std::string data_loss(
-    const Schema& schema, const std::string& object, const catalog::Attributes& before
+    const Schema& schema, const ObjectId& object, const catalog::Attributes& before
 ) {
     const ddl::Diff diff(schema, object, before);
     if (diff.kind() == "column") {
@@ -157,15 +153,15 @@ std::string converted_value(
     return ddl::convert(schema, value, from_type, to_type);
 }
 
-std::string advance_sequence_sql(const Schema& schema, const std::string& sequence) {
+std::string advance_sequence_sql(const Schema& schema, const ObjectId& sequence) {
     return finalize_sql(ddl::advance_sequence({schema, sequence}));
 }
 
-std::optional<catalog::Attributes> key_index(const Schema& schema, const std::string& constraint) {
+std::optional<catalog::Attributes> key_index(const Schema& schema, const ObjectId& constraint) {
     return ddl::index_for_key({schema, constraint});
 }
 
-std::string key_using_index_sql(const Schema& schema, const std::string& constraint) {
+std::string key_using_index_sql(const Schema& schema, const ObjectId& constraint) {
     const ddl::Diff diff(schema, constraint);
     return finalize_sql(ddl::create_key_using_index(diff) + ddl::properties_sql(diff));
 }

@@ -16,21 +16,21 @@ namespace tapline::draft {
 /// create it. A table includes its columns, and a column includes its identity. `inlined` names the
 /// constraints to put into CREATE TABLE, and the columns whose default is to be included.
 [[nodiscard]] std::string create_sql(
-    const Schema& schema, const std::string& object, const ObjectNames& inlined = {}
+    const Schema& schema, const ObjectId& object, const ObjectIds& inlined = {}
 );
 
 /// Changes the object from `before` to its attributes in `schema`. Returns nullopt if it must be
 /// dropped and created again.
 [[nodiscard]] std::optional<std::string> alter_sql(
-    const Schema& schema, const std::string& object, const catalog::Attributes& before
+    const Schema& schema, const ObjectId& object, const catalog::Attributes& before
 );
 
 /// Never uses CASCADE. Returns "" if drafts can't drop the object.
-[[nodiscard]] std::string drop_sql(const Schema& schema, const std::string& object);
+[[nodiscard]] std::string drop_sql(const Schema& schema, const ObjectId& object);
 
 /// Says which stored values the change from `before` can lose or alter, or returns "".
 [[nodiscard]] std::string data_loss(
-    const Schema& schema, const std::string& object, const catalog::Attributes& before
+    const Schema& schema, const ObjectId& object, const catalog::Attributes& before
 );
 
 /// An expression for assigning `value` to a column of another type. It never truncates text.
@@ -42,15 +42,15 @@ namespace tapline::draft {
 );
 
 /// Moves a new sequence past the values in the column that owns it.
-[[nodiscard]] std::string advance_sequence_sql(const Schema& schema, const std::string& sequence);
+[[nodiscard]] std::string advance_sequence_sql(const Schema& schema, const ObjectId& sequence);
 
 /// The attributes that the catalog would show for a separate index with the name and definition of
 /// this primary key or unique constraint. Returns nullopt if USING INDEX can't add the constraint.
 [[nodiscard]] std::optional<catalog::Attributes> key_index(
-    const Schema& schema, const std::string& constraint
+    const Schema& schema, const ObjectId& constraint
 );
 
 /// As create_sql, for a constraint whose key_index exists.
-[[nodiscard]] std::string key_using_index_sql(const Schema& schema, const std::string& constraint);
+[[nodiscard]] std::string key_using_index_sql(const Schema& schema, const ObjectId& constraint);
 
 }  // namespace tapline::draft

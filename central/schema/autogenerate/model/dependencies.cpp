@@ -114,11 +114,11 @@ std::string object_name_in(const pg::Row& row) {
 }
 
 struct AddressBook {
-    std::map<Address, std::string> names;
+    std::map<Address, ObjectId> names;
     std::map<Address, Address> owners;
 
     /// The catalog's object that is or contains the address, or "".
-    [[nodiscard]] std::string resolve(Address address) const {
+    [[nodiscard]] ObjectId resolve(Address address) const {
         for (int depth = 0; depth < max_owner_depth; ++depth) {
             if (const auto name = names.find(address); name != names.end()) {
                 return name->second;
@@ -149,9 +149,9 @@ void read_dependencies(pg::Session& session, Schema& schema) {
     AddressBook book;
     std::set<Address> defaults;
     for (const pg::Row row : addresses) {
-        const std::string name = object_name_in(row);
-        if (schema.has(name)) {
-            book.names[address_at(row, 0)] = name;
+        const auto known = schema.objects.find(object_name_in(row));
+        if (known != schema.objects.end()) {
+            book.names[address_at(row, 0)] = known->first;
             if (row.text(6) == "default") {
                 defaults.insert(address_at(row, 0));
             }
@@ -174,8 +174,8 @@ void read_dependencies(pg::Session& session, Schema& schema) {
         }
     }
     for (const pg::Row row : depends) {
-        const std::string user = book.resolve(address_at(row, 0));
-        const std::string used = book.resolve(address_at(row, 3));
+        const ObjectId user = book.resolve(address_at(row, 0));
+        const ObjectId used = book.resolve(address_at(row, 3));
         if (!user.empty() && !used.empty() && user != used) {
             const bool is_default = defaults.contains(address_at(row, 0));
             (is_default ? schema.default_dependencies : schema.dependencies)[user].insert(used);

@@ -13,7 +13,7 @@ namespace tapline::draft {
 
 namespace {
 
-Kind kind_of(const Schema& schema, const std::string& object) {
+Kind kind_of(const Schema& schema, const ObjectId& object) {
     static const std::map<std::string, Kind> by_word{
         {"schema", Kind::schema},
         {"extension", Kind::extension},
@@ -37,18 +37,18 @@ Kind kind_of(const Schema& schema, const std::string& object) {
         {"event trigger", Kind::global},
         {"default privileges of", Kind::global},
         {"user mapping for", Kind::global}};
-    const Word word = read_word(object);
-    if (word.part_kind == "constraint") {
+    if (object.part_kind() == "constraint") {
         const std::string definition = schema.value(object, "definition");
         if (definition.starts_with("FOREIGN KEY")) {
             return Kind::foreign_key;
         }
         return definition.starts_with("CHECK") ? Kind::check : Kind::index;
     }
-    if (word.kind == "sequence") {
+    if (object.kind() == "sequence") {
         return schema.is_identity_sequence(object) ? Kind::identity : Kind::sequence;
     }
-    const auto found = by_word.find(word.part_kind.empty() ? word.kind : word.part_kind);
+    const auto found =
+        by_word.find(object.part_kind().empty() ? object.kind() : object.part_kind());
     return found == by_word.end() ? Kind::other : found->second;
 }
 
@@ -81,25 +81,25 @@ class GraphBuilder {
         }
     }
 
-    static ObjectNames used(const Dependencies& all, const Node& node) {
+    static ObjectIds used(const Dependencies& all, const Node& node) {
         const auto found = all.find(node.object);
-        return found == all.end() ? ObjectNames() : found->second;
+        return found == all.end() ? ObjectIds() : found->second;
     }
 
     void add_object(const Node& node) {
         const catalog::Object& object = schema_.at(node.object);
         Vertex& vertex = graph_[node];
-        ObjectNames needed = used(schema_.dependencies, node);
+        ObjectIds needed = used(schema_.dependencies, node);
         if (node.kind == Kind::sequence) {
             needed.erase(object.of);
         } else if (schema_.has(object.of)) {
             needed.insert(object.of);
             vertex.container = nodes_.at(object.of);
         }
-        for (const std::string& parent : schema_.parents_of(node.object)) {
+        for (const ObjectId& parent : schema_.parents_of(node.object)) {
             needed.erase(parent);
         }
-        for (const std::string& each : needed) {
+        for (const ObjectId& each : needed) {
             // An expression in a partition key makes the table depend on its own columns.
             if (schema_.at(each).of != node.object) {
                 need(node, each);
@@ -122,7 +122,7 @@ class GraphBuilder {
         const catalog::Object& object = schema_.at(node.object);
         if (node.kind == Kind::column && object.attributes.contains("default")) {
             const Node link = add_link(Kind::default_link, node, object.attributes.at("default"));
-            for (const std::string& each : used(schema_.default_dependencies, node)) {
+            for (const ObjectId& each : used(schema_.default_dependencies, node)) {
                 need(link, each);
             }
         } else if (node.kind == Kind::sequence && !object.of.empty()) {
@@ -140,7 +140,7 @@ class GraphBuilder {
     /// ATTACH PARTITION could choose such a local index instead of the intended one.
     bool duplicates_attached_index(const Node& node) {
         const catalog::Object& index = schema_.at(node.object);
-        if (!index.follows.empty() || read_word(node.object).kind != "index") {
+        if (!index.follows.empty() || node.object.kind() != "index") {
             return false;
         }
         const auto unnamed = [this](const Node& each) {
@@ -154,12 +154,13 @@ class GraphBuilder {
     }
 
     void add_table_link(const Node& table) {
-        const std::vector<std::string> parents = schema_.parents_of(table.object);
+        const std::vector<ObjectId> parents = schema_.parents_of(table.object);
         if (parents.empty()) {
             return;
         }
         const std::string bound = schema_.value(table.object, "partition bound");
-        const Node link = add_link(Kind::table_link, table, joined(parents) + bound);
+        const Node link =
+            add_link(Kind::table_link, table, fmt::format("{}{}", fmt::join(parents, ", "), bound));
         for (const Node& part : parts_[table.object]) {
             if (duplicates_attached_index(part)) {
                 graph_[part].prerequisites.insert(link);
@@ -167,7 +168,7 @@ class GraphBuilder {
                 graph_[link].prerequisites.insert(part);
             }
         }
-        for (const std::string& parent : parents) {
+        for (const ObjectId& parent : parents) {
             need(link, parent);
             for (const Node& part : parts_[parent]) {
                 if (part.kind < Kind::index) {
@@ -185,14 +186,14 @@ class GraphBuilder {
         std::string_view index = identity;
         if (take_prefix(index, "index ")) {
             const Node link = add_link(Kind::replica_link, table, std::string(index));
-            need(link, "index " + catalog::qualified(read_word(table.object).schema, index));
-            need(link, table.object + " constraint " + catalog::quoted(index));
+            need(link, "index " + catalog::qualified(table.object.schema(), index));
+            need(link, table.object.text() + " constraint " + catalog::quoted(index));
         }
     }
 
     const Schema& schema_;
-    std::map<std::string, Node> nodes_;
-    std::map<std::string, Nodes> parts_;
+    std::map<ObjectId, Node, std::less<>> nodes_;
+    std::map<ObjectId, Nodes> parts_;
     Graph graph_;
 };
 
@@ -203,19 +204,19 @@ bool Node::is_link() const noexcept {
            kind == Kind::index_link || kind == Kind::replica_link;
 }
 
-Node node_of(const Schema& schema, const std::string& object) {
+Node node_of(const Schema& schema, const ObjectId& object) {
     return {kind_of(schema, object), object};
 }
 
 std::string claimed_name(const Node& node) {
     constexpr Kind shared_namespace[] = {
         Kind::type, Kind::sequence, Kind::identity, Kind::table, Kind::index, Kind::view};
-    const Word word = read_word(node.object);
+    const ObjectId& word = node.object;
     if (has_item(shared_namespace, node.kind)) {
-        return catalog::qualified(word.schema, word.part.empty() ? word.name : word.part);
+        return catalog::qualified(word.schema(), word.part().empty() ? word.name() : word.part());
     }
     return node.kind == Kind::routine
-               ? word.rest
+               ? word.rest()
                : fmt::format("{} {}", static_cast<int>(node.kind), node.object);
 }
 

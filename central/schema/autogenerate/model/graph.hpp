@@ -39,7 +39,7 @@ enum class Kind {
 
 struct Node {
     Kind kind = Kind::other;
-    std::string object;
+    ObjectId object;
 
     // NOLINTNEXTLINE(modernize-use-nullptr): the generated comparison is with a literal 0.
     std::strong_ordering operator<=>(const Node&) const = default;
@@ -48,7 +48,7 @@ struct Node {
 
 using Nodes = std::set<Node>;
 
-[[nodiscard]] Node node_of(const Schema& schema, const std::string& object);
+[[nodiscard]] Node node_of(const Schema& schema, const ObjectId& object);
 
 /// Two nodes with the same result can't exist together, such as a table and a view of one name.
 [[nodiscard]] std::string claimed_name(const Node& node);

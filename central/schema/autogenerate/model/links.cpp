@@ -11,33 +11,32 @@ namespace tapline::draft {
 
 namespace {
 
-std::string linked_index_name(const std::string& index) {
-    const Word word = read_word(index);
-    return identifier(word.schema) + "." + identifier(word.part.empty() ? word.name : word.part);
+std::string linked_index_name(const ObjectId& index) {
+    return identifier(index.schema()) + "." +
+           identifier(index.part().empty() ? index.name() : index.part());
 }
 
 std::string default_link_sql(
-    const Schema& schema, const std::string& column, const std::string& action
+    const Schema& schema, const ObjectId& column, const std::string& action
 ) {
-    const Word word = read_word(column);
     const bool is_inherited = std::ranges::any_of(schema.objects, [&](const auto& each) {
         return each.second.follows == column;
     });
     return fmt::format(
         "ALTER TABLE {}{} ALTER COLUMN {} {};",
         is_inherited ? "ONLY " : "",
-        word.sql(),
-        identifier(word.part),
+        column.sql(),
+        identifier(column.part()),
         action
     );
 }
 
-std::string table_link_sql(const Schema& schema, const std::string& table, bool attach) {
-    const std::string child = read_word(table).sql();
+std::string table_link_sql(const Schema& schema, const ObjectId& table, bool attach) {
+    const std::string child = table.sql();
     const std::string bound = schema.value(table, "partition bound");
     std::vector<std::string> statements;
-    for (const std::string& each : schema.parents_of(table)) {
-        const std::string parent = read_word(each).sql();
+    for (const ObjectId& each : schema.parents_of(table)) {
+        const std::string parent = each.sql();
         if (bound.empty()) {
             statements.push_back(
                 fmt::format("ALTER TABLE {} {}INHERIT {};", child, attach ? "" : "NO ", parent)
@@ -56,8 +55,8 @@ std::string table_link_sql(const Schema& schema, const std::string& table, bool 
 }  // namespace
 
 std::string link_sql(const Schema& schema, const Node& link) {
-    const std::string& object = link.object;
-    const std::string name = read_word(object).sql();
+    const ObjectId& object = link.object;
+    const std::string name = object.sql();
     if (link.kind == Kind::default_link) {
         return default_link_sql(schema, object, "SET DEFAULT " + schema.value(object, "default"));
     }
@@ -84,7 +83,7 @@ std::string link_sql(const Schema& schema, const Node& link) {
 }
 
 std::string unlink_sql(const Schema& schema, const Node& link) {
-    const std::string name = read_word(link.object).sql();
+    const std::string name = link.object.sql();
     if (link.kind == Kind::default_link) {
         return default_link_sql(schema, link.object, "DROP DEFAULT");
     }

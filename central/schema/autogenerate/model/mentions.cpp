@@ -12,43 +12,40 @@ namespace tapline::draft {
 
 namespace {
 
-bool references_key(const Schema& schema, const std::string& sql, const std::string& key) {
+bool references_key(const Schema& schema, const std::string& sql, const ObjectId& key) {
     const std::string definition = schema.value(key, "definition");
     const std::size_t open = definition.find('(');
     if (!schema.is_unique(key) || open == std::string::npos) {
         return false;
     }
     const std::string columns = definition.substr(open, definition.find(')') + 1 - open);
-    return sql.find("REFERENCES " + read_word(schema.at(key).of).sql() + columns) !=
-           std::string::npos;
+    return sql.find("REFERENCES " + schema.at(key).of.sql() + columns) != std::string::npos;
 }
 
 class NameIndex {
   public:
     explicit NameIndex(const Schema& schema) : schema_(schema) {
         for (const auto& [name, object] : schema.objects) {
-            const Word word = read_word(name);
             parts_[object.of].insert(name);
-            if (word.part_kind.empty()) {
-                by_name_[word.schema + "." + word.name].insert(name);
+            if (name.part_kind().empty()) {
+                by_name_[name.schema() + "." + name.name()].insert(name);
             }
         }
         parts_.erase("");
     }
 
     /// `table` is the table whose columns the SQL can use without naming it.
-    ObjectNames used_by(const std::string& sql, const std::string& table) {
-        const ObjectNames words = mentions_in(sql);
-        ObjectNames named{table};
+    ObjectIds used_by(const std::string& sql, const ObjectId& table) {
+        const std::set<std::string> words = mentions_in(sql);
+        ObjectIds named{table};
         for (const std::string& word : words) {
             named.insert(by_name_[word].begin(), by_name_[word].end());
         }
-        ObjectNames used = named;
-        for (const std::string& container : named) {
-            for (const std::string& part : parts_[container]) {
-                const Word word = read_word(part);
-                if (word.part_kind == "column" ? words.contains(word.part)
-                                               : references_key(schema_, sql, part)) {
+        ObjectIds used = named;
+        for (const ObjectId& container : named) {
+            for (const ObjectId& part : parts_[container]) {
+                if (part.part_kind() == "column" ? words.contains(part.part())
+                                                 : references_key(schema_, sql, part)) {
                     used.insert(part);
                 }
             }
@@ -58,14 +55,14 @@ class NameIndex {
 
   private:
     const Schema& schema_;
-    Dependencies by_name_;
+    std::map<std::string, ObjectIds> by_name_;
     Dependencies parts_;
 };
 
 }  // namespace
 
-ObjectNames mentions_in(const std::string& sql) {
-    ObjectNames words;
+std::set<std::string> mentions_in(const std::string& sql) {
+    std::set<std::string> words;
     std::string previous;
     bool after_dot = false;
     for (const revision::Token& token : revision::tokenize(sql, revision::Dialect::postgres)) {
@@ -88,7 +85,7 @@ Schema with_estimated_dependencies(catalog::Catalog catalog) {
     Schema schema{std::move(catalog)};
     NameIndex index(schema);
     for (const auto& [name, object] : schema.objects) {
-        ObjectNames& used = schema.dependencies[name];
+        ObjectIds& used = schema.dependencies[name];
         for (const char* attribute :
              {"type",
               "collation",

@@ -8,7 +8,7 @@
 namespace tapline::draft {
 
 /// The unquoted words of the SQL, and each pair of words around a dot as "first.second".
-[[nodiscard]] ObjectNames mentions_in(const std::string& sql);
+[[nodiscard]] std::set<std::string> mentions_in(const std::string& sql);
 
 /// Estimates dependencies from the names in definitions, because a snapshot doesn't record them.
 [[nodiscard]] Schema with_estimated_dependencies(catalog::Catalog catalog);

@@ -20,12 +20,12 @@ constexpr std::array<std::string_view, 6> own_objects{
     "table tapline.accepted_difference",
     "schema tapline"};
 
-std::vector<std::string> parts_with_prefix(
-    const catalog::Objects& objects, const std::string& container, const std::string& prefix
+std::vector<ObjectId> parts_with_prefix(
+    const catalog::Objects& objects, const ObjectId& container, const std::string& prefix
 ) {
-    std::vector<std::string> parts;
+    std::vector<ObjectId> parts;
     for (auto each = objects.lower_bound(prefix);
-         each != objects.end() && each->first.starts_with(prefix);
+         each != objects.end() && each->first.text().starts_with(prefix);
          ++each) {
         if (each->second.of == container) {
             parts.push_back(each->first);
@@ -34,9 +34,7 @@ std::vector<std::string> parts_with_prefix(
     return parts;
 }
 
-bool is_covered(
-    const catalog::Objects& objects, const std::string& object, const ObjectNames& names
-) {
+bool is_covered(const catalog::Objects& objects, const ObjectId& object, const ObjectIds& names) {
     const auto found = objects.find(object);
     return found != objects.end() &&
            (names.contains(object) || is_covered(objects, found->second.of, names) ||
@@ -55,46 +53,46 @@ std::string Schema::value(const std::string& object, const std::string& attribut
     return catalog::value_of(at(object).attributes, attribute);
 }
 
-std::vector<std::string> Schema::columns_of(const std::string& table) const {
-    std::vector<std::string> columns = parts_with_prefix(objects, table, table + " column ");
-    std::ranges::stable_sort(columns, {}, [this](const std::string& column) {
+std::vector<ObjectId> Schema::columns_of(const ObjectId& table) const {
+    std::vector<ObjectId> columns = parts_with_prefix(objects, table, table.text() + " column ");
+    std::ranges::stable_sort(columns, {}, [this](const ObjectId& column) {
         return position_of(column);
     });
     return columns;
 }
 
-int Schema::position_of(const std::string& column) const {
+int Schema::position_of(const ObjectId& column) const {
     const std::string position = catalog::value_of(at(column).details, "position");
     return position.empty() ? 0 : std::stoi(position);
 }
 
-bool Schema::is_unique(const std::string& object) const {
+bool Schema::is_unique(const ObjectId& object) const {
     const std::string definition = value(object, "definition");
     return definition.starts_with("PRIMARY KEY") || definition.starts_with("UNIQUE") ||
            definition.starts_with("CREATE UNIQUE");
 }
 
-std::string Schema::identity_sequence(const std::string& column) const {
+ObjectId Schema::identity_sequence(const ObjectId& column) const {
     if (value(column, "identity").empty()) {
         return {};
     }
-    const std::vector<std::string> sequences = parts_with_prefix(objects, column, "sequence ");
-    return sequences.empty() ? std::string() : sequences.back();
+    const std::vector<ObjectId> sequences = parts_with_prefix(objects, column, "sequence ");
+    return sequences.empty() ? ObjectId() : sequences.back();
 }
 
-bool Schema::is_identity_sequence(const std::string& object) const {
+bool Schema::is_identity_sequence(const ObjectId& object) const {
     return identity_sequence(at(object).of) == object;
 }
 
-bool Schema::is_partitioned(const std::string& table) const {
+bool Schema::is_partitioned(const ObjectId& table) const {
     return at(table).attributes.contains("partition key");
 }
 
-std::vector<std::string> Schema::parents_of(const std::string& table) const {
-    std::vector<std::string> parents =
-        split_list(value(table, "partition of") + value(table, "inherits"));
-    for (std::string& parent : parents) {
-        parent = read_word(parent.insert(0, "table ")).whole();
+std::vector<ObjectId> Schema::parents_of(const ObjectId& table) const {
+    std::vector<ObjectId> parents;
+    for (const std::string& parent :
+         split_list(value(table, "partition of") + value(table, "inherits"))) {
+        parents.push_back(ObjectId("table " + parent).whole());
     }
     return parents;
 }
@@ -102,15 +100,13 @@ std::vector<std::string> Schema::parents_of(const std::string& table) const {
 void drop_own_objects(catalog::Objects& objects) {
     std::erase_if(objects, [&](const auto& each) {
         // A sequence is a part of a column, which is a part of its table.
-        const Word container = read_word(each.second.of);
+        const ObjectId& container = each.second.of;
         return has_item(own_objects, each.first) || has_item(own_objects, each.second.of) ||
-               (container.part_kind == "column" && has_item(own_objects, container.whole()));
+               (container.part_kind() == "column" && has_item(own_objects, container.whole()));
     });
 }
 
-void take_over(
-    catalog::Objects& objects, const catalog::Objects& source, const ObjectNames& names
-) {
+void take_over(catalog::Objects& objects, const catalog::Objects& source, const ObjectIds& names) {
     const catalog::Objects before = objects;
     std::erase_if(objects, [&](const auto& each) { return is_covered(before, each.first, names); });
     for (const auto& [name, object] : source) {

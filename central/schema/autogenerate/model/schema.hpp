@@ -10,9 +10,10 @@
 
 namespace tapline::draft {
 
-using ObjectNames = std::set<std::string>;
+using catalog::ObjectId;
+using catalog::ObjectIds;
 /// For each object, the objects that it uses.
-using Dependencies = std::map<std::string, ObjectNames>;
+using Dependencies = std::map<ObjectId, ObjectIds, std::less<>>;
 
 struct Schema : catalog::Catalog {
     Dependencies dependencies{};
@@ -25,23 +26,23 @@ struct Schema : catalog::Catalog {
     /// Returns "" if the object or the attribute is missing.
     [[nodiscard]] std::string value(const std::string& object, const std::string& attribute) const;
     /// The columns of a table, in the table's order.
-    [[nodiscard]] std::vector<std::string> columns_of(const std::string& table) const;
+    [[nodiscard]] std::vector<ObjectId> columns_of(const ObjectId& table) const;
     /// The column's number in its table, or 0 in a snapshot.
-    [[nodiscard]] int position_of(const std::string& column) const;
+    [[nodiscard]] int position_of(const ObjectId& column) const;
     /// Whether the object is a primary key, a unique constraint or a unique index.
-    [[nodiscard]] bool is_unique(const std::string& object) const;
+    [[nodiscard]] bool is_unique(const ObjectId& object) const;
     /// The sequence of an identity column, or "".
-    [[nodiscard]] std::string identity_sequence(const std::string& column) const;
-    [[nodiscard]] bool is_identity_sequence(const std::string& object) const;
-    [[nodiscard]] bool is_partitioned(const std::string& table) const;
+    [[nodiscard]] ObjectId identity_sequence(const ObjectId& column) const;
+    [[nodiscard]] bool is_identity_sequence(const ObjectId& object) const;
+    [[nodiscard]] bool is_partitioned(const ObjectId& table) const;
     /// The tables that a table is a partition of or inherits from.
-    [[nodiscard]] std::vector<std::string> parents_of(const std::string& table) const;
+    [[nodiscard]] std::vector<ObjectId> parents_of(const ObjectId& table) const;
 };
 
 /// Removes the version tables and the runner's own bookkeeping.
 void drop_own_objects(catalog::Objects& objects);
 
 /// Makes the named objects, their parts and what inherits from them as they are in `source`.
-void take_over(catalog::Objects& objects, const catalog::Objects& source, const ObjectNames& names);
+void take_over(catalog::Objects& objects, const catalog::Objects& source, const ObjectIds& names);
 
 }  // namespace tapline::draft

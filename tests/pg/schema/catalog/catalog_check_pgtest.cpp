@@ -86,7 +86,7 @@ TEST_CASE("Check.SnapshotsInTheTreeAreWhatTheRevisionsMake") {
         REQUIRE(catalog::compare(expected.catalog, made.catalog).empty());
         for (auto& [name, object] : expected.catalog.objects) {
             // Each version spells a view in its own way.
-            if (name.starts_with("view ")) {
+            if (name.kind() == "view") {
                 object.attributes = made.catalog.objects.at(name).attributes;
             }
         }

@@ -245,7 +245,7 @@ TEST_CASE("Catalog.ObjectsThatComeAndGoMeanwhileAreNoError") {
         try {
             const auto findings = compare(quiet, read(copy.name()));
             for (const catalog::Finding& finding : findings) {
-                CHECK(finding.object.find("brief") != std::string::npos);
+                CHECK(finding.object.text().find("brief") != std::string::npos);
             }
             ++complete;
         } catch (const Error& error) {

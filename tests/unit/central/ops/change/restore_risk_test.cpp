@@ -6,11 +6,11 @@ namespace tapline::change {
 
 namespace {
 
-RestoreRisk risk_of(const std::string& name, const char* attribute, const char* value) {
+RestoreRisk risk_of(const catalog::ObjectId& name, const char* attribute, const char* value) {
     const catalog::Catalog before{15, {}, {{"table t", {}}, {"function f()", {}}}};
     catalog::Catalog after = before;
     after.objects[name] = {
-        {{attribute, value}}, name.starts_with("function") ? "" : "table t", "", ""};
+        {{attribute, value}}, name.kind() == "function" ? "" : "table t", "", ""};
     return assess_restore_risk(before, after);
 }
 

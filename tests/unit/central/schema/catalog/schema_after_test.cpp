@@ -26,7 +26,7 @@ Object granted(const char* privileges, const char* home = "public") {
 std::string drift(const Catalog& expected, const Catalog& found) {
     std::vector<std::string> lines;
     for (const Finding& finding : compare(expected, found)) {
-        lines.push_back(finding.object + " " + std::string(to_string(finding.change)));
+        lines.push_back(finding.object.text() + " " + std::string(to_string(finding.change)));
     }
     return joined(lines);
 }
@@ -90,7 +90,7 @@ TEST_CASE("A role's acceptance covers only further privileges of its kinds", "[e
 }
 
 TEST_CASE("Accepted default privileges cover only the grants that they make", "[expected]") {
-    const std::string defaults = "default privileges of @owner in schema public on tables";
+    const char* const defaults = "default privileges of @owner in schema public on tables";
     const char* const grants = "@owner: select; reports: select";
     Catalog found = schema_with(
         {{defaults, granted("reports: select")},

@@ -48,7 +48,7 @@ TEST_CASE("Snapshot.ReadsWhatItWrote") {
     CHECK(read.catalog.server_major == 15);
     REQUIRE(read.catalog.objects.size() == 4);
     for (const auto& [name, object] : written.catalog.objects) {
-        INFO(name);
+        INFO(name.text());
         CHECK(read.catalog.objects.at(name).attributes == object.attributes);
         CHECK(read.catalog.objects.at(name).of == object.of);
         CHECK(read.catalog.objects.at(name).follows == object.follows);
