@@ -4,6 +4,7 @@
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -63,12 +64,14 @@ concept ArrayElements = requires(const List& list) {
 &&(std::convertible_to<const typename List::value_type&, const std::string&> ||
    std::same_as<typename List::value_type, std::int64_t>);
 
-/// Throws as ArrayBuilder::text().
-template <ArrayElements List>
-[[nodiscard]] std::string array_literal(const List& values) {
+/// The array of what `element` gives for each item: a text or a whole number. Throws as
+/// ArrayBuilder::text().
+template <typename List, typename Projection = std::identity>
+[[nodiscard]] std::string array_literal(const List& items, Projection element = {}) {
     ArrayBuilder array;
-    for (const auto& value : values) {
-        if constexpr (std::same_as<typename List::value_type, std::int64_t>) {
+    for (const auto& item : items) {
+        const auto& value = std::invoke(element, item);
+        if constexpr (requires { array.integer(value); }) {
             array.integer(value);
         } else {
             array.text(static_cast<const std::string&>(value));

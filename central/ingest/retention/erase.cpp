@@ -183,10 +183,7 @@ std::set<std::string> remember_cards(const pours::Store& store, const EraseReque
     if (!rules.search.empty() && !rules.pours.empty()) {
         bar_cards += fmt::format(pour_cards_sql, rules.search.sql, rules.pours.sql);
     }
-    pg::ArrayBuilder named;
-    for (const std::string& card : request.cards) {
-        named.text(normalised_card(card));
-    }
+    const std::string named = pg::array_literal(request.cards, normalised_card);
     const std::string sql = fmt::format(remember_cards_sql, bar_cards);
     std::set<std::string> cards;
     for (const pg::Row row : store.session().query(sql, request.guest_id, named)) {

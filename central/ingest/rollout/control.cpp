@@ -109,11 +109,7 @@ std::string resolve_devices(pg::Session& session, Stage stage) {
             );
         }
     }
-    pg::ArrayBuilder array;
-    for (const std::string& name : devices) {
-        array.text(name);
-    }
-    return array.literal();
+    return pg::array_literal(devices);
 }
 
 std::string describe_stage(const Stage& stage) {

@@ -186,10 +186,7 @@ std::int64_t record(pg::Session& session, Situation situation, const Settings& s
     }
     const std::optional<std::string> null;
     const std::int64_t expired = session.integer(drop_messages_sql, null, null);
-    pg::ArrayBuilder receivers;
-    for (const webhook::Receiver& receiver : settings.receivers) {
-        receivers.text(receiver.id());
-    }
+    const std::string receivers = pg::array_literal(settings.receivers, &webhook::Receiver::id);
     session.query(forget_other_receivers_sql, receivers);
     transaction.commit();
     return expired;

@@ -77,10 +77,7 @@ std::map<std::string, std::int64_t> read_tapping_hours(
     if (journals.empty()) {
         return hours;
     }
-    pg::ArrayBuilder ids;
-    for (const TapJournal& journal : journals) {
-        ids.plain(journal.id);
-    }
+    const std::string ids = pg::array_literal(journals, &TapJournal::id);
     for (const pg::Row row : session.query(keg_changes_sql, ids)) {
         hours.emplace(
             row.text(0), row.boolean(2) ? when_of(row.text(1)).utc_s / hour_s : INT64_MAX

@@ -71,10 +71,7 @@ SELECT (pg_identify_object('pg_class'::regclass, t.oid, 0)).identity FROM (TABLE
 
 /// Balances are carried with their top-ups, so the ledgers that explain them must be carried too.
 std::vector<std::string> dependent_tables(pg::Session& copy, const ChangeEffects& effects) {
-    pg::ArrayBuilder settled;
-    for (const std::string& table : own_settled_tables(copy)) {
-        settled.text(table);
-    }
+    const std::string settled = pg::array_literal(own_settled_tables(copy));
     auto tables = pg::first_column(copy.query(referring_tables_sql, settled));
     const WritesByTable by_change = by_table(copy, effects.writes);
     std::erase_if(tables, [&](const std::string& table) {
@@ -186,10 +183,7 @@ std::string only_part(const std::string& key) {
 void add_payments(
     pg::Session& copy, const std::vector<std::string>& keys, settle::TakenOver& before
 ) {
-    pg::ArrayBuilder ids;
-    for (const std::string& key : keys) {
-        ids.plain(only_part(key));
-    }
+    const std::string ids = pg::array_literal(keys, only_part);
     for (const pg::Row row : copy.query(paid_in_sql, ids)) {
         if (const std::string guest(row.text(0)); !before.guests.contains(guest)) {
             before.paid_in_cents[guest] += row.integer(1);

@@ -56,10 +56,7 @@ void drop_former_bars(pg::Session& live, pg::Session& copy) {
 void carry_records(
     pg::Session& live, pg::Session& copy, const std::optional<std::vector<std::string>>& resending
 ) {
-    pg::ArrayBuilder journals;
-    for (const std::string& id : resending.value_or(std::vector<std::string>())) {
-        journals.plain(id);
-    }
+    const std::string journals = pg::array_literal(resending.value_or(std::vector<std::string>()));
     pg::Params params;
     resending ? params.add(journals) : params.add(nullptr);
     // Merging comes first, because its triggers write to tables that are then replaced.

@@ -68,11 +68,8 @@ std::vector<std::string> excluded_among(
 ) {
     std::vector<std::string> found;
     const auto add = [&](std::string_view query, const std::string& oids, const auto& candidates) {
-        pg::ArrayBuilder schemas, names;
-        for (const sql::Name& candidate : candidates) {
-            schemas.text(candidate.schema);
-            names.text(candidate.name);
-        }
+        const std::string schemas = pg::array_literal(candidates, &sql::Name::schema);
+        const std::string names = pg::array_literal(candidates, &sql::Name::name);
         for (const pg::Row row : session.query(query, oids, schemas, names)) {
             found.emplace_back(row.text(0));
         }

@@ -43,10 +43,7 @@ using StatsByTable = std::map<std::string, TableStats>;
 
 StatsByTable read_table_stats(pg::Session& session, const std::vector<std::string>& tables) {
     StatsByTable stats;
-    pg::ArrayBuilder names;
-    for (const std::string& table : tables) {
-        names.text(std::string_view(table));
-    }
+    const std::string names = pg::array_literal(tables);
     for (const pg::Row row : session.query(table_stats_sql, names)) {
         std::string name;
         TableStats table;

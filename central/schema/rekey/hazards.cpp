@@ -210,10 +210,7 @@ class HazardFinder {
 
     void check_functions(const Names& ignored) {
         pg::Transaction limited(session_, hazard_limits);
-        pg::ArrayBuilder tables;
-        for (const Member& member : conversion_.members) {
-            tables.text(member.name);
-        }
+        const std::string tables = pg::array_literal(conversion_.members, &Member::name);
         const std::string query =
             fmt::format(function_sources_sql, related_functions(conversion_, ignored));
         for (const auto& function :

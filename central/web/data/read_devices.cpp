@@ -78,15 +78,12 @@ void add_last_taps(pg::Session& session, const std::string& names, DeviceVersion
 }  // namespace
 
 DeviceVersions read_versions(pg::Session& session, const std::vector<std::string>& names) {
-    pg::ArrayBuilder wanted;
-    for (const std::string& name : names) {
-        wanted.text(name);
-    }
+    const std::string wanted = pg::array_literal(names);
     DeviceVersions versions;
     for (const pg::Row row : session.query(compat::fleet_sql(versions_sql), wanted)) {
         versions[std::string(row.text(0))] = {std::string(row.text(1)), std::string(row.text(2))};
     }
-    add_last_taps(session, wanted.literal(), versions);
+    add_last_taps(session, wanted, versions);
     return versions;
 }
 

@@ -28,10 +28,7 @@ constexpr int booked_pours_columns = 10;
 std::map<std::string, PriorBooking> read_booked_rows(
     pg::Session& session, const bar::Rules& rules, const std::vector<const SettleRow*>& rows
 ) {
-    pg::ArrayBuilder pour_ids;
-    for (const SettleRow* row : rows) {
-        pour_ids.text(row->pour_id);
-    }
+    const std::string pour_ids = pg::array_literal(rows, &SettleRow::pour_id);
     std::map<std::string, PriorBooking> bookings;
     for (const auto row : bar::ask(session, rules.booked_pours, booked_pours_columns, pour_ids)) {
         PriorBooking booking;

@@ -94,10 +94,7 @@ std::vector<OpenEnd> read_open_ends(pg::Session& session, const bar::Rules& rule
     if (taps.empty()) {
         return {};
     }
-    pg::ArrayBuilder ids;
-    for (const UnfinishedTap& tap : taps) {
-        ids.plain(tap.journal_id);
-    }
+    const std::string ids = pg::array_literal(taps, &UnfinishedTap::journal_id);
     std::map<std::string, JournalState> journals;
     for (const pg::Row row : session.query(
              compat::fleet_sql(journal_states_sql),

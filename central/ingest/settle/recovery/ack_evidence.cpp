@@ -69,10 +69,7 @@ void sign_releases(
         return;
     }
     EvidenceSigner signer(key[0].bytes(0));
-    pg::ArrayBuilder ids;
-    for (const wire::Released& release : releases) {
-        ids.integer(release.id);
-    }
+    const std::string ids = pg::array_literal(releases, &wire::Released::id);
     for (const pg::Row row : session.exec(find_released_charges, journal_id, ids)) {
         std::size_t ordinal = 0;
         ReceiptCharge receipt;

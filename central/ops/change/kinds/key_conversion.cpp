@@ -25,10 +25,7 @@ void leave_out_new_keys(
         return table.first.starts_with(conversion.schema() + ".");
     });
     for (const rekey::Member& member : conversion.members) {
-        pg::ArrayBuilder added;
-        for (const std::string& column : member.new_columns()) {
-            added.text(rekey::bare(column));
-        }
+        const std::string added = pg::array_literal(member.new_columns(), rekey::bare);
         sums[member.name].hash = session.text(fmt::format(sum_sql, member.name), added);
     }
 }
