@@ -9,16 +9,8 @@
 
 #include <fmt/format.h>
 
-#include "agent/cli/diagnostics/bundle_verb.hpp"
-#include "agent/cli/diagnostics/doctor_verb.hpp"
-#include "agent/cli/diagnostics/history_verb.hpp"
-#include "agent/cli/diagnostics/record_verb.hpp"
-#include "agent/cli/diagnostics/status_verb.hpp"
-#include "agent/cli/endpoint_command.hpp"
+#include "agent/cli/commands.hpp"
 #include "agent/cli/enroll_verb.hpp"
-#include "agent/cli/journal/journal_verbs.hpp"
-#include "agent/cli/run_verb.hpp"
-#include "agent/cli/setup_command.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/endpoint/settings.hpp"
 #include "agent/service/settings.hpp"

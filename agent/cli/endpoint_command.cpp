@@ -1,7 +1,6 @@
-#include "agent/cli/endpoint_command.hpp"
-
 #include <memory>
 
+#include "agent/cli/commands.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/endpoint/run.hpp"
 #include "common/log.hpp"

@@ -1,10 +1,9 @@
-#include "agent/cli/run_verb.hpp"
-
 #include <cstdio>
 #include <memory>
 
 #include <fmt/format.h>
 
+#include "agent/cli/commands.hpp"
 #include "agent/cli/support/print_safely.hpp"
 #include "agent/service/run.hpp"
 #include "agent/service/settings.hpp"

@@ -1,13 +1,12 @@
 // Runs `enroll`, `journal adopt` and `journal handover`. Each recognises its own finished work, so
 // this command keeps no state.
-#include "agent/cli/setup_command.hpp"
-
 #include <filesystem>
 #include <memory>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "agent/cli/commands.hpp"
 #include "agent/cli/enroll_verb.hpp"
 #include "agent/cli/journal/journal_adopt.hpp"
 #include "agent/cli/journal/journal_handover.hpp"

@@ -1,11 +1,11 @@
-#include "central/cli/alerts.hpp"
-
+// The commands `alerts test` and `alerts status`.
 #include <iostream>
 #include <thread>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ops/alerts/messages.hpp"
 #include "central/ops/alerts/pinger.hpp"

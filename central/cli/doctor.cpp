@@ -1,5 +1,4 @@
-#include "central/cli/doctor.hpp"
-
+// The commands `doctor` and `doctor forget`.
 #include <memory>
 #include <utility>
 #include <vector>
@@ -7,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/serve.hpp"
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/credentials.hpp"
 #include "central/cli/support/doctor_scope.hpp"
 #include "central/cli/support/revision_options.hpp"

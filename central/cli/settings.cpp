@@ -1,5 +1,4 @@
-#include "central/cli/settings.hpp"
-
+// `settings get`, `set` and `unset`: show and change central.toml.
 #include <algorithm>
 #include <iostream>
 #include <map>
@@ -11,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/check_settings.hpp"
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/read_settings.hpp"
 #include "central/ops/setup/config_edit.hpp"
 #include "common/config_filter.hpp"

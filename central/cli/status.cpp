@@ -1,5 +1,4 @@
-#include "central/cli/status.hpp"
-
+// status: the start page's reading on one screen.
 #include <iostream>
 
 #include <fmt/format.h>
@@ -8,6 +7,7 @@
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/problems_output.hpp"
 #include "central/cli/ingest/rollout_output.hpp"
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/page_words.hpp"
 #include "central/cli/support/pending_journals.hpp"
 #include "central/cli/support/project.hpp"

@@ -1,5 +1,4 @@
-#include "agent/cli/diagnostics/bundle_verb.hpp"
-
+// `tapline-agent bundle`.
 #include <filesystem>
 #include <memory>
 #include <string>
@@ -7,6 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "agent/cli/commands.hpp"
 #include "agent/cli/diagnostics/bundle_parts.hpp"
 #include "agent/cli/diagnostics/tar_writer.hpp"
 #include "agent/cli/support/journal_output.hpp"

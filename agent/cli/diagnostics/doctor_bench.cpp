@@ -1,10 +1,10 @@
-#include "agent/cli/diagnostics/doctor_bench.hpp"
-
+// `tapline-agent doctor bench`.
 #include <memory>
 #include <string>
 
 #include <fmt/format.h>
 
+#include "agent/cli/commands.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/json_output.hpp"
 #include "agent/cli/support/print_safely.hpp"

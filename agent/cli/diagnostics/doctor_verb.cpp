@@ -1,5 +1,4 @@
-#include "agent/cli/diagnostics/doctor_verb.hpp"
-
+// `tapline-agent doctor`.
 #include <algorithm>
 #include <memory>
 
@@ -8,7 +7,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/cli/diagnostics/doctor_bench.hpp"
+#include "agent/cli/commands.hpp"
 #include "agent/cli/diagnostics/report_schedule.hpp"
 #include "agent/cli/diagnostics/report_trigger.hpp"
 #include "agent/cli/support/check_output.hpp"

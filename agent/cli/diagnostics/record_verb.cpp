@@ -1,5 +1,4 @@
-#include "agent/cli/diagnostics/record_verb.hpp"
-
+// `tapline-agent record`.
 #include <chrono>
 #include <csignal>
 #include <memory>
@@ -10,6 +9,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "agent/cli/commands.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"

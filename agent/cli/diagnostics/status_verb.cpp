@@ -1,5 +1,3 @@
-#include "agent/cli/diagnostics/status_verb.hpp"
-
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -8,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/cli/commands.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"

@@ -1,11 +1,10 @@
-#include "agent/cli/journal/journal_connect.hpp"
-
 #include <filesystem>
 #include <memory>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "agent/cli/commands.hpp"
 #include "agent/cli/journal/journal_adopt.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/print_safely.hpp"

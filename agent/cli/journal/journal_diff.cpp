@@ -1,10 +1,9 @@
-#include "agent/cli/journal/journal_diff.hpp"
-
 #include <memory>
 #include <string>
 
 #include <fmt/format.h>
 
+#include "agent/cli/commands.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/json_output.hpp"
 #include "agent/cli/support/print_safely.hpp"

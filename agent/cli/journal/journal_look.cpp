@@ -1,5 +1,3 @@
-#include "agent/cli/journal/journal_look.hpp"
-
 #include <memory>
 #include <optional>
 #include <string>
@@ -8,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/cli/commands.hpp"
 #include "agent/cli/journal/journal_user_revisions.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/json_output.hpp"

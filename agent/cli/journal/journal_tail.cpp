@@ -1,5 +1,3 @@
-#include "agent/cli/journal/journal_tail.hpp"
-
 #include <algorithm>
 #include <cstdio>
 #include <memory>
@@ -9,6 +7,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "agent/cli/commands.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/pour_json.hpp"
 #include "agent/cli/support/print_safely.hpp"

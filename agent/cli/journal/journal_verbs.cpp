@@ -1,16 +1,8 @@
-#include "agent/cli/journal/journal_verbs.hpp"
-
+// `tapline-agent journal …`: offline work on one journal file.
+#include "agent/cli/commands.hpp"
 #include "agent/cli/journal/journal_adopt.hpp"
-#include "agent/cli/journal/journal_connect.hpp"
-#include "agent/cli/journal/journal_diff.hpp"
-#include "agent/cli/journal/journal_export.hpp"
 #include "agent/cli/journal/journal_handover.hpp"
-#include "agent/cli/journal/journal_look.hpp"
 #include "agent/cli/journal/journal_migrate.hpp"
-#include "agent/cli/journal/journal_salvage.hpp"
-#include "agent/cli/journal/journal_stats.hpp"
-#include "agent/cli/journal/journal_tail.hpp"
-#include "agent/cli/journal/journal_verify.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {

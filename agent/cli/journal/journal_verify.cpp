@@ -1,5 +1,3 @@
-#include "agent/cli/journal/journal_verify.hpp"
-
 #include <filesystem>
 #include <memory>
 #include <optional>
@@ -8,6 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "agent/cli/commands.hpp"
 #include "agent/cli/journal/journal_user_revisions.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/print_safely.hpp"

@@ -1,4 +1,5 @@
-#include "central/cli/ingest/kegs.hpp"
+// The command `kegs`.
+#include "central/ingest/pours/kegs.hpp"
 
 #include <algorithm>
 #include <memory>
@@ -7,9 +8,9 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/ingest/bars.hpp"
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/page_words.hpp"
 #include "central/cli/support/revision_options.hpp"
-#include "central/ingest/pours/kegs.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "central/web/data/exports.hpp"
 #include "central/web/data/read.hpp"

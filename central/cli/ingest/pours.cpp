@@ -1,5 +1,4 @@
-#include "central/cli/ingest/pours.hpp"
-
+// pours list | show | void | amend | seen: find, explain and correct settled pours.
 #include <iostream>
 #include <memory>
 #include <optional>
@@ -12,6 +11,7 @@
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/pours_output.hpp"
 #include "central/cli/support/confirm.hpp"
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/page_words.hpp"
 #include "central/cli/support/revision_options.hpp"

@@ -1,5 +1,4 @@
-#include "central/cli/ingest/retention.hpp"
-
+// The commands `period`, `archive` and `erase`.
 #include <filesystem>
 #include <iostream>
 #include <memory>
@@ -9,6 +8,7 @@
 
 #include "central/cli/ingest/takings.hpp"
 #include "central/cli/support/confirm.hpp"
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/page_words.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/settling_rules/choose.hpp"

@@ -1,5 +1,4 @@
-#include "central/cli/ingest/rollout.hpp"
-
+// The `rollout` commands.
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
@@ -13,6 +12,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/ingest/rollout_output.hpp"
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/journal_check.hpp"
 #include "central/cli/support/page_words.hpp"
 #include "central/cli/support/project.hpp"

@@ -7,7 +7,7 @@
 
 #include "central/cli/ingest/change_charges.hpp"
 #include "central/cli/ops/change_common.hpp"
-#include "central/cli/ops/change_transfer.hpp"
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"

@@ -1,9 +1,9 @@
-#include "central/cli/ops/change_transfer.hpp"
-
+// change transfer: tells the change records that their database has moved.
 #include <memory>
 
 #include <fmt/format.h>
 
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/typed_word.hpp"
 #include "central/ops/change/transfer.hpp"
 #include "common/strings.hpp"

@@ -1,5 +1,5 @@
-#include "central/cli/ops/deploy.hpp"
-
+// `deploy` takes PostgreSQL and the fleet to the heads of the migrations directory. It plans from
+// what it finds, so the same command continues anywhere.
 #include <iostream>
 #include <memory>
 
@@ -12,6 +12,7 @@
 #include "central/cli/ops/change_plan.hpp"
 #include "central/cli/schema/revision_verbs.hpp"
 #include "central/cli/support/confirm.hpp"
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/fleet_text.hpp"
 #include "central/cli/support/journal_check.hpp"
 #include "central/cli/support/project.hpp"

@@ -1,4 +1,5 @@
-#include "central/cli/ops/rebuild.hpp"
+// rebuild: from a backup to a serving central on a new machine.
+#include "central/ops/rebuild/rebuild.hpp"
 
 #include <iostream>
 #include <memory>
@@ -8,8 +9,8 @@
 
 #include "central/cli/ops/change_common.hpp"
 #include "central/cli/ops/setup.hpp"
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/interrupt.hpp"
-#include "central/ops/rebuild/rebuild.hpp"
 #include "central/ops/rebuild/report.hpp"
 #include "central/ops/rebuild/settings.hpp"
 #include "central/ops/setup/systemd.hpp"

@@ -1,4 +1,5 @@
-#include "central/cli/ops/uninstall.hpp"
+// `uninstall`: removes tapline from the bar's database.
+#include "central/ops/setup/uninstall.hpp"
 
 #include <iostream>
 #include <memory>
@@ -6,11 +7,11 @@
 #include <fmt/format.h>
 
 #include "central/cli/ops/change_common.hpp"
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/typed_word.hpp"
 #include "central/db/access/maintainers.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/resume.hpp"
-#include "central/ops/setup/uninstall.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"

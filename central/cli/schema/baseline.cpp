@@ -1,14 +1,15 @@
-#include "central/cli/schema/baseline.hpp"
+// baseline: puts any existing database under revisions.
+#include "central/ops/setup/baseline.hpp"
 
 #include <memory>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/access/environment.hpp"
-#include "central/ops/setup/baseline.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/migration/stamp.hpp"
 #include "central/schema/revision/ledger.hpp"

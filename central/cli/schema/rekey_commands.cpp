@@ -1,5 +1,4 @@
-#include "central/cli/schema/rekey_commands.hpp"
-
+// The `rekey` verbs, which convert integer keys while the bar is open (docs/reference/rekey.md).
 #include <algorithm>
 #include <memory>
 #include <thread>
@@ -8,6 +7,7 @@
 
 #include "central/cli/schema/rekey_in_place.hpp"
 #include "central/cli/schema/rekey_output.hpp"
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/interrupt.hpp"
 #include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"

@@ -168,6 +168,20 @@ void add_backup_file_verbs(Command& family, Context& context);
 void add_import_verb(Command& app, Context& context);
 /// import: pours that come as a file.
 void add_import_pours_verb(Command& app, Context& context);
+void add_alerts_commands(Command& app, Context& context);
+void add_doctor_command(Command& app, Context& context);
+void add_settings_commands(Command& app, Context& context);
+void add_status_command(Command& app, Context& context);
+void add_kegs_commands(Command& app, Context& context);
+void add_pours_commands(Command& app, Context& context);
+void add_retention_commands(Command& app, Context& context);
+void add_rollout_commands(Command& app, Context& context);
+void add_deploy_command(Command& app, Context& context);
+void add_rebuild_command(Command& app, Context& context);
+void add_uninstall_command(Command& app, Context& context);
+void add_baseline_command(Command& app, Context& context);
+void add_rekey_commands(Command& app, Context& context);
+void add_change_transfer(Command& family, Context& context);
 
 /// Declaring all commands takes milliseconds, so this stops once it has the wanted one.
 void add_commands(Command& app, Context& context, std::string_view wanted);

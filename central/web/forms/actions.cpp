@@ -4,11 +4,7 @@
 
 #include "central/ingest/actions/device_actions.hpp"
 #include "central/web/data/read.hpp"
-#include "central/web/forms/change_actions.hpp"
-#include "central/web/forms/charge_actions.hpp"
-#include "central/web/forms/fleet_actions.hpp"
-#include "central/web/forms/keg_action.hpp"
-#include "central/web/forms/quarantine_actions.hpp"
+#include "central/web/forms/handlers.hpp"
 #include "central/web/views/views.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"

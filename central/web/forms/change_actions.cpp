@@ -1,8 +1,8 @@
-#include "central/web/forms/change_actions.hpp"
-
+// The forms that approve and reject a production change. Blocking.
 #include "central/ops/change/approve.hpp"
 #include "central/ops/plan/shared_lock.hpp"
 #include "central/web/data/changes.hpp"
+#include "central/web/forms/handlers.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::page {

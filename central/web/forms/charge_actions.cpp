@@ -1,7 +1,8 @@
-#include "central/web/forms/charge_actions.hpp"
-
+// The forms that correct a charged pour, and those that mark a problem as seen. Each is safe to
+// submit twice. Blocking.
 #include "central/ingest/actions/device_actions.hpp"
 #include "central/web/data/read.hpp"
+#include "central/web/forms/handlers.hpp"
 #include "central/web/forms/read_labels.hpp"
 #include "central/web/views/charge_views.hpp"
 #include "common/pour.hpp"

@@ -1,10 +1,10 @@
-#include "central/web/forms/fleet_actions.hpp"
-
+// The forms for devices and rollouts. Blocking.
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/actions/device_actions.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/fleet/devices/controllers.hpp"
 #include "central/ingest/rollout/control.hpp"
+#include "central/web/forms/handlers.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::page {

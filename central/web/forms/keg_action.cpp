@@ -1,6 +1,6 @@
-#include "central/web/forms/keg_action.hpp"
-
+// The form that says what is on a tap.
 #include "central/ingest/pours/kegs.hpp"
+#include "central/web/forms/handlers.hpp"
 #include "central/web/forms/read_labels.hpp"
 
 namespace tapline::page {

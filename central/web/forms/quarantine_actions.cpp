@@ -1,11 +1,12 @@
-#include "central/web/forms/quarantine_actions.hpp"
+// The forms that retry, resolve, write off and dismiss pours in quarantine. Blocking.
+#include "central/ingest/actions/quarantine_actions.hpp"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "central/ingest/actions/quarantine_actions.hpp"
 #include "central/web/data/read.hpp"
+#include "central/web/forms/handlers.hpp"
 #include "central/web/forms/read_labels.hpp"
 #include "central/web/views/views.hpp"
 #include "common/system/clock.hpp"
