@@ -6,7 +6,6 @@
 #include <fstream>
 #include <functional>
 #include <random>
-#include <sstream>
 
 #include <fcntl.h>
 #include <sys/file.h>

@@ -2,7 +2,9 @@
 
 #include <functional>
 #include <optional>
+#include <set>
 #include <string_view>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -12,13 +14,49 @@
 #include "agent/journal/pours/evidence_tables.hpp"
 #include "agent/journal/schema/source/source_table.hpp"
 #include "agent/journal/schema/sql/extras.hpp"
-#include "agent/salvage/table_keys.hpp"
+#include "agent/salvage/btree.hpp"
+#include "agent/salvage/record.hpp"
 #include "common/error.hpp"
+#include "common/pour.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::salvage {
 
 namespace {
+
+/// Calls `take` for each row on the readable pages below `root`, in no order. It gets the rowid, or
+/// all values of a table WITHOUT ROWID, which begin with its primary key.
+void for_each_key(
+    Pages& pages, PageNumber root, const std::function<void(const std::vector<Value>&)>& take
+) {
+    std::vector<PageNumber> left{root};
+    std::set<PageNumber> visited;
+    std::vector<std::uint8_t> page;
+    while (!left.empty()) {
+        const PageNumber number = left.back();
+        left.pop_back();
+        if (number > pages.last_real() || !visited.insert(number).second ||
+            !pages.read(number, page)) {
+            continue;
+        }
+        const auto children = children_of(page, number);
+        left.insert(left.end(), children.rbegin(), children.rend());
+        const PageKind kind = kind_of(page, number);
+        if (kind == PageKind::other || kind == PageKind::table_interior) {
+            continue;
+        }
+        for (const CellPlace& place : cells_of(page, number, kind)) {
+            const auto cell = place.counted
+                                  ? read_cell(pages, page, kind, place.at, Overflow::follow)
+                                  : std::nullopt;
+            if (cell && kind == PageKind::table_leaf) {
+                take({cell->rowid});
+            } else if (const auto values = cell ? decode_record(cell->payload) : std::nullopt) {
+                take(*values);
+            }
+        }
+    }
+}
 
 /// A statement that fails must be undone, which journal_mode=OFF doesn't do.
 constexpr std::string_view sql_undoable = "PRAGMA journal_mode=MEMORY; PRAGMA synchronous=OFF";

@@ -1,5 +1,5 @@
 tapline_library(tapline_journal_revisions
-    SOURCES adopted_objects.cpp batch_step.cpp chain_checks.cpp column_values.cpp migrate.cpp rehearsal_copy.cpp revision_log.cpp runner.cpp
+    SOURCES batch_step.cpp chain_checks.cpp column_values.cpp migrate.cpp rehearsal_copy.cpp revision_log.cpp runner.cpp
         probe_input.cpp sandbox.cpp schema_checks.cpp shadow.cpp statement_info.cpp statements.cpp verify.cpp
         silent_drops.cpp
     LINK tapline_journal_schema)

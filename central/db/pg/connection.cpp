@@ -10,7 +10,6 @@
 #include "central/db/pg/settings.hpp"
 #include "central/db/pg/url.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::pg {
 

@@ -1,7 +1,5 @@
 #include "central/ingest/reconcile/books.hpp"
 
-#include <map>
-
 #include <fmt/format.h>
 
 #include "central/db/level/capabilities.hpp"

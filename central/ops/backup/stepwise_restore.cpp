@@ -10,7 +10,6 @@
 #include "central/ops/backup/properties.hpp"
 #include "central/schema/revision/scratch_run.hpp"
 #include "common/log.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::backup {
 

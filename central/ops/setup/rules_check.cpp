@@ -5,10 +5,11 @@
 #include <fmt/format.h>
 
 #include "central/db/access/environment.hpp"
+#include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ops/setup/sample_rows.hpp"
-#include "central/ops/setup/trial_schema.hpp"
+#include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/error.hpp"
 #include "common/revision/syntax.hpp"
@@ -18,6 +19,36 @@
 namespace tapline::setup {
 
 namespace {
+
+constexpr std::string_view has_card_holder_sql =
+    "SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('public.cards') AND "
+    "attname = 'guest_id')";
+
+/// Creates the schema tapline and its triggers, unless they exist or the tables aren't the standard
+/// ones. No revision is recorded, so the caller must roll its transaction back. Throws as
+/// pg::Session.
+void create_trial_schema(pg::Session& session) {
+    constexpr auto lineage = revision::LineageName::tapline;
+    if (!revision::Ledger(session).heads(lineage).empty() ||
+        !revision::has_standard_tables(session)) {
+        return;
+    }
+    // Our first revision names this column. In production, the bar drops it after that has run.
+    const bool has_card_holder = session.boolean(has_card_holder_sql);
+    if (!has_card_holder) {
+        session.run("ALTER TABLE public.cards ADD COLUMN guest_id uuid");
+    }
+    session.run(revision::bootstrap_script(lineage));
+    const revision::LineageSet set = revision::load_lineages({std::nullopt, lineage});
+    for (const revision::Revision& step : set.front().lineage.revisions()) {
+        for (const revision::Statement& statement : step.upgrade.statements) {
+            session.run(statement.text);
+        }
+    }
+    if (!has_card_holder) {
+        session.run("ALTER TABLE public.cards DROP COLUMN guest_id");
+    }
+}
 
 constexpr std::size_t max_rules_bytes = 1'000'000;
 

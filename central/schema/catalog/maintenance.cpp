@@ -1,7 +1,5 @@
 #include "central/schema/catalog/maintenance.hpp"
 
-#include <set>
-
 #include "central/schema/catalog/default_value.hpp"
 #include "central/schema/catalog/names.hpp"
 

@@ -11,7 +11,6 @@
 #include "central/schema/revision/legacy_settings.hpp"
 #include "central/schema/revision/scratch_run.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::catalog {
 

@@ -10,7 +10,6 @@
 #include "common/revision/digest.hpp"
 #include "common/revision/errors.hpp"
 #include "common/revision/tokens.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::revision {
 
