@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Rules of CONTRIBUTING.md that a script can judge. Exit 1 with one line per broken rule."""
+"""Rules of docs/development/code.md that a script can judge. Exit 1 with one line per broken rule."""
 import pathlib
 import re
 import sys
