@@ -127,6 +127,7 @@ change::ApplyResult apply_and_report(
     request.run = options.run.read();
     request.command = "apply";
     request.on_lock_lost = [&context](const Error& error) { exit_without_lock(context, error); };
+    request.stages = site.run.reporter;
     request.confirm = [&](const change::Change& planned, const std::string& summary) {
         check_run_options(planned, request.run);
         // The prompt goes to stderr, and nobody may be asked without seeing this.

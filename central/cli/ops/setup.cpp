@@ -418,6 +418,7 @@ class SetupCommand {
         request.plan = *database_.change;
         request.plan.accept = options_.accept;
         request.command = "run";
+        request.stages = Reporter([](const std::string& line) { std::cerr << line << '\n'; });
         request.confirm = [&](const change::Change& planned, const std::string& summary) {
             std::cerr << fmt::format(
                 "\n{}central will listen on {}, as {}\n\n", summary, answers_.listen, central_url()

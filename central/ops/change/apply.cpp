@@ -101,7 +101,7 @@ class ApplySequence {
             announce(context_.connect, record_);
             return {ApplyOutcome::split, fold(record_), {}};
         }
-        context_.run.reporter.say("running " + record_.id());
+        request_.stages.say("running " + record_.id());
         const bool closed = run_confirmed(context_, request_.run, record_, set_, lock_).closed;
         return {closed ? ApplyOutcome::closed : ApplyOutcome::run_failed, fold(record_), {}};
     }
@@ -134,8 +134,7 @@ class ApplySequence {
         Change proposed = change;
         proposed.plan = corrected->plan;
         refuse_unconverted_history(proposed);
-        context_.run.reporter.say(fmt::format("rehearsing the corrected {} on a copy", record_.id())
-        );
+        request_.stages.say(fmt::format("rehearsing the corrected {} on a copy", record_.id()));
         const Rehearsal rehearsal = rehearse_correction(quiet_context(), record_, *corrected, set_);
         if (!rehearsal.passed) {
             change.rehearsal_failure = failure_of(rehearsal);
@@ -193,7 +192,7 @@ class ApplySequence {
 
     /// Returns false if the rehearsal failed. It runs on the copy that has verified the backup.
     bool back_up_and_rehearse(bool needs_rehearsal) {
-        context_.run.reporter.say("taking and verifying a backup");
+        request_.stages.say("taking and verifying a backup");
         const backup::Store store(context_.backups);
         const backup::TrialPlace place = context_.choose_trial_place();
         const auto manifest =
@@ -206,7 +205,7 @@ class ApplySequence {
         if (manifest.heads != fold(record_).planned().heads_text) {
             refuse_other_plan(fold(record_));  // Somebody has migrated since the gates' check.
         }
-        context_.run.reporter.say(fmt::format("rehearsing {} on a copy", record_.id()));
+        request_.stages.say(fmt::format("rehearsing {} on a copy", record_.id()));
         return rehearse_on_copy(quiet_context(), record_, copy).passed;
     }
 
@@ -217,7 +216,7 @@ class ApplySequence {
         const auto shown = std::make_shared<std::set<std::string>>();  // The upgrade runs twice.
         quiet.run.on_notice = [this, shown](const revision::Notice& notice) {
             if (notice.severity != "NOTICE" && shown->insert(revision::to_string(notice)).second) {
-                context_.run.reporter.say("  " + revision::to_string(notice));
+                request_.stages.say("  " + revision::to_string(notice));
             }
         };
         return quiet;

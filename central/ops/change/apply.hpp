@@ -12,6 +12,7 @@ struct ApplyRequest {
     PlanRequest plan;  ///< as for plan_or_resume()
     MigrateOptions run;
     std::string command;  ///< the name that `change status` shows for this process
+    Reporter stages;      ///< gets a line for each stage, and the rehearsal's warnings
     /// Shows the summary and asks for the confirmation word. Throws to refuse.
     std::function<void(const Change& change, const std::string& summary)> confirm;
     std::function<void(const Error& error)> on_lock_lost{};  ///< see LockRequest::on_lost
