@@ -193,6 +193,8 @@ pid_t fork_child(const std::function<int()>& body) noexcept {
         _exit(body());
     } catch (const std::exception& failure) {
         dprintf(STDERR_FILENO, "%s\n", failure.what());
+    } catch (...) {
+        dprintf(STDERR_FILENO, "unknown exception\n");
     }
     _exit(forked_child_threw);
 }
