@@ -19,6 +19,7 @@ namespace tapline::journal {
 /// - storage_busy: another program has a transaction open.
 /// - storage_full: the card has no room. Reading still works.
 /// - storage_corrupt: the file is damaged, or its table has an unknown shape.
+/// - storage: the disk has failed or is read-only. The caller opens the journal again.
 /// - the code "replaced": the file is no longer the one that was opened.
 class PourLog {
   public:
@@ -42,7 +43,9 @@ class PourLog {
     virtual void record_ack(const AckRecord& ack) = 0;
 
     /// Sets the cursor to central's, which lies further back after central was restored, and
-    /// further ahead after the card was. The caller has checked that `hash` is ours at `cursor`.
+    /// further ahead after the card was. The rows that it passes become `confirmed`; on the way
+    /// back, quarantined ones are queued again. The caller has checked that `hash` is ours at
+    /// `cursor`.
     virtual void move_cursor(Seq cursor, const RowHash& hash) = 0;
 
     /// Changes unacknowledged rows with seq <= `through` from `new` to `held`, which lets the tap

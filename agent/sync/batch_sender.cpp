@@ -97,13 +97,14 @@ asio::awaitable<std::optional<BatchSender::EncodedBatch>> BatchSender::read_afte
 
 asio::awaitable<BatchSender::Result> BatchSender::send_batch() {
     using asio::experimental::awaitable_operators::operator&&;
+    TAPLINE_CHECK(batch_);
     // Each half returns its failure instead of throwing it, which would cancel the other half.
     auto both = post_batch() && persist_and_read_ahead();
     std::tuple<Result, ReadAhead> done = co_await std::move(both);
     Result& result = std::get<Result>(done);
     ReadAhead& ahead = std::get<ReadAhead>(done);
     if (const auto* ack = result.answer ? std::get_if<wire::Ack>(&*result.answer) : nullptr) {
-        accept(*ack);
+        remember_ack(*ack);
         batch_ = std::move(ahead.batch);
     }
     if (!result.failure) {
@@ -153,7 +154,7 @@ asio::awaitable<BatchSender::ReadAhead> BatchSender::persist_and_read_ahead() {
     co_return ahead;
 }
 
-void BatchSender::accept(const wire::Ack& ack) {
+void BatchSender::remember_ack(const wire::Ack& ack) {
     const auto was_sent = [this](Seq seq) {
         return seq >= batch_->first_seq && seq <= batch_->last.seq;
     };

@@ -23,16 +23,16 @@ struct Position {
     RowHash hash{};
 };
 
-/// Knows only the PourLog and the client. It never retries, waits or repairs anything: the Syncer
-/// decides what follows each result. Its use is:
+/// Uses only the PourLog and the client. It never repeats a request, waits or repairs anything: the
+/// Syncer decides what follows each result. Its use is:
 ///
 ///     while (read_batch() finds one) { send_batch(); }
 ///     persist();
 ///
 /// All calls run on the syncer's executor, one after the other, and pass their work on the journal
 /// to the storage thread. An ack is kept in memory until the next send_batch() or persist(). If the
-/// process is killed before that, the batch is sent again, and central answers without charging it
-/// a second time.
+/// process is killed before that, the next hello finds central's cursor (Syncer::take_cursor), and
+/// nothing is charged twice.
 class BatchSender {
   public:
     /// Hears of writes to the journal, also during a request. It runs on the syncer's executor.
@@ -46,9 +46,9 @@ class BatchSender {
     };
 
     enum class Read {
-        nothing,   ///< every pour has been acked
-        all_rows,  ///< the batch has just been read, and ends with the newest pour
-        some_rows,
+        nothing,    ///< every pour has been acked
+        all_rows,   ///< the batch has just been read, and ends with the newest pour
+        some_rows,  ///< more may follow it, or it was read earlier
     };
 
     struct Result {
@@ -65,7 +65,7 @@ class BatchSender {
         const SyncOptions& options, Clock& clock, Store& store, Client& client, Listener& listener
     );
 
-    /// Continues after `cursor`, which the journal has stored, and forgets whatever it hasn't.
+    /// Continues after `cursor`, and forgets the batch and all that waits to be stored.
     void reset(const Position& cursor);
     /// Names the journal and epoch under which the next batches are sent.
     void set_target(const std::string& journal_id, std::int64_t epoch);
@@ -119,7 +119,7 @@ class BatchSender {
     [[nodiscard]] boost::asio::awaitable<std::optional<EncodedBatch>> read_after(Position position);
     [[nodiscard]] boost::asio::awaitable<Result> post_batch();
     [[nodiscard]] boost::asio::awaitable<ReadAhead> persist_and_read_ahead();
-    void accept(const wire::Ack& ack);
+    void remember_ack(const wire::Ack& ack);
     boost::asio::awaitable<void> persist_cursor();
     /// Returns false if the disk is full.
     [[nodiscard]] boost::asio::awaitable<bool> write(std::function<void(journal::PourLog&)> work);

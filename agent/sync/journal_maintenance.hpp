@@ -1,4 +1,4 @@
-// The rare work on a journal's file: migrating it, salvaging it, and noticing that it is back.
+// The rare work on a journal's files: migration, salvage, a replaced file, and the notes beside it.
 #pragma once
 
 #include <optional>
@@ -14,7 +14,8 @@ namespace tapline::sync {
 /// call needs that. agent/service/file_maintenance.hpp has the implementation.
 ///
 /// Calls that may take minutes run on thread(), one at a time, so that other journals are served
-/// meanwhile. They throw Error if they fail, and a failure or a kill leaves the journal as it was.
+/// meanwhile. They throw Error if they fail. A failure or a kill leaves the old journal or the new
+/// one, each with all its pours, and the next call continues.
 class JournalMaintenance {
   public:
     JournalMaintenance() = default;
