@@ -80,7 +80,7 @@ class History:
         self.start = now - timedelta(days=DAYS + 1)
         names = [(first, last) for first in FIRST_NAMES for last in LAST_NAMES]
         cards = [f"04{number:06X}" for number in self.random.sample(range(1 << 24), len(names))]
-        cards[-1] = "A1B2C3D4"  # docs/demo.md pours with it
+        cards[-1] = "A1B2C3D4"  # docs/guides/demo.md pours with it
         self.guests = dict(zip(cards, names))
         self.lost_card, *self.cards = cards
         self.disputed = self.pour(TAPS[0], now - timedelta(minutes=25))._replace(id="5f0a41", volume_ml=4_800)
