@@ -214,7 +214,8 @@ constexpr auto rows = std::to_array<ProblemType>({
     {"source_changed", warning},
     {"pour_trigger",
      critical,
-     "Drop that trigger; the agent prunes old pours by itself (docs/reference/room.md)."},
+     "Drop that trigger; the agent prunes old pours by itself "
+     "(docs/reference/service.md#disk-space-on-the-sd-card)."},
     {"revision_not_reverted",
      critical,
      "See the agent's log for what keeps it from reverting:",

@@ -78,7 +78,7 @@ tapline_install_units(agent tapline-report.service tapline-report.timer tapline-
     tapline-enroll.service)
 set(doc_links ${CMAKE_BINARY_DIR}/doc_links/docs)
 file(REMOVE_RECURSE ${doc_links})
-file(MAKE_DIRECTORY ${doc_links}/runbooks)
+file(MAKE_DIRECTORY ${doc_links}/reference ${doc_links}/runbooks)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/doc_links.txt)
 file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/doc_links.txt lines REGEX "^[^#]")
 foreach(line IN LISTS lines)

@@ -204,7 +204,8 @@ void load_stepwise(
     copy.workarounds.insert(
         copy.workarounds.begin(),
         fmt::format(
-            "use tapline, until a revision has mended the cause (docs/reference/restore-needs.md): "
+            "use tapline, until a revision has mended the cause "
+            "(docs/reference/backups.md#what-a-restore-needs): "
             "{}",
             refusal.what()
         )

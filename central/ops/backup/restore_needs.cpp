@@ -216,7 +216,7 @@ class NeedFinder {
                     name,
                     fmt::format("the collation {} doesn't exist", sql::quote(name)),
                     "run apt install locales-all, then import its collations as "
-                    "docs/reference/restore-needs.md shows");
+                    "docs/reference/backups.md#what-a-restore-needs shows");
             }
         }
     }
@@ -385,7 +385,7 @@ void refuse_unmet_needs(
     );
     const std::string hint =
         "nothing was restored; follow each line, with the SQL run by an administrator, "
-        "then try again (docs/reference/restore-needs.md)" +
+        "then try again (docs/reference/backups.md#what-a-restore-needs)" +
         advice;
     if (std::ranges::count(needs, RestoreNeed::Kind::createdb, &RestoreNeed::kind) > 0) {
         throw Error(ErrorKind::refused, "scratch_database", message, hint);

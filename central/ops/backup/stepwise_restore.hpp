@@ -1,5 +1,5 @@
 // Loads a dump that pg_restore alone can't, because it evaluates the user's expressions with an
-// empty search_path and before all rows are there (docs/reference/restore-needs.md).
+// empty search_path and before all rows are there (docs/reference/backups.md#what-a-restore-needs).
 #pragma once
 
 #include <functional>

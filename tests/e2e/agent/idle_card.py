@@ -96,7 +96,7 @@ class IdleCard(unittest.TestCase):
             self.assertGreater(card.sectors(), before, "the counter counts")
             idle = card.written_in(IDLE_S)
             if idle > 0 and not had_ages and os.path.exists(ages):
-                # The agent notes once, a minute after its start, when these pours were acked (docs/reference/room.md).
+                # The agent notes once, a minute after its start, when these pours were acked (docs/reference/service.md).
                 card.come_to_rest()
                 idle = card.written_in(IDLE_S)
             told = self.wear(status_file)

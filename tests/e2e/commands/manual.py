@@ -22,7 +22,8 @@ RELEASED_PAGES = """added-values alerts backups bars capacity central-doctor cha
     onboarding own-alembic page pour-time pours rebuild reconcile rekey restore-needs retention revision-file revisions
     rollouts room runbooks/failed-step runbooks/failover runbooks/hotfix runbooks/lost-server runbooks/onboarding
     runbooks/partial-state runbooks/point-in-time runbooks/restore salvage service settling shared-records sql-settings
-    tap-migrations timeouts trust undo wire deploy hosted leaving""".split()
+    tap-migrations timeouts trust undo wire deploy hosted leaving
+    reference/restore-needs reference/room reference/uninstall""".split()
 INSTALLED_LINKS = {name: os.path.join(os.path.dirname(name), target) for name, target in
                    re.findall(r"^(\S+) (\S+)$", Path(ROOT, "cmake/packages/doc_links.txt").read_text("utf-8"), re.M)}
 

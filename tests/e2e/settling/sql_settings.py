@@ -149,7 +149,7 @@ class Settling(unittest.TestCase):
             self.sql("ALTER TABLE prepaid_cards ADD note text")  # `serve` then chooses its rules at once
         wait_until(lambda: tap.pour(at=WINTER) and self.sales()[-1] == LOCAL_SALE, 30, "serve follows the switch")
         self.assertEqual({noon for noon, in self.sql("SELECT noon FROM seen")}, {UTC_NOON, LOCAL_NOON})
-        self.sql(blocks("upgrading.md", "sql")[-1] * 2)
+        self.sql(blocks("upgrading-older.md", "sql")[-1] * 2)
         self.assertEqual({sale[0] for sale in self.sales()}, {"18:30"})
         if OLD_BIN:
             self.serve("old", old=True).pour(at=WINTER)
@@ -211,7 +211,7 @@ class Settling(unittest.TestCase):
         self.write_revision("start", "",
                             "CREATE SCHEMA shop; CREATE TABLE log (at timestamptz) PARTITION BY RANGE (at);" +
                             partition("january", "2026-01-01", "2026-02-01"))
-        replay = shlex.split(blocks("upgrading.md", "sh")[0])
+        replay = shlex.split(blocks("upgrading-older.md", "sh")[0])
         self.central("upgrade", "start", *APP, **dict(word.split("=", 1) for word in replay[:2]))
         self.sql(replay[replay.index("-c") + 1])
         self.central("check", *APP)
