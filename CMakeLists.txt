@@ -4,7 +4,7 @@ if(NOT DEFINED CMAKE_BUILD_TYPE)
 endif()
 # CMake's own -O3 compiles longer, and is not what the packages are tested with.
 set(CMAKE_CXX_FLAGS_RELEASE -O2 CACHE STRING "Flags used by the CXX compiler during RELEASE builds")
-project(tapline VERSION 0.4.0 LANGUAGES CXX DESCRIPTION "Keeps a fleet of beer-tap journals and one PostgreSQL in step")
+project(tapline VERSION 0.5.0 LANGUAGES CXX DESCRIPTION "Keeps a fleet of beer-tap journals and one PostgreSQL in step")
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
