@@ -51,13 +51,15 @@ FileSettings read_file_settings(ConfigFile& file) {
     FileSettings read;
     file.load(
         {"backend",
-         "The backend's URL, which follows the tap's settings. With https, the system must trust "
+         "The backend's URL, which is kept in step with the one in the tap's settings. With https, "
+         "the system must trust "
          "its certificate."},
         read.backend
     );
     file.load(
         {"journals",
-         "The journals of the taps that use the endpoint. They must all have one owner."},
+         "The journals of the taps that use the endpoint. All these files must belong to the same "
+         "Unix user."},
         read.journals
     );
     file.load(

@@ -264,7 +264,7 @@ void read_numbers(
     };
     auto keep = std::chrono::floor<days>(settings.keep_pours);
     load(
-        {"keep_days", "For how many days of running a sent pour stays on the card."},
+        {"keep_days", "How many days the agent must run before it deletes a sent pour."},
         keep,
         flags.keep_days,
         max_keep_days
@@ -295,7 +295,7 @@ void read_numbers(
     auto spread = std::chrono::floor<std::chrono::seconds>(backoff.first_spread);
     backoff.by_fleet = !load(
         {"first_retry_spread_s",
-         "The time over which a fleet spreads its return after an outage.",
+         "After an outage, each device waits a random time up to this before it retries.",
          "as central says"},
         spread,
         flags.first_retry_spread_s,
@@ -319,17 +319,19 @@ Settings read(Source& source, ConfigFile& file, const Flags& flags, const Troubl
     settings.central =
         source.text({"central", "Central's URL.", "where this device is enrolled"}, flags.central)
             .value_or("");
-    settings.name = source
-                        .text(
-                            {"name",
-                             "The device's name. Over https, the certificate's name counts.",
-                             "the host's name"},
-                            flags.name
-                        )
-                        .value_or(host_name());
+    settings.name =
+        source
+            .text(
+                {"name",
+                 "The device's name. Over https, the name in its certificate is used instead.",
+                 "the host's name"},
+                flags.name
+            )
+            .value_or(host_name());
     const auto gate = text(
         "tap_gate",
-        "With \"ack\", the tap waits until central has each pour, instead of the agent.",
+        "With \"ack\", the tap can serve its next guest only after central has stored the last "
+        "pour.",
         flags.tap_gate,
         "custody"
     );
@@ -344,7 +346,7 @@ Settings read(Source& source, ConfigFile& file, const Flags& flags, const Troubl
     settings.status_file = source
                                .text(
                                    {"status_file",
-                                    "Where the running agent tells `status` its state.",
+                                    "The file from which `status` reads the running agent's state.",
                                     "in its runtime directory"},
                                    flags.status_file
                                )

@@ -80,7 +80,8 @@ void load_server(ConfigFile& file, Settings& settings) {
     );
     file.load(
         {"schema.exclude",
-         "Objects of others that checks and backups leave out, such as \"schema hosting\"."},
+         "Database objects of other programs, which checks and backups leave out, such as \"schema "
+         "hosting\"."},
         settings.exclude
     );
     pg::check_exclude_patterns(settings.exclude);
@@ -127,47 +128,58 @@ void load_gateway_sizes(ConfigFile& file, gateway::ServerLimits& limits) {
         file.load(setting, value, min, max);
         limit = static_cast<std::size_t>(value);
     };
-    size({"gateway.max_connections", "All connections."}, limits.max_connections);
+    size(
+        {"gateway.max_connections", "The most connections that central accepts at a time."},
+        limits.max_connections
+    );
     size(
         {"gateway.max_connections_per_address",
-         "The connections of one address or IPv6 /64. Raise it behind a load balancer."},
+         "The most connections from one address or IPv6 /64. Raise it behind a load balancer."},
         limits.max_connections_per_address
     );
     size(
         {"gateway.max_connections_per_device",
-         "The connections of one name. One more closes its oldest idle one."},
+         "The most connections of one device. A further one closes that device's oldest idle "
+         "connection."},
         limits.max_connections_per_device
     );
     size(
-        {"gateway.max_handshakes", "TLS handshakes at a time. Others queue."}, limits.max_handshakes
+        {"gateway.max_handshakes",
+         "The most TLS handshakes at a time. Further ones wait in a queue."},
+        limits.max_handshakes
     );
     size(
         {"gateway.max_requests",
-         "Requests with a body at a time. A quarter is kept for those up to 4 KiB."},
+         "The most requests with a body at a time. A quarter is reserved for bodies up to 4 KiB."},
         limits.max_requests
     );
     size(
-        {"gateway.max_stranger_requests", "Requests without a certificate at a time."},
+        {"gateway.max_stranger_requests",
+         "The most requests from clients without a certificate at a time."},
         limits.max_stranger_requests
     );
     size(
-        {"gateway.max_header_bytes", "A request's header."}, limits.max_header_bytes, 1'024, 65'536
+        {"gateway.max_header_bytes", "The largest header of a request."},
+        limits.max_header_bytes,
+        1'024,
+        65'536
     );
     size(
-        {"gateway.max_body_bytes", "A request's body."},
+        {"gateway.max_body_bytes", "The largest body of a request."},
         limits.max_body_bytes,
         largest_body / 4,
         largest_body
     );
     size(
-        {"gateway.max_stranger_body_bytes", "A body without a certificate."},
+        {"gateway.max_stranger_body_bytes",
+         "The largest body from a client without a certificate."},
         limits.max_stranger_body_bytes,
         8'192,
         largest_body
     );
     size(
         {"gateway.min_bytes_per_s",
-         "So many bytes of a device's request or answer extend its deadline by a second."},
+         "The slowest link that is served: a request gets one more second for each so many bytes."},
         limits.min_bytes_per_s
     );
 }
@@ -181,16 +193,23 @@ void load_gateway_times(ConfigFile& file, gateway::ServerLimits& limits) {
         limit = Duration(value);
     };
     time(
-        {"gateway.handshake_ms", "A handshake. The queue before it may take twice as long."},
+        {"gateway.handshake_ms",
+         "The time limit of a TLS handshake. The wait in the queue before it may take twice as "
+         "long."},
         limits.handshake_deadline
     );
-    time({"gateway.read_ms", "Reading a request."}, limits.read_deadline);
-    time({"gateway.write_ms", "Writing an answer."}, limits.write_deadline);
+    time({"gateway.read_ms", "The time limit for reading a request."}, limits.read_deadline);
+    time({"gateway.write_ms", "The time limit for writing an answer."}, limits.write_deadline);
     time(
-        {"gateway.idle_ms", "An idle connection. It must last at least 1.5 heartbeats."},
+        {"gateway.idle_ms",
+         "How long an idle connection stays open. It must be at least 1.5 times "
+         "fleet.heartbeat_s."},
         limits.idle_timeout
     );
-    time({"gateway.drain_ms", "The last requests after SIGTERM."}, limits.drain_deadline);
+    time(
+        {"gateway.drain_ms", "How long running requests may take after SIGTERM."},
+        limits.drain_deadline
+    );
     time(
         {"gateway.retry_spread_s", "The longest Retry-After of an overloaded central."},
         limits.retry_spread,
@@ -201,7 +220,8 @@ void load_gateway_times(ConfigFile& file, gateway::ServerLimits& limits) {
 void load_backup(ConfigFile& file, BackupSettings& backup) {
     file.load({"backup.dir", "Where backups are kept."}, backup.directory);
     file.load(
-        {"backup.keep_days", "How long they stay, unless a change took them."},
+        {"backup.keep_days",
+         "How long backups are kept, except those that a production change took."},
         backup.keep_days,
         1,
         3'650
@@ -240,7 +260,9 @@ void load_page(ConfigFile& file, page::Settings& page) {
         {"page.zone", "The time zone of displayed times, and of bars without their own."}, page.zone
     );
     page.zone = pg::unambiguous_zone(page.zone);
-    file.load({"page.currency", "Is shown after each amount."}, page.currency);
+    file.load(
+        {"page.currency", "The text that is shown after each amount, such as EUR."}, page.currency
+    );
     std::string units = "metric";
     file.load(
         {"page.units", "Volumes on the page and at the terminal: metric, us or imperial."}, units
@@ -256,7 +278,10 @@ void load_page(ConfigFile& file, page::Settings& page) {
     );
     file.load({"page.cert", "The page's certificate, a PEM file."}, page.certificate);
     file.load({"page.key", "The key of page.cert."}, page.key);
-    file.load({"page.database_url", "The page's own login.", "that of `serve`"}, page.database_url);
+    file.load(
+        {"page.database_url", "The database URL with which the page connects.", "that of `serve`"},
+        page.database_url
+    );
     file.load(
         {"page.url", "The address that browsers see. It is required behind any proxy."}, page.url
     );
@@ -287,10 +312,14 @@ void load_change(ConfigFile& file, change::Settings& change) {
         return contact.find_first_not_of(" \t") == std::string::npos;
     });
     file.load(
-        {"change.one_person", "The author may hold every role of a change."}, change.one_person
+        {"change.one_person", "Lets one person write, review, approve and run a change."},
+        change.one_person
     );
     file.load(
-        {"change.people", "At least so many people hold the four roles."}, change.people, 1, 4
+        {"change.people", "How many different people must take part in a change."},
+        change.people,
+        1,
+        4
     );
     file.load(
         {"change.ci_users", "System users that may name a person in TAPLINE_ACTOR."},
@@ -320,17 +349,21 @@ void load_change(ConfigFile& file, change::Settings& change) {
     );
     file.load(
         {"change.lock_limit_ms",
-         "A revision that lint blocks for its locks passes if its rehearsal was shorter; 0 turns "
-         "this off."},
+         "A revision that lint blocks only for its locks may run if its rehearsal took less than "
+         "this; 0 turns this off."},
         change.lock_limit_ms,
         0,
         600'000
     );
     file.load(
-        {"change.freeze_role", "A role that is read-only during the hold."}, change.freeze_role
+        {"change.freeze_role",
+         "A database role, such as the backend's, that is read-only while a change holds pours "
+         "back."},
+        change.freeze_role
     );
     file.load(
-        {"change.keep_frozen", "That role also stays read-only while settling is paused."},
+        {"change.keep_frozen",
+         "Keeps change.freeze_role read-only also while a failed change has paused settling."},
         change.keep_frozen
     );
     file.load(
@@ -364,13 +397,14 @@ void load_monitoring(ConfigFile& file, change::Settings& change) {
     );
     file.load(
         {"change.watch.slower_ask_percent",
-         "It stops for a decision if settling or statements get this much slower."},
+         "A monitored change stops for a decision if settling or statements get this much slower."},
         change.slower_ask_percent,
         1,
         10'000
     );
     file.load(
-        {"change.watch.slower_warn_percent", "It warns if they get this much slower."},
+        {"change.watch.slower_warn_percent",
+         "A monitored change warns if settling or statements get this much slower."},
         change.slower_warn_percent,
         1,
         10'000
@@ -404,7 +438,8 @@ void load_rekey(ConfigFile& file, change::RekeyMatrix& matrix) {
     load("large_index", "an index over 1 MiB is too large", matrix.large_index);
     file.load(
         {"change.rekey.index_times",
-         "An index is too large at so many times its former size, or its original's."},
+         "An index is too large at this many times its former size, or the size of the index that "
+         "it replaces."},
         matrix.index_times,
         2,
         1'000
@@ -425,7 +460,7 @@ Settings load_settings(ConfigFile& file) {
     bool host_protects_data = false;
     file.load(
         {"backup.host_protects_data",
-         "States that the host keeps the database through a dead disk."},
+         "States that your database provider protects the data against a dead disk."},
         host_protects_data
     );
     load_change(file, settings.change);

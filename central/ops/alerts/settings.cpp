@@ -19,7 +19,7 @@ Settings read_settings(ConfigFile& file, const std::vector<webhook::Receiver>& f
     std::string ping_url;
     file.load(
         {"alerts.ping_url",
-         "Is requested while central works, so that an outside service notices a dead machine."},
+         "A URL that central requests regularly, so an outside service notices a dead machine."},
         ping_url
     );
     settings.ping_url = trimmed(ping_url);
