@@ -11,7 +11,7 @@ duration, such as `"48h"`, and a list of one item may be written as that item. A
 """
 INTRODUCTIONS = {
     "/etc/tapline/central.toml": """These commands show and change `/etc/tapline/central.toml`.
-A flag overrides the file.
+A command-line option, such as `serve --listen`, overrides the setting in that file.
 
 ```sh
 tapline-central settings get              # all that is set, with URLs and commands hidden
