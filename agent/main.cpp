@@ -9,8 +9,8 @@
 
 #include <fmt/format.h>
 
-#include "agent/cli/commands.hpp"
 #include "agent/cli/enroll_verb.hpp"
+#include "agent/cli/support/commands.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/endpoint/settings.hpp"
 #include "agent/service/settings.hpp"

@@ -1,6 +1,6 @@
 #include <memory>
 
-#include "agent/cli/commands.hpp"
+#include "agent/cli/support/commands.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/endpoint/run.hpp"
 #include "common/log.hpp"

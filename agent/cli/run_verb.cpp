@@ -3,7 +3,7 @@
 
 #include <fmt/format.h>
 
-#include "agent/cli/commands.hpp"
+#include "agent/cli/support/commands.hpp"
 #include "agent/cli/support/print_safely.hpp"
 #include "agent/service/run.hpp"
 #include "agent/service/settings.hpp"

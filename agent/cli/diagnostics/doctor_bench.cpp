@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "agent/cli/commands.hpp"
+#include "agent/cli/support/commands.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/json_output.hpp"
 #include "agent/cli/support/print_safely.hpp"

@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/cli/commands.hpp"
+#include "agent/cli/support/commands.hpp"
 #include "agent/cli/support/journal_output.hpp"
 #include "agent/cli/support/print_safely.hpp"
 #include "agent/cli/support/settings_flags.hpp"

@@ -1,8 +1,8 @@
 // `tapline-agent journal …`: offline work on one journal file.
-#include "agent/cli/commands.hpp"
 #include "agent/cli/journal/journal_adopt.hpp"
 #include "agent/cli/journal/journal_handover.hpp"
 #include "agent/cli/journal/journal_migrate.hpp"
+#include "agent/cli/support/commands.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {
