@@ -84,7 +84,7 @@ int own_descriptor(const FileKey& file) {
     }
     for (const auto& entry : list_descriptors("/proc/self")) {
         const int descriptor = parse_integer<int>(entry.link.filename().string()).value_or(-1);
-        if (descriptor >= 0 && key_of_descriptor(descriptor) == file) {
+        if (descriptor >= 0 && key_of(entry.link) == file) {
             return remembered[file.inode] = descriptor;
         }
     }
