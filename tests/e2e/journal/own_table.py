@@ -161,6 +161,53 @@ class OwnTable(unittest.TestCase):
                        "the journal is rebuilt")
             self.expect_each_pour_once()
 
+    def connect_events(self):
+        sql(self.file, POUR_EVENTS)
+        self.connect("pour_events", [self.card, "tap_id=keg_id", "volume_ml=volume_dispensed", "end_ts=timestamp"])
+        self.stage.journals.append(self.file)
+        return self.stage.add_agent(self.file).start()
+
+    def insert_event(self, key, volume_ml):
+        sql(self.file, "INSERT INTO pour_events VALUES (?, 1, ?, strftime('%Y-%m-%dT%H:%M:%fZ'))", (key, volume_ml))
+
+    def test_rows_that_no_backup_has_outlast_their_journal_and_a_restore(self):
+        agent = self.connect_events()
+        backups = ["--dir", self.stage.path("backups")]
+        self.volumes = [100]
+        self.insert_event(1, 100)
+        self.expect_each_pour_once()
+        self.stage.verb("backup", "take", *backups)
+        self.volumes.append(200)
+        self.insert_event(2, 200)
+        self.expect_each_pour_once()
+        agent.stop()
+        for name, in sql(self.file, "SELECT name FROM sqlite_schema WHERE type = 'table' AND name <> 'pour_events'"
+                                    " AND name NOT LIKE 'sqlite%'"):
+            sql(self.file, f"DROP TABLE {name}")
+        agent.start()
+        wait_until(lambda: not {"journal_adopted", "source_table"} & set(self.problem_codes(agent)), 30, "the repair")
+        self.assertEqual(sql(self.file, "SELECT volume_ml FROM pours"), [(200,)])
+        self.expect_each_pour_once()
+        self.stage.central.stop()
+        self.stage.cluster.rows("DROP DATABASE bar WITH (FORCE)", database="postgres")
+        self.stage.verb("backup", "restore", "newest", "--into", "bar", *backups)
+        self.stage.central.start().wait_ready()
+        self.volumes.append(300)
+        self.insert_event(3, 300)
+        self.expect_each_pour_once()
+
+    def test_answering_a_doubt_neither_doubles_a_quarantined_pour_nor_hides_a_correction(self):
+        agent = self.connect_events()
+        self.insert_event(1, 100)
+        self.insert_event(2, None)
+        wait_until(lambda: self.stage.cluster.rows("SELECT code FROM tapline.quarantine"), 30, "one pour waits")
+        sql(self.file, "UPDATE pour_events SET volume_dispensed = 333")
+        self.assertIn("source_table", self.problem_codes(agent))
+        self.assertEqual(json.loads(self.connect("pour_events", [], "--unpaid", "all"))["copied"], 0)
+        self.assertIn("source_changed", self.problem_codes(agent))
+        self.connect("pour_events", [])
+        self.assertNotIn("source_changed", self.problem_codes(agent))
+
     def test_connect_shows_the_pours_first_and_refuses_before_it_touches_the_file(self):
         sql(self.file, POUR_EVENTS)
         sql(self.file, POUR_EVENTS.replace("pour_events", "other"))

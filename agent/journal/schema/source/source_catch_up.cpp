@@ -29,6 +29,8 @@ CREATE INDEX IF NOT EXISTS _tapline_source_values ON _tapline_source_row (_tapli
 constexpr std::string_view sql_count_equal =
     "SELECT count(*), sum(_tapline_is_absent = 0) FROM _tapline_source_row WHERE _tapline_values = "
     "?1";
+constexpr std::string_view sql_count_doubtful =
+    "SELECT count(*) FROM _tapline_source_row WHERE _tapline_values IS NULL";
 constexpr std::string_view sql_list_row =
     "INSERT OR REPLACE INTO _tapline_source_row VALUES (?1, ?2, 0)";
 constexpr std::string_view sql_free_key = R"sql(
@@ -133,6 +135,8 @@ class CatchUp {
         if (!has_same_keys_ || !own || own->id != source_.id || own->key != before_.key) {
             database_.exec("DELETE FROM _tapline_source_row");
         }
+        // While rows are doubtful, `status` names only those, so nobody has seen the changed ones.
+        accepts_changes_ = request_.accepts_changes && database_.integer(sql_count_doubtful) == 0;
         database_.exec(sql_.mark_missing_rows());
         const bool has_doubts = !before_.id.empty() && review_open_rows(false);
         if (request_.unpaid) {
@@ -211,7 +215,7 @@ class CatchUp {
                 list(row, Text{row.facts.values});
                 break;
             case RowFate::changed:
-                if (request_.accepts_changes) {
+                if (accepts_changes_) {
                     list(row, Text{row.facts.values});
                 }
                 break;
@@ -276,6 +280,7 @@ class CatchUp {
     SourceLedger ledger_;
     bool has_same_keys_;
     bool is_list_stale_ = false;
+    bool accepts_changes_ = false;
     bool has_refused_row_ = false;  ///< by a constraint; it stays doubtful
     ConnectReport report_;
 };

@@ -109,8 +109,8 @@ RowVerdict judge_by_resemblance(const SourceRowFacts& row) {
     const bool has_moved = std::ssize(row.equal_sent) > row.equal_present;
     std::vector<SentRow> similar = has_moved ? row.equal_sent : std::vector<SentRow>();
     std::ranges::copy_if(row.sent, std::back_inserter(similar), [&row](const SentRow& sent) {
-        const std::string volume = listed_volume(sent.values);
-        const bool had_beer = !volume.empty() && volume != "0";
+        // A pour without a volume waits in quarantine, where somebody may have entered it.
+        const bool had_beer = listed_volume(sent.values) != "0";
         return is_same_row(row, sent.values) ||
                (row.has_time && had_beer && has_same_time(row, sent.values));
     });

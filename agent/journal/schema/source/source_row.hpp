@@ -14,7 +14,7 @@ namespace tapline::journal {
 struct SentRow {
     std::string pour_id;  ///< it ends after the key if only the list knew the row
     std::string values;
-    bool is_acked = false;
+    bool is_acked = false;  ///< central has it, and so has its backup if there is one
 };
 
 struct SourceRowFacts {
