@@ -182,7 +182,18 @@ void check_place(const fs::path& path) {
         );
     }
     const auto name = path.filename().string();
-    if (name.empty() || has_companions_name(name) || (!nothing && !may_be_replaced(path))) {
+    if (has_companions_name(name)) {
+        throw Error(
+            ErrorKind::usage,
+            "not_replaced",
+            fmt::format(
+                "'{}' is named like a file that belongs to a journal; nothing was written",
+                path.string()
+            ),
+            "Choose a name without .tapline, -wal, -shm or -journal, such as pours.jsonl."
+        );
+    }
+    if (name.empty() || (!nothing && !may_be_replaced(path))) {
         throw Error(
             ErrorKind::usage,
             "not_replaced",
