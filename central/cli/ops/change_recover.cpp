@@ -190,7 +190,8 @@ std::string pending_revisions_text(const change::Plan& plan) {
         return {};
     }
     return fmt::format(
-        "the next change applies these revisions again, unless you fix or delete them: {}\n",
+        "the next change applies these revisions again, unless you fix or delete them: {}\n"
+        "take a backup now, because restoring an earlier one would bring them back\n",
         first_few(ids, 5)
     );
 }

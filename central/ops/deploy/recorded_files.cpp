@@ -1,6 +1,7 @@
 #include "central/ops/deploy/recorded_files.hpp"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 
 #include <fmt/format.h>
@@ -36,6 +37,7 @@ struct StartedChange {
     std::string started_at;    ///< ISO 8601, UTC
     bool is_in_force = false;  ///< it was neither undone nor cancelled
     bool is_split = false;     ///< it approved a deployment whose steps are changes of their own
+    revision::IdSet undone{};  ///< its revisions, if it was rolled back
 };
 
 std::optional<StartedChange> read_started(change::Record record, const std::string& database) {
@@ -51,7 +53,13 @@ std::optional<StartedChange> read_started(change::Record record, const std::stri
     if (started_at.empty() || !folded.plan || folded.plan->database != database) {
         return std::nullopt;
     }
-    return StartedChange{std::move(record), started_at, is_in_force, is_split};
+    const bool is_undone = folded.state == change::State::recovered;
+    return StartedChange{
+        std::move(record),
+        started_at,
+        is_in_force,
+        is_split,
+        is_undone ? change::planned_ids(*folded.plan) : revision::IdSet()};
 }
 
 /// The newest comes first, and undone ones last.
@@ -97,16 +105,27 @@ struct RecordedCopy {
     fs::path directory;
     std::string started_at;
     bool is_in_force = false;  ///< otherwise only its applied revisions count
+    /// The revisions of each change that was rolled back, from this one on.
+    std::map<std::string, revision::IdSet> undone{};
 };
 
 std::optional<RecordedCopy> find_copy(
     pg::Session& session, const fs::path& directory, const std::vector<std::string>& heads
 ) {
-    for (const StartedChange& started : list_started(session, directory)) {
+    const std::vector<StartedChange> changes = list_started(session, directory);
+    for (const StartedChange& started : changes) {
         const auto copy = change::unpack_revisions(started.record);
         if (copy &&
             (heads.empty() || has_applied_files(session, publication_of(*copy, {}).app, heads))) {
-            return RecordedCopy{*copy, started.started_at, started.is_in_force};
+            RecordedCopy found{*copy, started.started_at, started.is_in_force};
+            for (const StartedChange& later : changes) {
+                if (!later.undone.empty() &&
+                    std::pair(later.started_at, later.record.id()) >=
+                        std::pair(started.started_at, started.record.id())) {
+                    found.undone[later.record.id()] = later.undone;
+                }
+            }
+            return found;
         }
     }
     return std::nullopt;
@@ -117,6 +136,13 @@ change::TextsByName app_files_of(const RecordedCopy& copy, const std::vector<std
     const std::string folder = revision::has_lineage_folders(copy.directory) ? "app/" : "";
     const revision::Lineage app = publication_of(copy.directory, {}).app;
     const revision::IdSet applied = app.with_ancestors(heads);
+    // The copy of a deployment's first step has the files of its later steps too.
+    const auto is_wanted = [&](const std::string& id) {
+        const revision::IdSet needed = app.with_ancestors({id});
+        return copy.is_in_force && std::ranges::none_of(copy.undone, [&needed](const auto& change) {
+                   return std::ranges::find_first_of(needed, change.second) != needed.end();
+               });
+    };
     change::TextsByName files;
     for (auto& [path, text] : change::read_revision_tree(copy.directory)) {
         std::string_view name = path;
@@ -127,11 +153,22 @@ change::TextsByName app_files_of(const RecordedCopy& copy, const std::vector<std
             return fs::path(each.file).filename() == name;
         });
         if (file == app.revisions().end() ? name.starts_with("snapshots/") && copy.is_in_force
-                                          : copy.is_in_force || applied.contains(file->id)) {
+                                          : applied.contains(file->id) || is_wanted(file->id)) {
             files["app/" + std::string(name)] = std::move(text);
         }
     }
     return files;
+}
+
+/// Returns a change that was rolled back, although the database has its revisions, or "".
+std::string find_restored_change(const RecordedCopy& copy, const std::vector<std::string>& heads) {
+    const revision::IdSet applied = publication_of(copy.directory, {}).app.with_ancestors(heads);
+    const auto found = std::ranges::find_if(copy.undone, [&applied](const auto& change) {
+        return std::ranges::all_of(change.second, [&applied](const std::string& id) {
+            return applied.contains(id);
+        });
+    });
+    return found == copy.undone.end() ? "" : found->first;
 }
 
 /// What `init` would write. Empty unless that is all which the database has run.
@@ -208,6 +245,7 @@ RecordedFiles find_recorded_files(pg::Session& session, const fs::path& changes_
     if (heads.empty()) {
         return found;
     }
+    found.restored_change = copy ? find_restored_change(*copy, heads) : "";
     change::TextsByName app = copy ? app_files_of(*copy, heads) : change::TextsByName();
     if (app.empty()) {
         app = built_in_files(session, heads);

@@ -24,6 +24,8 @@ struct RecordedFiles {
     std::vector<std::string> unrecorded_heads{};
     /// `files` then still has the revisions that the undo takes back, and must not be deployed.
     bool is_undo_unfinished = false;
+    /// A change that was rolled back, but that a restore has brought back.
+    std::string restored_change{};
 };
 
 /// Reads the records of this directory and of the origins that it mirrors. It passes over damaged

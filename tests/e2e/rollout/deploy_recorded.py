@@ -3,6 +3,7 @@
 
 import json
 import pathlib
+import re
 import shutil
 import unittest
 
@@ -94,6 +95,37 @@ class Recorded(PouringCase):
         self.assertEqual(self.deploy(waiting, 6), "devices")
         self.assertEqual(self.deploy(f"{waiting} --recorded", 6), "devices")
         self.assertEqual(len(list(self.unpacked.glob("app/*_drop_glass.sql"))), 1)
+
+    def test_an_undone_contract_is_not_repeated(self):
+        self.add_column("glass")
+        self.commit("revision --drop-column glass")
+        self.write_revision("app", "last", "ALTER TABLE kegs ADD last text;", "ALTER TABLE kegs DROP last;")
+        self.assertEqual(self.deploy(f"{WORD} --widen --taps-updated --contract"), "done")
+        self.shell(f"tapline-central change undo {WORD}")
+        self.assertNotIn("drop_glass", self.recorded_names())
+        self.assertTrue(self.have("glass")[0])
+
+    def test_a_change_that_a_restore_brings_back_is_named_and_can_be_reversed(self):
+        price = ("-- tapline: allow whole_table_write: few rows\n"
+                 "UPDATE beverages SET sell_price_per_liter = sell_price_per_liter {} 2;")
+        prices = self.rows("SELECT sell_price_per_liter FROM beverages ORDER BY 1")
+        self.write_revision("app", "double", price.format("*"), price.format("/"))
+        self.assertEqual(self.deploy(WORD), "done")
+        backup = json.loads(self.shell("tapline-central backup take --json 2>/dev/null"))["backup"]
+        self.assertIn("take a backup now", self.shell(f"tapline-central change undo {WORD}"))
+        self.assertEqual(self.deploy(f"{WORD} --recorded"), "done")
+        self.restore(backup)
+        self.stage.central.start().wait_ready()
+        balances = self.rows("SELECT sum(balance) FROM guests")[0][0]
+        doubled = self.pour(0, volume_ml=1000)["amount_charged"]
+        self.assertEqual(self.deploy(f"{WORD} --recorded", 3), "undo_lost")
+        correct = re.search(r"`(tapline-central reconcile .*?)`", self.stdout)[1]
+        self.write_revision("app", "halve", price.format("/"), price.format("*"))
+        self.assertEqual(self.deploy(WORD), "done")
+        self.assertEqual(self.rows("SELECT sell_price_per_liter FROM beverages ORDER BY 1"), prices)
+        self.shell(f"{correct} --reason undone --yes")
+        self.assertEqual(float(balances - self.rows("SELECT sum(balance) FROM guests")[0][0]), doubled / 2)
+        self.assertEqual(self.deploy(f"{WORD} --recorded"), "done")
 
     def test_revisions_that_only_the_taps_have_are_named(self):
         backup = json.loads(self.shell("tapline-central backup take --json 2>/dev/null"))["backup"]
