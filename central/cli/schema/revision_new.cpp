@@ -289,6 +289,10 @@ void merge(const Context& context, NewOptions& options) {
             "name the heads, or write 'heads'"
         );
     }
+    if (fresh.revises.size() == 1 && has_item(options.targets, "heads")) {
+        print(context, {{"files", std::vector<std::string>()}}, "there is nothing to merge\n");
+        return;
+    }
     if (fresh.message.empty()) {
         fresh.message = fmt::format("merge {}", joined(fresh.revises, " and "));
     }

@@ -142,6 +142,7 @@ class RevisionVerbs(unittest.TestCase):
         self.assertEqual(len(self.files()), 4)
         made = self.json("merge", "heads", "--rev-id", "join")
         self.assertEqual((made["revises"], made["message"]), (["lef2", "rig1"], "merge lef2 and rig1"))
+        self.assertEqual((self.json("merge", "heads"), len(self.files())), ({"files": []}, 5))
         self.assertEqual(self.steps("upgrade", "head", "lef2,rig1"), (["join"], ["join"]))
         self.assertEqual(self.steps("downgrade", "root", "join"), (["join", "rig1", "lef2", "lef1"], ["root"]))
 
