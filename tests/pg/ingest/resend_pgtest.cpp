@@ -458,7 +458,7 @@ TEST_CASE_METHOD(
     };
     if (pours > 2) {
         CHECK(replace(settle::LostKind::keg, keg_id(3)).size() == settle::max_replaced_pours);
-        CHECK(replace(settle::LostKind::keg, keg_id(3)).size() == 1);
+        CHECK(replace(settle::LostKind::keg, keg_id(3)).size() == 2);  // and the named pour
         return;
     }
     CHECK_THROWS_WITH(replace(settle::LostKind::keg, "typo"), "no keg typo is known");
@@ -474,6 +474,28 @@ TEST_CASE_METHOD(
     CHECK(bar.balance_cents(3) == 1'000'000 - 2'800);
     CHECK(bar.keg_volume_ml(3) == 898'000);
     CHECK(flags(journal) == "{resent}");
+}
+
+TEST_CASE_METHOD(
+    RestoreFixture, "A lost guest's only card stands in for an unknown one", "[lost]"
+) {
+    take_backup();
+    add_guest_and_keg();
+    bar.card("b2", 2);
+    const wire::Batch batch = acknowledged(add_pour(journal, 0, "b2"));
+    const std::int64_t first_cents = 10'000 - bar.balance_cents(2);
+    restore();
+    CHECK(ack(deliver(batch)).quarantined.size() == 1);
+    bar.guest(3, 10'000);
+    bar.card("b3", 3);
+    session.run("UPDATE beverages SET sell_price_per_liter = sell_price_per_liter * 2");
+    const settle::Replacement choice{
+        settle::list_lost_entries(session).at(0).ids.at(0), settle::LostKind::guest, guest_id(3)};
+    const auto agrees = [](const auto&) { return true; };
+    CHECK(
+        settle::replace_lost_entry(session, choice, anna, agrees).at(0).result.outcome == "settled"
+    );
+    CHECK(bar.balance_cents(3) == 10'000 - first_cents);
 }
 
 TEST_CASE_METHOD(

@@ -198,6 +198,30 @@ void require_usable_key(pg::Session& session, const Replacement& replacement) {
     }
 }
 
+/// The pour's own card may be unknown, or lost with the guest. A guest's only card then stands in.
+Preview settle_with_new_key(
+    pg::Session& session,
+    const WaitingRow& item,
+    const Replacement& replacement,
+    const OperatorWord& word
+) {
+    Preview preview = retry_locked_row(session, item, word);
+    const bar::Rules& rules = *bar::choose_rules(session).rules;
+    const std::string& code = preview.result.code;
+    if (replacement.kind == LostKind::guest && !rules.held_cards.empty() &&
+        (code == "unknown_card" || code == "card_missing")) {
+        const auto cards =
+            pg::first_column(bar::query(session, rules, rules.held_cards.sql, replacement.new_key));
+        if (cards.size() == 1) {
+            Override instead;
+            instead.card_uid = cards.front();
+            return resolve_in_transaction(session, item.id, instead, word);
+        }
+    }
+    record_decision(session, item, "resolve", word, preview.result);
+    return preview;
+}
+
 }  // namespace
 
 std::vector<LostEntry> list_lost_entries(pg::Session& session) {
@@ -223,15 +247,15 @@ std::vector<Preview> replace_lost_entry(
         std::ranges::count(entry.keys, replacement.new_key) == std::ssize(entry.keys);
     std::vector<Preview> results;
     for (std::size_t i = 0; i < entry.ids.size() && results.size() < max_replaced_pours; ++i) {
-        if (entry.keys[i] == replacement.new_key && !is_repeated) {
+        if (entry.keys[i] == replacement.new_key && !is_repeated &&
+            entry.ids[i] != replacement.id) {
             continue;
         }
         const WaitingRow item = lock_waiting_row(session, entry.ids[i]);
         // Somebody else may have replaced the key while this transaction waited for the row.
         if (session.query(replace_key_sql, item.id, member, entry.keys[i], replacement.new_key)
                 .affected() > 0) {
-            results.push_back(retry_locked_row(session, item, word));
-            record_decision(session, item, "resolve", word, results.back().result);
+            results.push_back(settle_with_new_key(session, item, replacement, word));
         }
     }
     if (agrees(results)) {

@@ -245,6 +245,8 @@ void refuse_booked_sum(const RawPour& row, const Override& instead) {
     }
 }
 
+}  // namespace
+
 Preview resolve_in_transaction(
     pg::Session& session, std::int64_t id, const Override& instead, const OperatorWord& word
 ) {
@@ -265,8 +267,6 @@ Preview resolve_in_transaction(
     record_decision(session, item, "resolve", word, result);
     return preview_of(result, attempt);
 }
-
-}  // namespace
 
 std::vector<Candidate> candidates_of(
     pg::Session& session, std::int64_t id, const OperatorWord& word, const Override& instead

@@ -58,6 +58,11 @@ enum class IfInterrupted { keep_lock, free_guest };
     IfInterrupted if_interrupted = IfInterrupted::keep_lock
 );
 
+/// Resolves the pour and records that decision, in the caller's transaction.
+[[nodiscard]] Preview resolve_in_transaction(
+    pg::Session& session, std::int64_t id, const Override& instead, const OperatorWord& word
+);
+
 void record_decision(
     pg::Session& session,
     const WaitingRow& item,
