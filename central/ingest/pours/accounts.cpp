@@ -94,6 +94,15 @@ std::string identify_holder(const Store& store, const std::string& card, const S
 }
 
 KegState identify_keg(const Store& store, const std::string& keg_id, std::int64_t time_us) {
+    if (store.rules().keg.empty() && !store.rules().charges()) {
+        throw Error(
+            ErrorKind::refused,
+            "rules_lack_section",
+            "in a bar that only records, a pour always belongs to the keg that was on its tap at "
+            "that time",
+            "correct what is left in the kegs with `tapline-central kegs correct`"
+        );
+    }
     store.require(store.rules().keg, "keg", "name another keg");
     auto keg = read_keg(store, find_keg_key(store.session(), store.rules(), keg_id), time_us);
     if (!keg) {
