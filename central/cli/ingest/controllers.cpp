@@ -232,7 +232,9 @@ void retire(const Context& context, const ControllerFlags& flags) {
         {{"retired", flags.name}},
         fmt::format(
             "{} is retired and no longer blocks a contract migration. Any pours that it still "
-            "sends are kept in quarantine (`tapline-central quarantine list`)\n",
+            "sends are kept in quarantine (`tapline-central quarantine list`).\nKeep its SD card "
+            "until the next backup is off-site. If a restore loses its pours, only `tapline-agent "
+            "journal export --all` from that card brings them back\n",
             flags.name
         )
     );
