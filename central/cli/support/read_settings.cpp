@@ -66,7 +66,7 @@ void load_server(ConfigFile& file, Settings& settings) {
         8
     );
     file.load(
-        {"fleet.heartbeat_s", "How often an idle agent contacts central."},
+        {"fleet.heartbeat_s", "How often a Pi with nothing to send contacts central."},
         settings.heartbeat_s,
         5,
         60
