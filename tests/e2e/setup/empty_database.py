@@ -166,7 +166,7 @@ class EmptyDatabase(ExistingBar):
         spilled = self.cluster.one("SELECT client_tx_id FROM pour_log WHERE volume_ml = 900")
         self.central("pours", "void", spilled, "--reason", "line cleaning", "--yes")
         self.assertEqual(self.refusal("pours", "amend", spilled, "--amount", "1", "--reason", "a tip"), "not_charging")
-        self.assertIn("kegs correct", self.shell(f"central pours amend {spilled} --keg 'tap 2' --reason x -y 2>&1 || :"))
+        self.assertIn("kegs correct", self.shell(f"central pours amend {spilled} --keg 1 --reason x -y 2>&1 || :"))
         self.assertNotRegex(self.shell(f"central pours show {spilled}"), "guest|keg")
         self.central("quarantine", "resolve", "1", "--volume", "250", "--reason", "by the jug")
 
