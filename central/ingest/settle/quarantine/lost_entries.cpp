@@ -210,8 +210,9 @@ Preview settle_with_new_key(
     const std::string& code = preview.result.code;
     if (replacement.kind == LostKind::guest && !rules.held_cards.empty() &&
         (code == "unknown_card" || code == "card_missing")) {
-        const auto cards =
-            pg::first_column(bar::query(session, rules, rules.held_cards.sql, replacement.new_key));
+        const auto cards = pg::decode_all<std::string>(
+            bar::query(session, rules, rules.held_cards.sql, replacement.new_key)
+        );
         if (cards.size() == 1) {
             Override instead;
             instead.card_uid = cards.front();
