@@ -195,12 +195,8 @@ std::filesystem::path real_journal_path(const std::filesystem::path& file) {
             "chmod it."
         );
     }
-    const std::errc wrong_path[] = {
-        std::errc::no_such_file_or_directory,
-        std::errc::not_a_directory,
-        std::errc::too_many_symbolic_link_levels,
-        std::errc::filename_too_long};
-    if (error && !has_item(wrong_path, error)) {
+    if (error && error != std::errc::no_such_file_or_directory &&
+        error != std::errc::not_a_directory) {
         throw disk_error({"", file, error});
     }
     if (!is_there) {
