@@ -3,7 +3,7 @@
 
 #include <fmt/format.h>
 
-#include "central/cli/support/context.hpp"
+#include "central/cli/ops/change_common.hpp"
 #include "central/cli/support/typed_word.hpp"
 #include "central/ops/change/transfer.hpp"
 #include "common/strings.hpp"
