@@ -52,7 +52,7 @@ std::string commented(const std::string& sql) {
     return text;
 }
 
-std::string proposal(const ObjectId& object, const std::string& decide, const std::string& sql) {
+std::string proposal(const std::string& object, const std::string& decide, const std::string& sql) {
     return wrapped(plain(fmt::format("DECIDE: {}: {}", object, decide))) + commented(sql);
 }
 

@@ -13,7 +13,7 @@ namespace tapline::draft {
 [[nodiscard]] std::string commented(const std::string& sql);
 /// `-- DECIDE: …` and the SQL behind `-- | `.
 [[nodiscard]] std::string proposal(
-    const ObjectId& object, const std::string& decide, const std::string& sql
+    const std::string& object, const std::string& decide, const std::string& sql
 );
 
 }  // namespace tapline::draft
