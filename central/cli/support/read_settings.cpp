@@ -301,6 +301,30 @@ void load_page(ConfigFile& file, page::Settings& page) {
     );
 }
 
+void load_change_roles(ConfigFile& file, change::Settings& change) {
+    file.load(
+        {"change.freeze_role",
+         "A database role, such as the backend's, that is read-only while a change holds pours "
+         "back."},
+        change.freeze_role
+    );
+    file.load(
+        {"change.keep_frozen",
+         "Keeps change.freeze_role read-only also while a failed change has paused settling."},
+        change.keep_frozen
+    );
+    file.load(
+        {"change.app_role", "The backend's role, whose grants each change renews."}, change.app_role
+    );
+    file.load(
+        {"change.gateway_role", "The role of `serve`, whose grants each change renews."},
+        change.gateway_role
+    );
+    file.load(
+        {"change.page_role", "The page's role, whose grants each change renews."}, change.page_role
+    );
+}
+
 void load_change(ConfigFile& file, change::Settings& change) {
     constexpr std::int64_t most_hours = std::int64_t{24} * 365;
     file.load({"change.dir", "Where the records of changes are kept."}, change.directory);
@@ -355,27 +379,7 @@ void load_change(ConfigFile& file, change::Settings& change) {
         0,
         600'000
     );
-    file.load(
-        {"change.freeze_role",
-         "A database role, such as the backend's, that is read-only while a change holds pours "
-         "back."},
-        change.freeze_role
-    );
-    file.load(
-        {"change.keep_frozen",
-         "Keeps change.freeze_role read-only also while a failed change has paused settling."},
-        change.keep_frozen
-    );
-    file.load(
-        {"change.app_role", "The backend's role, whose grants each change renews."}, change.app_role
-    );
-    file.load(
-        {"change.gateway_role", "The role of `serve`, whose grants each change renews."},
-        change.gateway_role
-    );
-    file.load(
-        {"change.page_role", "The page's role, whose grants each change renews."}, change.page_role
-    );
+    load_change_roles(file, change);
 }
 
 void load_monitoring(ConfigFile& file, change::Settings& change) {

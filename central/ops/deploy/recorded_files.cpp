@@ -109,6 +109,19 @@ struct RecordedCopy {
     std::map<std::string, revision::IdSet> undone{};
 };
 
+std::map<std::string, revision::IdSet> undone_since(
+    const StartedChange& first, const std::vector<StartedChange>& changes
+) {
+    std::map<std::string, revision::IdSet> undone;
+    for (const StartedChange& later : changes) {
+        if (!later.undone.empty() && std::pair(later.started_at, later.record.id()) >=
+                                         std::pair(first.started_at, first.record.id())) {
+            undone[later.record.id()] = later.undone;
+        }
+    }
+    return undone;
+}
+
 std::optional<RecordedCopy> find_copy(
     pg::Session& session, const fs::path& directory, const std::vector<std::string>& heads
 ) {
@@ -117,15 +130,8 @@ std::optional<RecordedCopy> find_copy(
         const auto copy = change::unpack_revisions(started.record);
         if (copy &&
             (heads.empty() || has_applied_files(session, publication_of(*copy, {}).app, heads))) {
-            RecordedCopy found{*copy, started.started_at, started.is_in_force};
-            for (const StartedChange& later : changes) {
-                if (!later.undone.empty() &&
-                    std::pair(later.started_at, later.record.id()) >=
-                        std::pair(started.started_at, started.record.id())) {
-                    found.undone[later.record.id()] = later.undone;
-                }
-            }
-            return found;
+            return RecordedCopy{
+                *copy, started.started_at, started.is_in_force, undone_since(started, changes)};
         }
     }
     return std::nullopt;

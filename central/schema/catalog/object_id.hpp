@@ -20,10 +20,12 @@ class ObjectId {
     ObjectId();
     explicit ObjectId(std::string text);
 
+    // NOLINTNEXTLINE(google-explicit-constructor): a literal is the id as people write it.
     ObjectId(const char* literal) : ObjectId(std::string(literal)) {}
 
     [[nodiscard]] const std::string& text() const { return parts_->text; }
 
+    // NOLINTNEXTLINE(google-explicit-constructor): messages and JSON take the text.
     operator const std::string&() const { return text(); }
 
     [[nodiscard]] bool empty() const { return text().empty(); }
