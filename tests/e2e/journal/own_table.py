@@ -228,6 +228,15 @@ class OwnTable(unittest.TestCase):
         self.connect("other", [], "--replace")
         self.assertEqual(json.loads(self.connect("pour_events", [], "--replace", "--unpaid", "all"))["copied"], 0)
 
+    def test_connect_warns_of_a_decimal_comma_until_it_is_converted(self):
+        sql(self.file, POUR_EVENTS)
+        sql(self.file, "INSERT INTO pour_events VALUES (1, 1, '1,5', NULL), (2, 1, 0.5, NULL)")
+        for litres, is_warned in (("volume_dispensed", True), ("replace(volume_dispensed, ',', '.')", False)):
+            values = ["tap_id=keg_id", f"volume_ml={litres} * 1000"]
+            preview = json.loads(self.connect("pour_events", values, "--unpaid", "all", "--dry-run"))
+            self.assertEqual("volume_dispensed has numbers with a decimal comma" in str(preview["warnings"]), is_warned)
+        self.assertEqual(float(preview["samples"][0]["volume_ml"]), 1500)
+
     def test_copied_history_is_listed_with_its_own_time(self):
         sql(self.file, FLOWMETER.replace("(", "(id INTEGER PRIMARY KEY, "))
         sql(self.file, "INSERT INTO flowmeter VALUES (1, 1, strftime('%s', '2026-03-01 12:00:00'), 300)")

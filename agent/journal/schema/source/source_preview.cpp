@@ -1,14 +1,19 @@
 #include "agent/journal/schema/source/source_preview.hpp"
 
+#include <set>
+
 #include <fmt/format.h>
+#include <sqlite3.h>
 
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/schema/schema.hpp"
 #include "agent/journal/schema/source/source_ledger.hpp"
 #include "agent/journal/schema/source/source_rebuild.hpp"
+#include "agent/journal/schema/sql/fence.hpp"
 #include "common/counted.hpp"
 #include "common/pour.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -30,6 +35,41 @@ SELECT substr(key, 1, 40), time, substr(tap, 1, 20), CASE typeof(ml) WHEN 'real'
 FROM (SELECT * FROM (SELECT * FROM {0} ORDER BY key LIMIT 2) UNION SELECT * FROM (SELECT * FROM {0} ORDER BY key DESC LIMIT 3))
 ORDER BY key)sql";
 
+/// SQLite's arithmetic reads the text '1,5' as 1, and central can't tell that from a true volume.
+std::vector<std::string> decimal_comma_warnings(Database& database, const Source& source) {
+    const std::string table = quote_name(source.table);
+    std::set<std::string> columns;
+    bool is_converted = false;
+    {
+        const auto note = [&](const SqlAction& action) {
+            if (action.code == SQLITE_READ && !action.second.empty()) {
+                columns.insert(action.second);
+            }
+            is_converted |=
+                action.code == SQLITE_FUNCTION && lower_case(action.second) == "replace";
+            return true;
+        };
+        const Fence fence(database, note, 1);
+        static_cast<void>(database.prepare(
+            fmt::format("SELECT ({}) FROM {}", source.values.at("volume_ml"), table)
+        ));
+    }
+    std::vector<std::string> warnings;
+    for (const std::string& column : columns) {
+        const std::string with_comma = fmt::format(
+            "SELECT count(*) FROM {} WHERE {} GLOB '*[0-9],[0-9]*'", table, quote_name(column)
+        );
+        if (!is_converted && database.integer(with_comma) > 0) {
+            warnings.push_back(fmt::format(
+                "{0} has numbers with a decimal comma, which would lose their fraction. Give it as "
+                "replace({0}, ',', '.').",
+                column
+            ));
+        }
+    }
+    return warnings;
+}
+
 void sum_up_rows(Database& database, const Source& source, ConnectPreview& preview) {
     const SourceSql sql(source);
     auto sum = database.prepare(fmt::format(sql_sum_rows, sql.complete_rows(), max_volume_ml));
@@ -45,6 +85,7 @@ void sum_up_rows(Database& database, const Source& source, ConnectPreview& previ
             );
         }
     };
+    preview.warnings = decimal_comma_warnings(database, source);
     if (preview.rows > sum.integer(5) && sum.integer(4) < smallest_glass_ml) {
         preview.warnings.push_back(fmt::format(
             "No pour has {} ml. Check the unit: litres need `* 1000`, and US ounces `* 29.5735`.",
