@@ -16,6 +16,7 @@
 #include "central/ingest/fleet/devices/retire.hpp"
 #include "central/ingest/fleet/devices/token_placement.hpp"
 #include "central/ingest/fleet/shared_taps.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 #include "central/ingest/trust/address.hpp"
 #include "central/ingest/trust/files.hpp"
 #include "central/schema/revision/ledger.hpp"
@@ -196,6 +197,7 @@ void revoke_controller(const Context& context, const ControllerFlags& flags) {
 void retire_journal(const Context& context, ControllerFlags flags) {
     pg::Session session(context.connect_options());
     flags.journal = fleet::complete_journal_id(session, flags.journal);
+    std::cerr << settle::describe_unheard_devices(session, flags.name);
     if (!confirm_removal(context, flags, "Migrations would no longer wait for this journal.")) {
         return;
     }
@@ -219,6 +221,7 @@ void retire(const Context& context, const ControllerFlags& flags) {
     }
     pg::Session session(context.connect_options());
     fleet::retire(session, flags.name, flags.reason, revision::who(), /*dry_run=*/true);
+    std::cerr << settle::describe_unheard_devices(session, flags.name);
     if (!confirm_removal(
             context,
             flags,

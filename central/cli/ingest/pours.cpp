@@ -17,6 +17,7 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/pours/input.hpp"
 #include "central/ingest/pours/pours_csv.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -185,6 +186,7 @@ void mark_pours_seen(const Context& context, const PoursSeenOptions& options) {
     if (options.gap_id) {
         marked = settle::mark_gap_seen(session, *options.gap_id, request.who) ? 1 : 0;
         text = fmt::format("Marked {} as seen.\n", counted(marked, "gap"));
+        std::cerr << settle::describe_unheard_devices(session);
     } else if (options.all || !options.flags.empty() || !options.id.empty()) {
         if (!options.id.empty()) {
             request.receipt = pours::find_pour(pours::Store(session), options.id).receipt;

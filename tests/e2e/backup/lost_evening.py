@@ -26,6 +26,7 @@ UNION ALL SELECT 'keg', current_volume_ml FROM kegs JOIN taps USING (keg_id) ORD
 
 class LostEvening(PageCase):
     STAGE = {**PageCase.STAGE, "taps": 1}
+    commands = 0
 
     def enter_evening(self, price):
         key = str(uuid.uuid4())
@@ -39,11 +40,15 @@ class LostEvening(PageCase):
         done = run_command("tapline-central", [*shlex.split(command), "--config", self.config],
                            env={"DATABASE_URL": self.stage.database_url}, timeout_s=120)
         self.assertIn(done.returncode, (0, 5), done.stdout + done.stderr)
+        self.stderr = done.stderr
         return done.stdout
+
+    def restore_newest(self):
+        self.sql("DROP DATABASE bar WITH (FORCE)", database="postgres")
+        self.type_in("backup restore newest --into bar")
 
     def lose_evening(self):
         stage = self.stage
-        self.commands = 0
         self.good("backup", "take")
         self.enter_evening(800)
         self.sql("DELETE FROM tapline.card_guest_history; DELETE FROM tapline.tap_keg_history")
@@ -55,8 +60,7 @@ class LostEvening(PageCase):
         books = self.sql(BOOKS)
         agent.stop()
         stage.central.stop()
-        self.sql("DROP DATABASE bar WITH (FORCE)", database="postgres")
-        self.type_in("backup restore newest --into bar")
+        self.restore_newest()
         stage.central.start().wait_ready()
         agent.start()
         wait_until(lambda: stage.settled() == 60, 60, "the tap has resent its pours")
@@ -78,6 +82,34 @@ class LostEvening(PageCase):
         self.assertEqual((self.sql(BOOKS), self.commands), (books, 15))
         self.assertEqual(self.good("quarantine", "list"), {"quarantine": [], "lost": []})
         self.good("reconcile")
+
+    def test_a_pi_that_was_replaced_that_evening_is_named_until_its_card_is_imported(self):
+        stage = self.stage
+        journal = stage.new_journal()
+        agent = stage.add_agent(journal).start()
+        stage.add_tap(journal, count=2, rate=500).run()
+        wait_until(lambda: stage.settled() == 2, 60, "the first pours have arrived")
+        self.good("backup", "take")
+        stage.add_tap(journal, count=3, rate=500).run()
+        wait_until(lambda: stage.settled() == 5 and not stage.unmarked(), 60, "the evening's pours have arrived")
+        agent.stop()
+        stage.central.stop()
+        [(device,)] = self.sql("SELECT controller FROM tapline.journal")
+        warning = f"a journal of {device} hasn't reported"
+        self.restore_newest()
+        self.type_in(f"devices retire {device} --reason replaced --yes")
+        self.assertIn(warning, self.stderr)
+
+        self.restore_newest()
+        self.type_in("pours seen --gap 1")
+        self.assertIn(warning, self.stderr)
+        export = stage.path("card.export")
+        exported = run_command("tapline-agent", ["journal", "export", "--all", journal, "-o", export])
+        self.assertEqual(exported.returncode, 0, exported.stderr)
+        self.type_in(f"import {export}")
+        self.assertEqual(stage.settled(), 5)
+        self.type_in(f"devices retire {device} --reason replaced --yes")
+        self.assertNotIn(warning, self.stderr)
 
     def test_the_page_does_the_same(self):
         books = self.lose_evening()

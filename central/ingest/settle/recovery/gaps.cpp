@@ -5,12 +5,16 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/fleet_terms.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/row_copy.hpp"
+#include "central/db/pg/texts.hpp"
+#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/core/flags.hpp"
 #include "central/ingest/settle/core/hold_guard.hpp"
 #include "common/error.hpp"
+#include "common/log.hpp"
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
 
@@ -55,6 +59,15 @@ WHERE g.gap_id = $1::bigint AND CASE WHEN r.flags & $4::int <> 0
     ELSE r.flags & ($3::int | $5::int) = 0 AND coalesce(r.latest_at, r.settled_at) >= g.lost_from
         AND r.settled_at <= least(g.lost_until + interval '1 minute', g.seen_at) END
 ORDER BY r.settled_at, r.journal_id, r.seq LIMIT $2::bigint
+)sql";
+
+// $1 a device, or '' for all. An import moves a journal's cursor, although the device stays silent.
+constexpr std::string_view unheard_devices_sql = R"sql(
+SELECT DISTINCT c.name FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
+WHERE $1::text IN ('', c.name) AND @in_service(c) AND @in_use(j)
+    AND greatest(j.created_at, j.reported_at, (SELECT max(updated_at) FROM tapline.cursor WHERE journal_id = j.journal_id))
+        < (SELECT max(lost_until) FROM tapline.gap WHERE cause IN ('restore', 'device'))
+ORDER BY 1
 )sql";
 
 struct MissingRows {
@@ -179,6 +192,24 @@ bool mark_gap_seen(pg::Session& session, std::int64_t id, const std::string& who
         );
     }
     return false;
+}
+
+std::string describe_unheard_devices(pg::Session& session, const std::string& device) {
+    if (!bar::has_charge_records(session)) {
+        return {};
+    }
+    const auto names =
+        pg::first_column(session.query(compat::fleet_sql(unheard_devices_sql), device));
+    if (names.empty()) {
+        return {};
+    }
+    return fmt::format(
+        "warning: a journal of {} hasn't reported since the database was restored, so pours that "
+        "it had delivered may be missing. A Pi resends them when it returns. If the Pi or its SD "
+        "card was replaced, only the old card has them: run `tapline-agent journal export --all` "
+        "on it, and import that file (docs/guides/usb-export.md#after-a-restore)\n",
+        printable(first_few(names, 5))
+    );
 }
 
 GapPours list_gap_pours(pg::Session& session, std::int64_t id, std::int64_t limit) {

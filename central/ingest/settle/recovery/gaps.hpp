@@ -43,6 +43,12 @@ enum class GapFilter { unseen, all };
 /// Error{refused, "hold"}. Call it outside a transaction.
 bool mark_gap_seen(pg::Session& session, std::int64_t id, const std::string& who);
 
+/// Returns a warning if a journal in service has been silent since the last gap, or else "". With
+/// `device`, only that device's journals count. It works on every schema.
+[[nodiscard]] std::string describe_unheard_devices(
+    pg::Session& session, const std::string& device = {}
+);
+
 /// A charge that may be wrong because of a gap.
 struct GapPour {
     std::string journal_id;
