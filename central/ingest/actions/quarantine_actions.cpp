@@ -4,6 +4,7 @@
 
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/names.hpp"
+#include "central/ingest/settle/quarantine/stand_in_card.hpp"
 #include "common/card_uid.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -25,33 +26,23 @@ std::string keg_key(pg::Session& session, const std::string& typed) {
                : pours::find_keg_key(session, *bar::choose_rules(session).rules, typed);
 }
 
-bool lacks_card(const settle::MoveResult& result) {
-    return result.outcome == "waiting" &&
-           (result.code == "unknown_card" || result.code == "card_missing");
-}
-
 /// Looks up what the person has named. Returns the guest's cards if one must be chosen.
 std::vector<std::string> complete(pg::Session& session, std::int64_t id, Decision& decision) {
     settle::Override& instead = decision.instead;
     instead.keg_id = keg_key(session, instead.keg_id);
     if (decision.verdict != Verdict::resolve || instead.given.guest_id.empty() ||
         !instead.card_uid.empty() ||
-        !lacks_card(settle::preview_resolving(session, id, instead, decision.word).result)) {
+        !settle::lacks_card(settle::preview_resolving(session, id, instead, decision.word).result
+        )) {
         return {};
     }
-    auto cards =
-        pours::held_cards(session, *bar::choose_rules(session).rules, instead.given.guest_id);
-    if (cards.size() != 1) {
-        return cards;
-    }
-    instead.card_uid = cards.front();
-    return {};
+    return settle::choose_only_card(session, instead.given.guest_id, instead);
 }
 
 void offer_cards(
     settle::MoveResult& result, const Decision& decision, const std::vector<std::string>& cards
 ) {
-    if (!decision.instead.given.guest_id.empty() && lacks_card(result)) {
+    if (!decision.instead.given.guest_id.empty() && settle::lacks_card(result)) {
         result.detail += cards.empty() ? "; the guest alone isn't enough, so name a known card too"
                                        : "; name a card too: the guest has " +
                                              printable(first_few(cards, max_offered_cards));

@@ -211,15 +211,6 @@ std::string find_keg_key(pg::Session& session, const bar::Rules& rules, const st
     );
 }
 
-std::vector<std::string> held_cards(
-    pg::Session& session, const bar::Rules& rules, const std::string& guest_id
-) {
-    if (rules.held_cards.empty()) {
-        return {};
-    }
-    return pg::decode_all<std::string>(bar::query(session, rules, rules.held_cards.sql, guest_id));
-}
-
 bool is_card_ending(std::string_view text) {
     return text.size() == 4 &&
            text.find_first_not_of("0123456789abcdefABCDEF") == std::string_view::npos;

@@ -52,11 +52,6 @@ using NamesByKey = std::map<std::string, std::string>;
     pg::Session& session, const bar::Rules& rules, const std::string& text
 );
 
-/// Returns the cards that the guest can pay with today, if the rules have the section `held cards`.
-[[nodiscard]] std::vector<std::string> held_cards(
-    pg::Session& session, const bar::Rules& rules, const std::string& guest_id
-);
-
 /// Returns the usual spellings of a card: in either case, and with or without separators.
 [[nodiscard]] std::vector<std::string> usual_spellings(const std::string& card);
 

@@ -12,5 +12,5 @@ tapline_library(tapline_settle
         recovery/other_epochs.cpp recovery/quarantined_twin.cpp recovery/resend.cpp times/assign_rows.cpp
         times/authorised_times.cpp times/batch_times.cpp times/candidates.cpp times/given_parts.cpp times/history.cpp
         times/timeline.cpp times/unrecorded.cpp booking/column_value.cpp booking/copy_values.cpp
-        interrupted.cpp quarantine/interruption_finder.cpp quarantine/lost_entries.cpp
+        interrupted.cpp quarantine/interruption_finder.cpp quarantine/lost_entries.cpp quarantine/stand_in_card.cpp
     LINK tapline_bar tapline_access tapline_compat tapline_pg tapline_common)

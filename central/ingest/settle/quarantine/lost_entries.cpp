@@ -11,6 +11,7 @@
 #include "central/ingest/settle/core/facts.hpp"
 #include "central/ingest/settle/core/journal_shapes.hpp"
 #include "central/ingest/settle/quarantine/quarantine_row.hpp"
+#include "central/ingest/settle/quarantine/stand_in_card.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -206,16 +207,10 @@ Preview settle_with_new_key(
     const OperatorWord& word
 ) {
     Preview preview = retry_locked_row(session, item, word);
-    const bar::Rules& rules = *bar::choose_rules(session).rules;
-    const std::string& code = preview.result.code;
-    if (replacement.kind == LostKind::guest && !rules.held_cards.empty() &&
-        (code == "unknown_card" || code == "card_missing")) {
-        const auto cards = pg::decode_all<std::string>(
-            bar::query(session, rules, rules.held_cards.sql, replacement.new_key)
-        );
-        if (cards.size() == 1) {
-            Override instead;
-            instead.card_uid = cards.front();
+    if (replacement.kind == LostKind::guest && lacks_card(preview.result)) {
+        Override instead;
+        choose_only_card(session, replacement.new_key, instead);
+        if (!instead.card_uid.empty()) {
             return resolve_in_transaction(session, item.id, instead, word);
         }
     }
