@@ -20,6 +20,7 @@
 #include "central/ops/change/recover.hpp"
 #include "central/ops/change/status_text.hpp"
 #include "central/ops/change/undo.hpp"
+#include "central/ops/deploy/recorded_files.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
@@ -363,6 +364,7 @@ void run_undo(const Context& context, RecoverOptions options) {
     const std::string directory = options.common.changes(context);
     auto lock = options.common.lock(context, "undo");
     pg::Session session(context.connect_options());
+    deploy::refuse_lost_undo(session, directory);
     if (options.common.id.empty()) {
         options.common.id = change::find_change_to_undo(session, directory);
     }

@@ -199,25 +199,7 @@ std::string unpack_recorded(const Context& context, const DeployOptions& options
                 revision::directory_option(directory) + "`"
         );
     }
-    if (!found.restored_change.empty()) {
-        throw Error(
-            ErrorKind::refused,
-            "undo_lost",
-            fmt::format(
-                "{} was undone, but the restored backup is older than that undo, so its revisions "
-                "are applied again",
-                found.restored_change
-            ),
-            fmt::format(
-                "a change can't be undone twice. Make sure that your checkout has its files, which "
-                "are in {1}. Then write a new revision with the SQL of their downgrades, and "
-                "deploy it. If the change had altered prices, run `tapline-central reconcile "
-                "--correct --change {0}` afterwards",
-                found.restored_change,
-                directory
-            )
-        );
-    }
+    deploy::refuse_lost_undo(session, changes);
     std::cerr << (directory.empty() ? "" : "The revision files are in " + directory + ".\n");
     return directory;
 }

@@ -242,16 +242,13 @@ change::TextsByName journal_files(
 }  // namespace
 
 RecordedFiles find_recorded_files(pg::Session& session, const fs::path& changes_directory) {
-    const auto heads = revision::keeps_alembic(session)
-                           ? std::vector<std::string>()
-                           : revision::Ledger(session).heads(revision::LineageName::app);
+    const auto heads = read_app_heads(session);
     const std::optional<RecordedCopy> copy = find_copy(session, changes_directory, heads);
     RecordedFiles found{.is_undo_unfinished = is_undo_unfinished(session)};
     found.files = journal_files(session, copy, found.is_undo_unfinished);
     if (heads.empty()) {
         return found;
     }
-    found.restored_change = copy ? find_restored_change(*copy, heads) : "";
     change::TextsByName app = copy ? app_files_of(*copy, heads) : change::TextsByName();
     if (app.empty()) {
         app = built_in_files(session, heads);
@@ -281,6 +278,40 @@ std::string unpack_recorded_files(const RecordedFiles& found, const fs::path& ch
     }
     return found.files.empty() ? ""
                                : change::unpack_deployed(changes_directory, found.files).string();
+}
+
+void refuse_lost_undo(pg::Session& session, const fs::path& changes_directory) {
+    const auto heads = read_app_heads(session);
+    // An ordinary undo must not depend on unpacking other changes' records.
+    if (std::ranges::none_of(list_started(session, changes_directory), [&heads](const auto& each) {
+            return std::ranges::find_first_of(each.undone, heads) != each.undone.end();
+        })) {
+        return;
+    }
+    const std::optional<RecordedCopy> copy = find_copy(session, changes_directory, heads);
+    const std::string restored = copy ? find_restored_change(*copy, heads) : "";
+    if (restored.empty()) {
+        return;
+    }
+    throw Error(
+        ErrorKind::refused,
+        "undo_lost",
+        fmt::format(
+            "{} was undone, but the restored backup is older than that undo, so its revisions are "
+            "applied again",
+            restored
+        ),
+        fmt::format(
+            "a change can't be undone twice. Make sure that your checkout has its files, which "
+            "are in {1}. Then write a new revision with the SQL of their downgrades, and deploy "
+            "it. If the change had altered prices, run `tapline-central reconcile --correct "
+            "--change {0}` afterwards",
+            restored,
+            unpack_recorded_files(
+                find_recorded_files(session, changes_directory), changes_directory
+            )
+        )
+    );
 }
 
 }  // namespace tapline::deploy

@@ -24,8 +24,6 @@ struct RecordedFiles {
     std::vector<std::string> unrecorded_heads{};
     /// `files` then still has the revisions that the undo takes back, and must not be deployed.
     bool is_undo_unfinished = false;
-    /// A change that was rolled back, but that a restore has brought back.
-    std::string restored_change{};
 };
 
 /// Reads the records of this directory and of the origins that it mirrors. It passes over damaged
@@ -39,5 +37,8 @@ struct RecordedFiles {
 [[nodiscard]] std::string unpack_recorded_files(
     const RecordedFiles& found, const std::filesystem::path& changes_directory
 );
+
+/// Throws Error{refused, "undo_lost"} if a restore has brought back a change that was rolled back.
+void refuse_lost_undo(pg::Session& session, const std::filesystem::path& changes_directory);
 
 }  // namespace tapline::deploy

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/ops/deploy/fleet.hpp"
+#include "central/ops/deploy/recorded_files.hpp"
 #include "central/ops/deploy/settling.hpp"
 #include "central/ops/deploy/store.hpp"
 #include "central/ops/deploy/undo.hpp"
@@ -240,6 +241,9 @@ Result undo_deployment(Deployment& deployment) {
     UndoPlan plan;
     {
         pg::Session session = deployment.connect();
+        if (deployment.is_production()) {
+            refuse_lost_undo(session, deployment.context().settings.directory);
+        }
         plan = plan_undo(session, deployment.files, deployment.state);
         deployment.steps = plan.steps;
         const LastDeployment last = last_deployment(session);

@@ -256,10 +256,14 @@ LastDeployment last_deployment(pg::Session& session) {
     return last;
 }
 
+std::vector<std::string> read_app_heads(pg::Session& session) {
+    return revision::keeps_alembic(session)
+               ? std::vector<std::string>()
+               : revision::Ledger(session).heads(revision::LineageName::app);
+}
+
 bool is_undo_unfinished(pg::Session& session) {
-    const auto heads = revision::keeps_alembic(session)
-                           ? std::vector<std::string>()
-                           : revision::Ledger(session).heads(revision::LineageName::app);
+    const auto heads = read_app_heads(session);
     const LastDeployment last =
         bar::has_rollout_tables(session) ? last_deployment(session) : LastDeployment();
     const rollout::Plan plan = read_published(session);

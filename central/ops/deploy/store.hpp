@@ -72,4 +72,7 @@ struct LastDeployment {
     pg::Session& session, const rollout::Publication& files, const std::vector<Step>& steps
 );
 
+/// Empty if the bar's own Alembic manages the lineage app.
+[[nodiscard]] std::vector<std::string> read_app_heads(pg::Session& session);
+
 }  // namespace tapline::deploy

@@ -118,6 +118,8 @@ class Recorded(PouringCase):
         self.stage.central.start().wait_ready()
         balances = self.rows("SELECT sum(balance) FROM guests")[0][0]
         doubled = self.pour(0, volume_ml=1000)["amount_charged"]
+        self.assertEqual(self.deploy(f"{WORD} --undo", 3), "undo_lost")
+        self.assertIn("undo_lost", self.shell(f"tapline-central change undo {WORD} --json", 3))
         self.assertEqual(self.deploy(f"{WORD} --recorded", 3), "undo_lost")
         correct = re.search(r"`(tapline-central reconcile .*?)`", self.stdout)[1]
         self.write_revision("app", "halve", price.format("/"), price.format("*"))
