@@ -3,6 +3,7 @@
 #include <iostream>
 #include <memory>
 
+#include <boost/algorithm/string/replace.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -239,10 +240,23 @@ void copy_revisions_offsite(Context context, const deploy::Deployment& deploymen
     }
 }
 
+/// The temporary copy of the checkout is gone by the time somebody follows the error's advice.
+Error naming_checkout(const Error& error, const std::string& copy, const std::string& checkout) {
+    return {
+        error.kind(),
+        error.code(),
+        boost::replace_all_copy(std::string(error.what()), copy, checkout),
+        boost::replace_all_copy(
+            error.hint(), revision::directory_option(copy), revision::directory_option(checkout)
+        ),
+        error.sqlstate()};
+}
+
 void run_deploy(Context& context, DeployOptions options) {
     if (options.is_recorded) {
         options.directory = unpack_recorded(context, options);
     }
+    const std::string checkout = options.directory;
     std::optional<TemporaryDirectory> completed;
     if (options.undo && !options.is_recorded && !options.directory.empty()) {
         completed.emplace(context.environment("TMPDIR").value_or("/var/tmp"), "tapline-undo");
@@ -273,10 +287,13 @@ void run_deploy(Context& context, DeployOptions options) {
         const deploy::Stop end = deploy::run(deployment);
         copy_revisions_offsite(context, deployment);
         print_outcome(context, deployment, end);
-    } catch (const Error&) {
+    } catch (const Error& error) {
         // The error's own words are about its step alone.
         const std::vector<std::string> changed = deployment.read_changed();
         std::cerr << (changed.empty() ? "" : wrapped(changed_text(changed)));
+        if (options.directory != checkout) {
+            throw naming_checkout(error, options.directory, checkout);
+        }
         throw;
     }
 }

@@ -65,6 +65,14 @@ class Deploy(PouringCase):
         self.deploy("--timeout 0s", 6)
         self.assertNotIn("PostgreSQL", self.shell("tapline-central deploy --undo --dry-run"))
 
+    def test_an_undo_without_all_its_files_gives_advice_for_the_checkout(self):
+        self.commit("init migrations")
+        self.commit("revision --add-column glass:text")
+        self.assertEqual(self.deploy("--widen"), "done")
+        self.shell("rm migrations/journal/*_glass.sql; sed -i 's/glass text/glass varchar/' migrations/app/*_glass.sql")
+        self.assertEqual(self.deploy("--undo --taps-updated", 3), "digest_changed")
+        self.assertRegex(self.stdout, r"--dir \S*migrations`")
+
     def test_a_rule_is_checked_and_granted_and_journals_wait_for_the_window(self):
         self.commit("init migrations")
         self.configure('[deploy]\nstages = ["100%"]')
