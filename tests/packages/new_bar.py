@@ -38,7 +38,7 @@ print(browser.open(web.Request(url + "/login", form, {"Origin": url})).read().de
 """
 
 
-class NewBar(container.Case):
+class ExampleTapCase(container.Case):
     @classmethod
     def packages(cls):
         return [container.PACKAGES["tapline-tools"]]
@@ -74,6 +74,8 @@ class NewBar(container.Case):
             self.assertEqual([problem for problem in problems if problem["severity"] != "notice"], [], name)
         self.nothing_failed()
 
+
+class NewBar(ExampleTapCase):
     def test_eight_commands_lead_to_a_pour_on_the_page_and_more_to_a_new_column(self):
         install_central, role, database, set_up_central, install_agent, set_up_agent, start, keg, *column = COMMANDS
         self.assertNotRegex("".join(COMMANDS[:8]), "[;&|]|psql|sqlite3", "each line is one command, and none is SQL")
