@@ -483,11 +483,16 @@ TEST_CASE_METHOD(
     add_guest_and_keg();
     bar.card("b2", 2);
     const wire::Batch batch = acknowledged(add_pour(journal, 0, "b2"));
+    const bool is_handed_over = GENERATE(false, true);
     const std::int64_t first_cents = 10'000 - bar.balance_cents(2);
     restore();
     CHECK(ack(deliver(batch)).quarantined.size() == 1);
     bar.guest(3, 10'000);
-    bar.card("b3", 3);
+    if (is_handed_over) {
+        session.query("UPDATE cards SET guest_id = $1::uuid", guest_id(3));
+    } else {
+        bar.card("b3", 3);
+    }
     session.run("UPDATE beverages SET sell_price_per_liter = sell_price_per_liter * 2");
     const settle::Replacement choice{
         settle::list_lost_entries(session).at(0).ids.at(0), settle::LostKind::guest, guest_id(3)};

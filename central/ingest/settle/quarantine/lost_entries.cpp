@@ -211,7 +211,8 @@ Preview settle_with_new_key(
         Override instead;
         choose_only_card(session, replacement.new_key, instead);
         if (!instead.card_uid.empty()) {
-            return resolve_in_transaction(session, item.id, instead, word);
+            preview =
+                retry_locked_row(session, item, word, IfInterrupted::keep_lock, instead.card_uid);
         }
     }
     record_decision(session, item, "resolve", word, preview.result);

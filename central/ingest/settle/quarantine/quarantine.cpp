@@ -245,8 +245,6 @@ void refuse_booked_sum(const RawPour& row, const Override& instead) {
     }
 }
 
-}  // namespace
-
 Preview resolve_in_transaction(
     pg::Session& session, std::int64_t id, const Override& instead, const OperatorWord& word
 ) {
@@ -267,6 +265,8 @@ Preview resolve_in_transaction(
     record_decision(session, item, "resolve", word, result);
     return preview_of(result, attempt);
 }
+
+}  // namespace
 
 std::vector<Candidate> candidates_of(
     pg::Session& session, std::int64_t id, const OperatorWord& word, const Override& instead
@@ -296,11 +296,17 @@ Preview retry_locked_row(
     pg::Session& session,
     const WaitingRow& item,
     const OperatorWord& word,
-    IfInterrupted if_interrupted
+    IfInterrupted if_interrupted,
+    const std::string& stand_in_card
 ) {
     RawPour scratch;
     std::variant<CleanPour, Rejection> pour =
         check_pour(translated(item.revision, item.raw, scratch));
+    if (!stand_in_card.empty()) {
+        Override instead;
+        instead.card_uid = stand_in_card;
+        pour = repaired_pour(item, instead);
+    }
     if (item.code == "row_too_large") {
         // The row was cut: what is left may look whole and isn't.
         pour = Rejection{item.code, "the row arrived truncated; resolve it by hand"};

@@ -50,17 +50,13 @@ struct WaitingRow {
 enum class IfInterrupted { keep_lock, free_guest };
 
 /// A retry in the caller's transaction, which has locked the row and records the decision. It never
-/// charges an interrupted pour.
+/// charges an interrupted pour. `stand_in_card` replaces the card, but not a resent pour's guest.
 [[nodiscard]] Preview retry_locked_row(
     pg::Session& session,
     const WaitingRow& item,
     const OperatorWord& word,
-    IfInterrupted if_interrupted = IfInterrupted::keep_lock
-);
-
-/// Resolves the pour and records that decision, in the caller's transaction.
-[[nodiscard]] Preview resolve_in_transaction(
-    pg::Session& session, std::int64_t id, const Override& instead, const OperatorWord& word
+    IfInterrupted if_interrupted = IfInterrupted::keep_lock,
+    const std::string& stand_in_card = {}
 );
 
 void record_decision(
