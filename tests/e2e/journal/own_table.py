@@ -180,14 +180,16 @@ class OwnTable(unittest.TestCase):
         self.volumes.append(200)
         self.insert_event(2, 200)
         self.expect_each_pour_once()
-        agent.stop()
-        for name, in sql(self.file, "SELECT name FROM sqlite_schema WHERE type = 'table' AND name <> 'pour_events'"
-                                    " AND name NOT LIKE 'sqlite%'"):
-            sql(self.file, f"DROP TABLE {name}")
-        agent.start()
-        wait_until(lambda: not {"journal_adopted", "source_table"} & set(self.problem_codes(agent)), 30, "the repair")
-        self.assertEqual(sql(self.file, "SELECT volume_ml FROM pours"), [(200,)])
-        self.expect_each_pour_once()
+        for _ in range(2):
+            agent.stop()
+            for name, in sql(self.file, "SELECT name FROM sqlite_schema WHERE type = 'table' AND name <> 'pour_events'"
+                                        " AND name NOT LIKE 'sqlite%'"):
+                sql(self.file, f"DROP TABLE {name}")
+            agent.start()
+            wait_until(lambda: not {"journal_adopted", "source_table"} & set(self.problem_codes(agent)), 30, "repaired")
+            self.assertEqual(sql(self.file, "SELECT volume_ml FROM pours"), [(200,)])
+            wait_until(lambda: not self.stage.unmarked(), 30, "central has acknowledged it again")
+            self.expect_each_pour_once()
         self.stage.central.stop()
         self.stage.cluster.rows("DROP DATABASE bar WITH (FORCE)", database="postgres")
         self.stage.verb("backup", "restore", "newest", "--into", "bar", *backups)
@@ -207,6 +209,14 @@ class OwnTable(unittest.TestCase):
         self.assertIn("source_changed", self.problem_codes(agent))
         self.connect("pour_events", [])
         self.assertNotIn("source_changed", self.problem_codes(agent))
+
+    def test_without_a_time_a_volume_that_is_filled_in_is_not_a_second_pour(self):
+        sql(self.file, POUR_EVENTS)
+        self.connect("pour_events", [self.card, "tap_id=keg_id", "volume_ml=volume_dispensed"])
+        self.insert_event(1, None)
+        sql(self.file, "UPDATE pour_events SET volume_dispensed = 333")
+        self.assertEqual(json.loads(self.connect("pour_events", [], "--unpaid", "all"))["copied"], 0)
+        self.assertEqual(sql(self.file, "SELECT volume_ml FROM pours"), [(None,)])
 
     def test_connect_shows_the_pours_first_and_refuses_before_it_touches_the_file(self):
         sql(self.file, POUR_EVENTS)
@@ -249,7 +259,7 @@ class OwnTable(unittest.TestCase):
 
     def test_the_manuals_example_and_a_foreign_table_named_pours(self):
         page = pathlib.Path(ROOT, "docs/reference/own-table.md").read_text()
-        table, command = re.findall(r"```(?:sql|sh)\n(?:sudo )?(.*?)```", page, re.S)
+        table, command, send_by_hand = re.findall(r"```(?:sql|sh)\n(?:sudo )?(.*?)```", page, re.S)
         sql(self.file, table.replace("dispenses", "pours"))
         sql(self.file,
             "INSERT INTO pours VALUES (1, 1, 0.1, '2026-01-01', 1), (2, 1, 0.2, '2026-01-01', 0), (3, 1, 0, NULL, 0)")
@@ -262,6 +272,9 @@ class OwnTable(unittest.TestCase):
         must("tapline-agent", ["journal", "connect", self.file, "--undo"])
         sql(self.file, "INSERT INTO dispenses VALUES (4, 1, 0.4, '2026-01-03', 0)")
         self.assertEqual(sql(self.file, "SELECT volume_ml FROM pours ORDER BY seq"), [(200,), (300,)])
+        sql(self.file, send_by_hand.replace("27, 28", "1, 4"))
+        self.assertEqual(sql(self.file, "SELECT volume_ml FROM pours WHERE seq > 2 AND status = 'new'"),
+                         [(100,), (400,)])
 
 
 if __name__ == "__main__":

@@ -28,11 +28,6 @@ CREATE INDEX IF NOT EXISTS pour_by_values ON pour (vals);
 CREATE TABLE IF NOT EXISTS progress AS SELECT 0 AS recorded, '' AS newest, 0 AS acked, -1 AS listed)sql";
 constexpr std::string_view sql_name_of_pour =
     "SELECT journal_id || client_tx_id FROM tapline_journal, pours WHERE seq = ?1";
-// A restore of central can lose a pour that its backup lacks. If the journal is gone by then, only
-// a second copy of the row brings it back. Without any backup there is nothing to restore.
-constexpr std::string_view sql_safe_through =
-    "SELECT min(acked_through, coalesce(nullif(prunable_through, 0), acked_through)) FROM "
-    "tapline_journal";
 // The prefix ends with '-', which '.' follows.
 constexpr std::string_view sql_find_sent =
     "SELECT id, vals, is_acked FROM pour WHERE id >= ?1 AND id < substr(?1, 1, length(?1) - 1) || "
@@ -48,7 +43,7 @@ class LedgerUpdate {
 
     void record_pours() {
         const Seq newest = journal_.integer("SELECT max(seq) FROM pours");
-        const Seq acked = journal_.integer(sql_safe_through);
+        const Seq acked = safe_through();
         Seq recorded = ledger_.integer("SELECT recorded FROM progress");
         Seq acked_before = ledger_.integer("SELECT acked FROM progress");
         if (name_of(recorded) != ledger_.text("SELECT newest FROM progress")) {
@@ -91,6 +86,21 @@ class LedgerUpdate {
     }
 
   private:
+    /// A restore of central can lose a pour that its backup lacks. If the journal is gone by then,
+    /// only a second copy of the row brings it back. Without any backup there is nothing to
+    /// restore. A new journal hasn't heard of a backup yet, so the ledger remembers that there was
+    /// one.
+    Seq safe_through() {
+        const Seq backed_up =
+            journal_.integer("SELECT min(acked_through, prunable_through) FROM tapline_journal");
+        if (backed_up > 0) {
+            ledger_.exec("CREATE TABLE IF NOT EXISTS central_has_backups (unused)");
+        }
+        return has_table(ledger_, "central_has_backups")
+                   ? backed_up
+                   : journal_.integer("SELECT acked_through FROM tapline_journal");
+    }
+
     std::string name_of(Seq seq) {
         auto row = journal_.prepare(sql_name_of_pour);
         return row.bind(1, seq).step() ? row.text(0) : "";

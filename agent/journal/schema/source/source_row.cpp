@@ -110,9 +110,9 @@ RowVerdict judge_by_resemblance(const SourceRowFacts& row) {
     std::vector<SentRow> similar = has_moved ? row.equal_sent : std::vector<SentRow>();
     std::ranges::copy_if(row.sent, std::back_inserter(similar), [&row](const SentRow& sent) {
         // A pour without a volume waits in quarantine, where somebody may have entered it.
-        const bool had_beer = listed_volume(sent.values) != "0";
+        const std::string volume = listed_volume(sent.values);
         return is_same_row(row, sent.values) ||
-               (row.has_time && had_beer && has_same_time(row, sent.values));
+               (has_same_time(row, sent.values) && (row.has_time ? volume != "0" : volume.empty()));
     });
     const auto unacked = std::ranges::find(similar, false, &SentRow::is_acked);
     if (unacked != similar.end()) {
