@@ -37,7 +37,8 @@ struct StartedChange {
     std::string started_at;    ///< ISO 8601, UTC
     bool is_in_force = false;  ///< it was neither undone nor cancelled
     bool is_split = false;     ///< it approved a deployment whose steps are changes of their own
-    revision::IdSet undone{};  ///< its revisions, if it was rolled back
+    std::string undone_at{};
+    revision::IdSet undone{};  ///< its revisions of the lineage app, if it was rolled back
 };
 
 std::optional<StartedChange> read_started(change::Record record, const std::string& database) {
@@ -46,20 +47,23 @@ std::optional<StartedChange> read_started(change::Record record, const std::stri
     std::string started_at = is_split ? folded.split_at : "";
     bool is_in_force =
         is_split || folded.state == change::State::closed || !change::is_over(folded.state);
+    std::string undone_at;
     for (const change::Event& event : record.events()) {
+        undone_at = event.kind() == change::EventKind::recovered ? event.at : undone_at;
         started_at = event.kind() == change::EventKind::started ? event.at : started_at;
         is_in_force = is_in_force || event.data.contains(lost_in_restore_key);
     }
     if (started_at.empty() || !folded.plan || folded.plan->database != database) {
         return std::nullopt;
     }
-    const bool is_undone = folded.state == change::State::recovered;
-    return StartedChange{
-        std::move(record),
-        started_at,
-        is_in_force,
-        is_split,
-        is_undone ? change::planned_ids(*folded.plan) : revision::IdSet()};
+    StartedChange started{std::move(record), started_at, is_in_force, is_split, undone_at};
+    for (const change::PlannedStep& step : folded.plan->steps) {
+        if (folded.state == change::State::recovered &&
+            step.lineage == to_string(revision::LineageName::app)) {
+            started.undone.insert(step.id);
+        }
+    }
+    return started;
 }
 
 /// The newest comes first, and undone ones last.
@@ -105,7 +109,7 @@ struct RecordedCopy {
     fs::path directory;
     std::string started_at;
     bool is_in_force = false;  ///< otherwise only its applied revisions count
-    /// The revisions of each change that was rolled back, from this one on.
+    /// The revisions of each change that was rolled back since this one began.
     std::map<std::string, revision::IdSet> undone{};
 };
 
@@ -113,10 +117,12 @@ std::map<std::string, revision::IdSet> undone_since(
     const StartedChange& first, const std::vector<StartedChange>& changes
 ) {
     std::map<std::string, revision::IdSet> undone;
-    for (const StartedChange& later : changes) {
-        if (!later.undone.empty() && std::pair(later.started_at, later.record.id()) >=
-                                         std::pair(first.started_at, first.record.id())) {
-            undone[later.record.id()] = later.undone;
+    for (const StartedChange& other : changes) {
+        const bool is_later = std::pair(other.started_at, other.record.id()) >=
+                              std::pair(first.started_at, first.record.id());
+        // A change can be undone beneath a later hotfix.
+        if (!other.undone.empty() && (is_later || other.undone_at > first.started_at)) {
+            undone[other.record.id()] = other.undone;
         }
     }
     return undone;
@@ -166,15 +172,18 @@ change::TextsByName app_files_of(const RecordedCopy& copy, const std::vector<std
     return files;
 }
 
-/// Returns a change that was rolled back, although the database has its revisions, or "".
-std::string find_restored_change(const RecordedCopy& copy, const std::vector<std::string>& heads) {
+/// Returns the changes that were rolled back, although the database has their revisions.
+std::vector<std::string> find_restored_changes(
+    const RecordedCopy& copy, const std::vector<std::string>& heads
+) {
     const revision::IdSet applied = publication_of(copy.directory, {}).app.with_ancestors(heads);
-    const auto found = std::ranges::find_if(copy.undone, [&applied](const auto& change) {
-        return std::ranges::all_of(change.second, [&applied](const std::string& id) {
-            return applied.contains(id);
-        });
-    });
-    return found == copy.undone.end() ? "" : found->first;
+    std::vector<std::string> restored;
+    for (const auto& [change, revisions] : copy.undone) {
+        if (std::ranges::includes(applied, revisions)) {
+            restored.push_back(change);
+        }
+    }
+    return restored;
 }
 
 /// What `init` would write. Empty unless that is all which the database has run.
@@ -289,7 +298,7 @@ void refuse_lost_undo(pg::Session& session, const fs::path& changes_directory) {
         return;
     }
     const std::optional<RecordedCopy> copy = find_copy(session, changes_directory, heads);
-    const std::string restored = copy ? find_restored_change(*copy, heads) : "";
+    const auto restored = copy ? find_restored_changes(*copy, heads) : std::vector<std::string>();
     if (restored.empty()) {
         return;
     }
@@ -297,16 +306,16 @@ void refuse_lost_undo(pg::Session& session, const fs::path& changes_directory) {
         ErrorKind::refused,
         "undo_lost",
         fmt::format(
-            "{} was undone, but the restored backup is older than that undo, so its revisions are "
-            "applied again",
-            restored
+            "the restored backup is older than the undo of {}, so those revisions are applied "
+            "again",
+            joined(restored)
         ),
         fmt::format(
-            "a change can't be undone twice. Make sure that your checkout has its files, which "
-            "are in {1}. Then write a new revision with the SQL of their downgrades, and deploy "
-            "it. If the change had altered prices, run `tapline-central reconcile --correct "
-            "--change {0}` afterwards",
-            restored,
+            "a change can't be undone twice. Make sure that your checkout has their files, which "
+            "are in {1}. Then write one new revision with the SQL of all their downgrades, and "
+            "deploy it. For each of these changes that had altered prices, then run a command such "
+            "as `tapline-central reconcile --correct --change {0}`",
+            restored.front(),
             unpack_recorded_files(
                 find_recorded_files(session, changes_directory), changes_directory
             )

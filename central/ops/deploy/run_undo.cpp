@@ -54,8 +54,9 @@ const char* method_text(const Deployment& deployment, const change::Change& chan
 
 /// Makes each change of the deployment a step's target. A change that failed, or whose rollback was
 /// killed, is open even if none of its revisions is applied.
-void assign_changes(Deployment& deployment, const std::vector<Step>& deployed) {
-    std::vector<change::Change> changes = deployment.read_changes();
+void assign_changes(
+    Deployment& deployment, std::vector<change::Change> changes, const std::vector<Step>& deployed
+) {
     if (!changes.empty() && changes.back().state < change::State::running) {
         throw Error(
             ErrorKind::refused,
@@ -241,6 +242,8 @@ Result undo_deployment(Deployment& deployment) {
     UndoPlan plan;
     {
         pg::Session session = deployment.connect();
+        // This also fetches the records of other machines.
+        const std::vector<change::Change> changes = deployment.read_changes();
         if (deployment.is_production()) {
             refuse_lost_undo(session, deployment.context().settings.directory);
         }
@@ -251,7 +254,7 @@ Result undo_deployment(Deployment& deployment) {
             "The last deployment was started by {} at {}.\n", printable(last.who), last.at
         ));
         if (deployment.is_production()) {
-            assign_changes(deployment, last.steps);
+            assign_changes(deployment, changes, last.steps);
         }
     }
     if (deployment.steps.empty()) {

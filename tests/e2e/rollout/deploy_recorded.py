@@ -129,6 +129,22 @@ class Recorded(PouringCase):
         self.assertEqual(float(balances - self.rows("SELECT sum(balance) FROM guests")[0][0]), doubled / 2)
         self.assertEqual(self.deploy(f"{WORD} --recorded"), "done")
 
+    def test_each_change_that_a_restore_brings_back_is_named_also_beneath_a_hotfix(self):
+        self.write_revision("app", "stem", "ALTER TABLE kegs ADD stem text;", "ALTER TABLE kegs DROP stem;")
+        self.assertEqual(self.deploy(WORD), "done")
+        for name, flags in (("foam", ""), ("hops", ""), ("hotfix", "--head stem --splice")):
+            self.write_revision("app", name, f"ALTER TABLE kegs ADD {name} text;", f"ALTER TABLE kegs DROP {name};",
+                                flags)
+            self.assertEqual(self.deploy(WORD), "done")
+        backup = json.loads(self.shell("tapline-central backup take --json 2>/dev/null"))["backup"]
+        two, one = re.findall(r"c\d{4}", self.shell(f"ls -r {self.stage.path('changes')}"))[1:3]
+        for change in (two, one):
+            self.shell(f"tapline-central change undo {change} {WORD}")
+        self.assertEqual(self.deploy(f"{WORD} --recorded"), "done")
+        self.restore(backup)
+        self.assertEqual(self.deploy(f"{WORD} --recorded", 3), "undo_lost")
+        self.assertRegex(self.stdout, f"undo of {one}, {two},")
+
     def test_revisions_that_only_the_taps_have_are_named(self):
         backup = json.loads(self.shell("tapline-central backup take --json 2>/dev/null"))["backup"]
         self.add_column("glass")
