@@ -461,6 +461,9 @@ std::string gap_report_text(const reconcile::GapReport& report) {
         gap.missing_rows - gap.outstanding_rows,
         counted(gap.missing_rows, "missing row")
     );
+    if (local_style().only_records) {
+        return text;
+    }
     for (const settle::GapPour& pour : report.pours.first) {
         text += fmt::format(
             "  check pour {}, {} to guest {}: {}\n",

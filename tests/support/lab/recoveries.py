@@ -10,7 +10,7 @@ from .waiting import report
 FALSE_STATEMENTS = (r"Last backup +never", "is gone from", "was interrupted", "revision --add-column NAME",
                     "left out of rollouts", "journal downgrade", "would lack", "not in the backup", "has no password",
                     "could not change directory", "Verzeichnis .* wechseln")
-ONLY_FOR_GUESTS = "top-up|card handover|incomplete data"
+ONLY_FOR_GUESTS = "top-up|card handover|incomplete data|to guest"
 
 
 class Recoveries(ReferenceBar):
@@ -18,6 +18,8 @@ class Recoveries(ReferenceBar):
         """An operator looks at `status` first, and it must lead to the same command."""
         self.wait_for_trade()
         self.type("sudo tapline-central status")
+        if not self.charges:
+            self.type("sudo tapline-central reconcile")
         status = self.status()
         self.problems_before_deploying = {problem["kind"] for problem in status["problems"]}
         self.assertLessEqual(self.problems_before_deploying,
