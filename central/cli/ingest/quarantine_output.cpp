@@ -59,7 +59,9 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
     {"tap_not_yours",
      "first check TAP_ID on the device. If it is wrong, correct it and use `resolve --tap N`. If "
      "it is right, assign the tap with `devices taps` and `retry`"},
-    {"tap_without_keg", "use `resolve --keg KEG` or `resolve --price MONEY`"},
+    {"tap_without_keg",
+     "name the keg with `resolve --keg KEG`. If the tap had a keg, but that keg had no price, use "
+     "`resolve --price MONEY`"},
     {"tap_", "name the tap with `resolve --tap N`"},
     {"unknown_tap", "add the tap and `retry`, or use `resolve --tap N`"},
     {"history_missing",
