@@ -342,6 +342,10 @@ constexpr auto rows = std::to_array<ProblemType>({
      "Enter that period's top-ups, card handovers, keg and price changes and corrections again. "
      "Then run on the server:",
      "tapline-central pours seen --gap {}"},
+    {"card_in_gap",
+     warning,
+     "Bring them back as in docs/guides/usb-export.md#after-a-restore. If this problem remains "
+     "afterwards, or if the card is lost, run on the server:"},
     {"history_trigger",
      critical,
      "Late pours wait in quarantine, because their guest, keg or price is in doubt. Run this with "

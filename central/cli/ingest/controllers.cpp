@@ -161,8 +161,9 @@ void enroll(const Context& context, const ControllerFlags& flags) {
 }
 
 bool confirm_removal(const Context& context, const ControllerFlags& flags, const char* effect) {
+    pg::Session session(context.connect_options());
+    std::cerr << settle::describe_unheard_devices(session, flags.name, flags.journal);
     return flags.allows(context, [&] {
-        pg::Session session(context.connect_options());
         const auto [status, waiting] = actions::preview_removal(session, flags.name, flags.journal);
         const std::string name = printable(
             flags.journal.empty() ? flags.name
@@ -197,7 +198,6 @@ void revoke_controller(const Context& context, const ControllerFlags& flags) {
 void retire_journal(const Context& context, ControllerFlags flags) {
     pg::Session session(context.connect_options());
     flags.journal = fleet::complete_journal_id(session, flags.journal);
-    std::cerr << settle::describe_unheard_devices(session, flags.name);
     if (!confirm_removal(context, flags, "Migrations would no longer wait for this journal.")) {
         return;
     }
@@ -221,7 +221,6 @@ void retire(const Context& context, const ControllerFlags& flags) {
     }
     pg::Session session(context.connect_options());
     fleet::retire(session, flags.name, flags.reason, revision::who(), /*dry_run=*/true);
-    std::cerr << settle::describe_unheard_devices(session, flags.name);
     if (!confirm_removal(
             context,
             flags,

@@ -199,7 +199,7 @@ std::string devices_table(FleetListing& listing) {
     if (journals.size() < listing.lines.size()) {
         text += wrapped(
             "A device has one row for each journal, also for a replaced one. You can ignore that "
-            "row once its WAITING is 0."
+            "row unless a problem names its card."
         );
     }
     return text;
@@ -314,7 +314,8 @@ std::string devices_headline(const std::vector<health::Problem>& problems) {
 }
 
 void list_fleet(const Context& context, const std::optional<std::string>& only_bar) {
-    pg::Session session(context.connect_options());
+    pg::Session session =
+        context.json ? pg::Session(context.connect_options()) : connect_in_zone(context, "");
     session.run("SET jit = off");
     const auto terms = fleet::journal_terms(session);
     const auto buffers =

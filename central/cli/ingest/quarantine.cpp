@@ -18,6 +18,7 @@
 #include "central/ingest/fleet/devices/retire.hpp"
 #include "central/ingest/pours/input.hpp"
 #include "central/ingest/pours/names.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/json_mapping.hpp"
@@ -117,9 +118,21 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
                 : fmt::format("Next: tapline-central quarantine show {}\n", items.front().id));
 }
 
+void warn_of_gap(pg::Session& session, std::int64_t id) {
+    if (!local_style().only_records && settle::is_poured_in_gap(session, id)) {
+        std::cerr << "warning: this pour may be from a period that a restore has lost. Card "
+                     "holders, kegs and prices that were entered again count only from then, so "
+                     "those that tapline finds for the pour's time may be out of date. `resolve "
+                     "--guest GUEST --keg KEG` names the true ones\n";
+    }
+}
+
 void show_waiting(const Context& context, const QuarantineOptions& options) {
     pg::Session session = connect_for_display(context);
     const auto item = settle::find_quarantined(session, options.id);
+    if (item.state == "waiting") {
+        warn_of_gap(session, options.id);
+    }
     const QuarantinePrinter printer(session, word_of(context, options));
     std::cout
         << (context.json ? json_text(printer.details_json(item)) + '\n'
@@ -292,6 +305,9 @@ void decide(Context& context, const QuarantineOptions& options, actions::Verdict
     const auto word = word_of(context, options);
     const actions::Decision decision{verdict, word, override_of(session, options, word)};
     const auto preview = [&] { return actions::preview(session, options.id, decision); };
+    if (verdict == actions::Verdict::resolve && options.guest.empty()) {
+        warn_of_gap(session, options.id);
+    }
     if (!options.instead.card_uid.empty() && decision.instead.given.guest_id.empty()) {
         warn_of_former_holder(session, preview());
     }

@@ -171,6 +171,10 @@ void add_pour_problems(const State& state, std::vector<Problem>& problems) {
         );
         problems.back().advice = state.only_records ? recording_gap_advice : "";
     }
+    for (const auto& [device, journal_id] : state.journals_in_gap) {
+        problems.push_back({"card_in_gap", journal_id, {}, device});
+        problems.back().command = compat::retire_journal_command(device, journal_id);
+    }
     for (const auto& [from, length_s, pours, differing] : state.outages) {
         problems.push_back(
             {"outage",

@@ -100,6 +100,11 @@ void read_gaps(pg::Session& session, State& state) {
         const When from = when_of(in_zone(session, gap.lost_from));
         state.gaps.push_back({gap.id, from, when_of(in_zone(session, gap.lost_until))});
     }
+    for (const settle::UnheardJournal& journal : settle::list_unheard_journals(session)) {
+        if (journal.is_replaced) {
+            state.journals_in_gap.emplace_back(journal.device, journal.id);
+        }
+    }
 }
 
 void read_rollout_status(pg::Session& session, State& state) {

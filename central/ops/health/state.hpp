@@ -147,6 +147,8 @@ struct State {
     std::vector<QuarantineKind> quarantine;
     std::vector<UnseenFlag> flags;
     std::vector<UnseenGap> gaps;
+    /// The device and id of each journal that was replaced without having reported since a gap.
+    std::vector<std::pair<std::string, std::string>> journals_in_gap;
     std::vector<Outage> outages;
     When backup;  ///< when the newest verified one was begun, of those not known to be lost
     std::vector<VerifiedBackup> backups;  ///< the newest first; empty before t0023_checks

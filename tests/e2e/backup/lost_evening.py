@@ -96,24 +96,35 @@ class LostEvening(PageCase):
         stage.central.stop()
         [(device,)] = self.sql("SELECT controller FROM tapline.journal")
         warning = f"a journal of {device} hasn't reported"
-        self.restore_newest()
-        self.type_in(f"devices retire {device} --reason replaced --yes")
-        self.assertIn(warning, self.stderr)
+        for verb in ("retire", "revoke"):
+            self.restore_newest()
+            self.type_in(f"devices {verb} {device} --reason replaced --yes")
+            self.assertIn(warning, self.stderr)
 
         self.restore_newest()
         self.type_in("pours seen --gap 1")
         self.assertIn(warning, self.stderr)
+        self.sql("""INSERT INTO tapline.journal (journal_id, controller, fingerprint, reported_at)
+                    VALUES (gen_random_uuid(), %s, 'a new Pi', now())""", (device,))
+        self.assertIn("card_in_gap", self.type_in("status --json"))
         export = stage.path("card.export")
         exported = run_command("tapline-agent", ["journal", "export", "--all", journal, "-o", export])
         self.assertEqual(exported.returncode, 0, exported.stderr)
         self.type_in(f"import {export}")
+        # A card that was replaced long before the gap is no problem.
+        self.sql("UPDATE tapline.journal SET created_at = '2020-03-01' WHERE fingerprint IS DISTINCT FROM 'a new Pi'")
+        self.sql("""INSERT INTO tapline.journal (journal_id, controller, created_at, reported_at)
+                    VALUES (gen_random_uuid(), %s, '2020-01-01', '2020-02-01')""", (device,))
         self.assertEqual(stage.settled(), 5)
+        self.assertNotIn("card_in_gap", self.type_in("status --json"))
         self.type_in(f"devices retire {device} --reason replaced --yes")
         self.assertNotIn(warning, self.stderr)
 
     def test_the_page_does_the_same(self):
         books = self.lose_evening()
         keg = self.enter_evening(999)
+        self.type_in("quarantine show 1")
+        self.assertIn("a period that a restore has lost", self.stderr)
         anna = self.person(self.serve(), "anna", "settle")
         self.assertIn("A lost disk would costeverything", anna.get("/").text("safety"))
         self.assertEqual(len(anna.get("/quarantine").rows("lost")), 11)

@@ -43,10 +43,23 @@ enum class GapFilter { unseen, all };
 /// Error{refused, "hold"}. Call it outside a transaction.
 bool mark_gap_seen(pg::Session& session, std::int64_t id, const std::string& who);
 
-/// Returns a warning if a journal in service has been silent since the last gap, or else "". With
-/// `device`, only that device's journals count. It works on every schema.
+/// A journal in service that has been silent since the last gap.
+struct UnheardJournal {
+    std::string device;
+    std::string id;
+    bool is_replaced = false;  ///< its device now reports another journal
+};
+
+[[nodiscard]] std::vector<UnheardJournal> list_unheard_journals(pg::Session& session);
+
+/// Whether this quarantined pour may have begun after a gap did, and before it was marked as seen.
+/// It works on every schema.
+[[nodiscard]] bool is_poured_in_gap(pg::Session& session, std::int64_t quarantine_id);
+
+/// Returns a warning that names the devices of the unheard journals, or "" if there are none. With
+/// `device` or `journal_id`, only those count. It works on every schema.
 [[nodiscard]] std::string describe_unheard_devices(
-    pg::Session& session, const std::string& device = {}
+    pg::Session& session, const std::string& device = {}, const std::string& journal_id = {}
 );
 
 /// A charge that may be wrong because of a gap.
