@@ -18,7 +18,6 @@
 #include "central/ingest/fleet/devices/retire.hpp"
 #include "central/ingest/pours/input.hpp"
 #include "central/ingest/pours/names.hpp"
-#include "central/ingest/settle/recovery/gaps.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/json_mapping.hpp"
@@ -130,9 +129,7 @@ void warn_of_gap(pg::Session& session, std::int64_t id) {
 void show_waiting(const Context& context, const QuarantineOptions& options) {
     pg::Session session = connect_for_display(context);
     const auto item = settle::find_quarantined(session, options.id);
-    if (item.state == "waiting") {
-        warn_of_gap(session, options.id);
-    }
+    warn_of_gap(session, options.id);
     const QuarantinePrinter printer(session, word_of(context, options));
     std::cout
         << (context.json ? json_text(printer.details_json(item)) + '\n'

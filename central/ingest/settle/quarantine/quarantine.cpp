@@ -292,6 +292,15 @@ std::vector<Candidate> candidates_of(
     return find_candidates(session, row, options);
 }
 
+bool is_poured_in_gap(pg::Session& session, std::int64_t id) {
+    const auto item = find_waiting_row(session, id);
+    if (!item) {
+        return false;
+    }
+    const auto pour = repaired_pour(*item, {});
+    return may_be_from_gap(session, settle_row_of(*item, pour, item->time));
+}
+
 Preview retry_locked_row(
     pg::Session& session,
     const WaitingRow& item,

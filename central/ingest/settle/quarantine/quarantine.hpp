@@ -93,6 +93,10 @@ struct Override {
     const Override& instead = {}
 );
 
+/// Whether the pour waits, and a restore may have lost the card holders, kegs and prices of its
+/// time.
+[[nodiscard]] bool is_poured_in_gap(pg::Session& session, std::int64_t id);
+
 /// A booking by hand that may be for a waiting pour.
 struct MatchedBooking {
     std::int64_t volume_ml = 0;

@@ -63,19 +63,13 @@ ORDER BY r.settled_at, r.journal_id, r.seq LIMIT $2::bigint
 // An import moves a journal's cursor, although the device stays silent. A journal that had a
 // successor before the gap has lost nothing.
 constexpr std::string_view unheard_journals_sql = R"sql(
-SELECT c.name, j.journal_id, @replaced(j) FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
-CROSS JOIN (SELECT lost_from, lost_until FROM tapline.gap WHERE cause IN ('restore', 'device') ORDER BY gap_id DESC LIMIT 1) g
-WHERE g.lost_until > greatest(j.created_at, j.reported_at) AND @in_service(c) AND @in_use(j)
+SELECT DISTINCT c.name, j.journal_id, @replaced(j) FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
+JOIN tapline.gap g ON g.cause IN ('restore', 'device') AND g.lost_until > greatest(j.created_at, j.reported_at)
+WHERE @in_service(c) AND @in_use(j)
     AND NOT EXISTS (SELECT FROM tapline.cursor WHERE journal_id = j.journal_id AND updated_at > g.lost_until)
     AND NOT EXISTS (SELECT FROM tapline.journal later
         WHERE later.controller = c.name AND later.created_at > j.reported_at AND later.created_at < g.lost_from)
 ORDER BY 1, 2
-)sql";
-
-constexpr std::string_view poured_in_gap_sql = R"sql(
-SELECT FROM tapline.quarantine q JOIN tapline.gap g ON g.cause IN ('restore', 'device')
-WHERE q.quarantine_id = $1::bigint AND coalesce(q.latest_at, q.created_at) >= g.lost_from
-    AND (q.earliest_at > g.seen_at) IS NOT TRUE
 )sql";
 
 struct MissingRows {
@@ -204,11 +198,6 @@ bool mark_gap_seen(pg::Session& session, std::int64_t id, const std::string& who
 
 std::vector<UnheardJournal> list_unheard_journals(pg::Session& session) {
     return pg::decode_all<UnheardJournal>(session.run(compat::fleet_sql(unheard_journals_sql)));
-}
-
-bool is_poured_in_gap(pg::Session& session, std::int64_t quarantine_id) {
-    return bar::has_charge_records(session) &&
-           !session.query(poured_in_gap_sql, quarantine_id).empty();
 }
 
 std::string describe_unheard_devices(

@@ -43,7 +43,7 @@ enum class GapFilter { unseen, all };
 /// Error{refused, "hold"}. Call it outside a transaction.
 bool mark_gap_seen(pg::Session& session, std::int64_t id, const std::string& who);
 
-/// A journal in service that has been silent since the last gap.
+/// A journal in service that has been silent since a gap.
 struct UnheardJournal {
     std::string device;
     std::string id;
@@ -51,10 +51,6 @@ struct UnheardJournal {
 };
 
 [[nodiscard]] std::vector<UnheardJournal> list_unheard_journals(pg::Session& session);
-
-/// Whether this quarantined pour may have begun after a gap did, and before it was marked as seen.
-/// It works on every schema.
-[[nodiscard]] bool is_poured_in_gap(pg::Session& session, std::int64_t quarantine_id);
 
 /// Returns a warning that names the devices of the unheard journals, or "" if there are none. With
 /// `device` or `journal_id`, only those count. It works on every schema.

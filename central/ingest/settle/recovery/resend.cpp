@@ -240,6 +240,13 @@ void Resends::remember_waiting(pg::Session& session, const std::vector<SettleRow
     }
 }
 
+bool may_be_from_gap(pg::Session& session, const SettleRow& row) {
+    return bar::has_charge_records(session) &&
+           may_fall_within(
+               row, pg::decode_all<UnreliablePeriod>(session.exec(find_unreliable_periods))
+           );
+}
+
 void recall_resend(
     pg::Session& session, SettleRow& row, bool operator_decided, RecalledParts parts
 ) {

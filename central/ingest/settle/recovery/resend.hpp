@@ -67,6 +67,10 @@ class Resends {
     std::map<const RawPour*, FirstCharge> first_charges_;
 };
 
+/// Whether cards, kegs and prices may be out of date for the row's time. It works at every
+/// revision.
+[[nodiscard]] bool may_be_from_gap(pg::Session& session, const SettleRow& row);
+
 /// The parts of a first charge that still apply. An operator who names another card or tap means
 /// another guest or keg.
 struct RecalledParts {
