@@ -273,8 +273,8 @@ class OwnTable(unittest.TestCase):
         sql(self.file, "INSERT INTO dispenses VALUES (4, 1, 0.4, '2026-01-03', 0)")
         self.assertEqual(sql(self.file, "SELECT volume_ml FROM pours ORDER BY seq"), [(200,), (300,)])
         sql(self.file, send_by_hand.replace("27, 28", "1, 4"))
-        self.assertEqual(sql(self.file, "SELECT volume_ml FROM pours WHERE seq > 2 AND status = 'new'"),
-                         [(100,), (400,)])
+        self.assertEqual(sql(self.file, "SELECT volume_ml, recorded_at FROM pours WHERE seq > 2 AND status = 'new'"),
+                         [(100, None), (400, None)])
 
 
 if __name__ == "__main__":
