@@ -12,6 +12,7 @@
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/operator_name.hpp"
+#include "central/cli/support/page_words.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/actions/quarantine_actions.hpp"
@@ -118,11 +119,12 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
 }
 
 void warn_of_gap(pg::Session& session, std::int64_t id) {
+    use_bar_wording(session);
     if (!local_style().only_records && settle::is_poured_in_gap(session, id)) {
         std::cerr << "warning: this pour may be from a period that a restore has lost. Card "
                      "holders, kegs and prices that were entered again count only from then, so "
                      "those that tapline finds for the pour's time may be out of date. `resolve "
-                     "--guest GUEST --keg KEG` names the true ones\n";
+                     "--guest GUEST --keg KEG --price MONEY` names the true ones\n";
     }
 }
 
