@@ -37,6 +37,7 @@ struct ConnectArguments {
     std::vector<std::string> values;
     std::optional<std::string> condition;
     std::optional<std::string> unpaid;
+    std::optional<std::string> resend;
     bool writer_stopped = false;
     bool replace = false;
     bool dry_run = false;
@@ -83,6 +84,7 @@ journal::ConnectRequest request_of(journal::Database& database, const ConnectArg
     request.unpaid = arguments.unpaid == "all"    ? std::string(journal::all_rows)
                      : arguments.unpaid == "none" ? "0"
                                                   : arguments.unpaid;
+    request.resend = arguments.resend == "all" ? std::string(journal::all_rows) : arguments.resend;
     if (arguments.writer_stopped) {
         request.time_limit.reset();
     }
@@ -268,6 +270,8 @@ void add_journal_connect(Command& journal_verbs, int& exit_code) {
         ->type_name("SQL");
     verb->add_option("--unpaid", arguments->unpaid, "The earlier rows to send: all, none or SQL")
         ->type_name("WHICH");
+    verb->add_option("--resend", arguments->resend, "Sent rows that central has lost: all or SQL")
+        ->type_name("WHICH");
     verb->add_flag(
         "--writer-stopped", arguments->writer_stopped, "The tap's program is stopped: take any time"
     );
@@ -275,7 +279,8 @@ void add_journal_connect(Command& journal_verbs, int& exit_code) {
     verb->add_flag("--dry-run", arguments->dry_run, "Only show what would be sent");
     verb->add_flag("-y,--yes", arguments->yes, "Don't ask at the terminal");
     auto* undo = verb->add_flag("--undo", arguments->undo, "Stop copying");
-    for (const auto* other : {"--key", "--value", "--when", "--unpaid", "--replace", "--dry-run"}) {
+    for (const auto* other :
+         {"--key", "--value", "--when", "--unpaid", "--resend", "--replace", "--dry-run"}) {
         undo->excludes(other);
     }
     verb->add_flag("--json", arguments->json, "Print one JSON object");

@@ -161,18 +161,34 @@ class OwnTable(unittest.TestCase):
                        "the journal is rebuilt")
             self.expect_each_pour_once()
 
-    def connect_events(self):
-        sql(self.file, POUR_EVENTS)
-        self.connect("pour_events", [self.card, "tap_id=keg_id", "volume_ml=volume_dispensed", "end_ts=timestamp"])
+    def connect_events(self, *options):
+        sql(self.file, POUR_EVENTS.replace("TABLE", "TABLE IF NOT EXISTS"))
+        values = [self.card, "tap_id=keg_id", "volume_ml=volume_dispensed", "end_ts=timestamp"]
+        self.connect("pour_events", values, *options)
         self.stage.journals.append(self.file)
         return self.stage.add_agent(self.file).start()
 
     def insert_event(self, key, volume_ml):
         sql(self.file, "INSERT INTO pour_events VALUES (?, 1, ?, strftime('%Y-%m-%dT%H:%M:%fZ'))", (key, volume_ml))
 
+    def drop_journal(self, agent):
+        agent.stop()
+        for name, in sql(self.file, "SELECT name FROM sqlite_schema WHERE type = 'table' AND name <> 'pour_events'"
+                                    " AND name NOT LIKE 'sqlite%'"):
+            sql(self.file, f"DROP TABLE {name}")
+        agent.start()
+        wait_until(lambda: not {"journal_adopted", "source_table"} & set(self.problem_codes(agent)), 30, "repaired")
+
+    def restore_central(self, backups):
+        self.stage.central.stop()
+        self.stage.cluster.rows("DROP DATABASE bar WITH (FORCE)", database="postgres")
+        self.stage.verb("backup", "restore", "newest", "--into", "bar", *backups)
+        self.stage.central.start().wait_ready()
+
     def test_rows_that_no_backup_has_outlast_their_journal_and_a_restore(self):
+        backups, empty_backups = (["--dir", self.stage.path(name)] for name in ("backups", "empty"))
+        self.stage.verb("backup", "take", *empty_backups)
         agent = self.connect_events()
-        backups = ["--dir", self.stage.path("backups")]
         self.volumes = [100]
         self.insert_event(1, 100)
         self.expect_each_pour_once()
@@ -181,21 +197,34 @@ class OwnTable(unittest.TestCase):
         self.insert_event(2, 200)
         self.expect_each_pour_once()
         for _ in range(2):
-            agent.stop()
-            for name, in sql(self.file, "SELECT name FROM sqlite_schema WHERE type = 'table' AND name <> 'pour_events'"
-                                        " AND name NOT LIKE 'sqlite%'"):
-                sql(self.file, f"DROP TABLE {name}")
-            agent.start()
-            wait_until(lambda: not {"journal_adopted", "source_table"} & set(self.problem_codes(agent)), 30, "repaired")
+            self.drop_journal(agent)
             self.assertEqual(sql(self.file, "SELECT volume_ml FROM pours"), [(200,)])
             wait_until(lambda: not self.stage.unmarked(), 30, "central has acknowledged it again")
             self.expect_each_pour_once()
-        self.stage.central.stop()
-        self.stage.cluster.rows("DROP DATABASE bar WITH (FORCE)", database="postgres")
-        self.stage.verb("backup", "restore", "newest", "--into", "bar", *backups)
-        self.stage.central.start().wait_ready()
+        self.restore_central(backups)
         self.volumes.append(300)
         self.insert_event(3, 300)
+        self.expect_each_pour_once()
+
+        self.restore_central(empty_backups)
+        sql(self.file, "UPDATE pour_events SET volume_dispensed = 110 WHERE id = 1")
+        self.volumes[0] = 110
+        self.connect("pour_events", [], "--resend", "id = 2 AND missing", code=2)
+        for which, copied in (("id > 1", 0), ("all", 1), ("all", 0)):
+            self.assertEqual(json.loads(self.connect("pour_events", [], "--resend", which))["copied"], copied)
+        self.expect_each_pour_once()
+
+    def test_resending_doubles_nothing_and_leaves_out_rows_that_were_never_sent(self):
+        sql(self.file, POUR_EVENTS)
+        self.insert_event(1, 50)
+        agent = self.connect_events("--unpaid", "none")
+        self.volumes = [100, 100]
+        self.insert_event(2, 100)
+        self.insert_event(3, 100)
+        self.expect_each_pour_once()
+        self.drop_journal(agent)
+        self.assertEqual(sql(self.file, "SELECT volume_ml FROM pours"), [])
+        self.assertEqual(json.loads(self.connect("pour_events", [], "--resend", "all"))["copied"], 2)
         self.expect_each_pour_once()
 
     def test_answering_a_doubt_neither_doubles_a_quarantined_pour_nor_hides_a_correction(self):
@@ -259,7 +288,7 @@ class OwnTable(unittest.TestCase):
 
     def test_the_manuals_example_and_a_foreign_table_named_pours(self):
         page = pathlib.Path(ROOT, "docs/reference/own-table.md").read_text()
-        table, command, send_by_hand = re.findall(r"```(?:sql|sh)\n(?:sudo )?(.*?)```", page, re.S)
+        table, command, resend = re.findall(r"```(?:sql|sh)\n(?:sudo )?(.*?)```", page, re.S)
         sql(self.file, table.replace("dispenses", "pours"))
         sql(self.file,
             "INSERT INTO pours VALUES (1, 1, 0.1, '2026-01-01', 1), (2, 1, 0.2, '2026-01-01', 0), (3, 1, 0, NULL, 0)")
@@ -272,9 +301,6 @@ class OwnTable(unittest.TestCase):
         must("tapline-agent", ["journal", "connect", self.file, "--undo"])
         sql(self.file, "INSERT INTO dispenses VALUES (4, 1, 0.4, '2026-01-03', 0)")
         self.assertEqual(sql(self.file, "SELECT volume_ml FROM pours ORDER BY seq"), [(200,), (300,)])
-        sql(self.file, send_by_hand.replace("27, 28", "1, 4"))
-        self.assertEqual(sql(self.file, "SELECT volume_ml, recorded_at FROM pours WHERE seq > 2 AND status = 'new'"),
-                         [(100, None), (400, None)])
 
 
 if __name__ == "__main__":

@@ -157,6 +157,9 @@ class CatchUp {
         }
         report_.copied += database_.prepare(sql_.copy_unlisted_rows()).run();
         database_.exec(sql_.list_copied_rows());
+        if (request_.resend) {
+            resend_rows(*request_.resend);
+        }
         install_triggers();
         return report_;
     }
@@ -209,7 +212,7 @@ class CatchUp {
     void apply(const OpenRow& row, const RowVerdict& verdict) {
         switch (verdict.fate) {
             case RowFate::unacked:
-                report_.copied += copy(row, verdict.pour_id);
+                report_.copied += copy(row.key, verdict.pour_id);
                 [[fallthrough]];
             case RowFate::sent:
                 list(row, Text{row.facts.values});
@@ -234,10 +237,10 @@ class CatchUp {
         const RowVerdict verdict = is_named ? RowVerdict() : judge_by_resemblance(row.facts);
         if (row.is_unpaid && verdict.fate != RowFate::fresh) {
             const bool is_copied =
-                verdict.fate == RowFate::unacked && copy(row, verdict.pour_id) > 0;
+                verdict.fate == RowFate::unacked && copy(row.key, verdict.pour_id) > 0;
             ++(is_copied ? report_.copied : report_.sent_before);
         } else if (row.is_unpaid) {
-            if (copy(row, fmt::format("{}{}", row.id_prefix, source_.catch_ups)) == 0) {
+            if (copy(row.key, fmt::format("{}{}", row.id_prefix, source_.catch_ups)) == 0) {
                 has_refused_row_ = true;
                 return;
             }
@@ -246,8 +249,21 @@ class CatchUp {
         list(row, Text{row.facts.values});
     }
 
-    std::int64_t copy(const OpenRow& row, const std::string& pour_id) {
-        return database_.prepare(sql_.copy_one_row()).bind(1, pour_id).bind(2, row.key).run();
+    /// Central recognises a pour that it still has by its id.
+    void resend_rows(const std::string& condition) {
+        for (auto row = database_.prepare(sql_.select_rows(condition)); row.step();) {
+            SourceRowFacts facts;
+            facts.sent = ledger_.find(row.text(1));
+            facts.values = facts.earlier_values = row.text(2);
+            facts.has_time = row.integer(3) != 0;
+            for (const std::string& pour_id : find_sent_ids(facts)) {
+                report_.copied += copy(row.value(0), pour_id);
+            }
+        }
+    }
+
+    std::int64_t copy(const Value& key, const std::string& pour_id) {
+        return database_.prepare(sql_.copy_one_row()).bind(1, pour_id).bind(2, key).run();
     }
 
     void list(const OpenRow& row, const Value& values) {

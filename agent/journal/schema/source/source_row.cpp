@@ -121,4 +121,20 @@ RowVerdict judge_by_resemblance(const SourceRowFacts& row) {
     return {similar.empty() ? RowFate::fresh : RowFate::sent};
 }
 
+std::vector<std::string> find_sent_ids(const SourceRowFacts& row) {
+    std::vector<std::string> unchanged;
+    std::vector<std::string> corrected;
+    for (const SentRow& sent : row.sent) {
+        if (!is_pour(sent)) {
+            continue;
+        }
+        if (is_same_row(row, sent.values)) {
+            unchanged.push_back(sent.pour_id);
+        } else if (row.has_time && has_same_time(row, sent.values)) {
+            corrected = {sent.pour_id};
+        }
+    }
+    return unchanged.empty() ? corrected : unchanged;
+}
+
 }  // namespace tapline::journal

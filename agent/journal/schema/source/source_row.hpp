@@ -50,4 +50,7 @@ struct RowVerdict {
 /// resembles a pour that was, with another key or a corrected value.
 [[nodiscard]] RowVerdict judge_by_resemblance(const SourceRowFacts& row);
 
+/// The ids with which this row was sent. Without a time, a row that has changed since has none.
+[[nodiscard]] std::vector<std::string> find_sent_ids(const SourceRowFacts& row);
+
 }  // namespace tapline::journal

@@ -264,6 +264,19 @@ ORDER BY {key_column})sql",
     );
 }
 
+std::string SourceSql::select_rows(const std::string& condition) const {
+    return fmt::format(
+        "SELECT {0}, {1}, {2}, {3} FROM {4} WHERE {0} IS NOT NULL AND ({5}) AND ({6}) ORDER BY {0}",
+        key_column_,
+        id_prefix(key_),
+        values_,
+        row_has_time_,
+        table_,
+        source_.condition,
+        condition
+    );
+}
+
 // Pours that are copied late count like those of an adoption: only their own times date them.
 std::string SourceSql::copy_one_row() const {
     return fmt::format(

@@ -54,6 +54,9 @@ class SourceSql {
     /// in source_catch_up.cpp. `earlier` has filled the list.
     [[nodiscard]] std::string select_open_rows(const SourceSql& earlier, const std::string& unpaid)
         const;
+    /// The key, the prefix of its pour's id, the values and whether there is a time, of each
+    /// complete row that meets `condition`.
+    [[nodiscard]] std::string select_rows(const std::string& condition) const;
     /// ?1 the pour's id, ?2 the row's key
     [[nodiscard]] std::string copy_one_row() const;
     [[nodiscard]] std::string doubt_unlisted_rows() const;

@@ -226,8 +226,10 @@ std::optional<Source> read_source(Database& database) {
 
 void check_request(Database& database, const ConnectRequest& request) {
     check_source(database, request.source);
-    if (request.unpaid) {
-        check_expression(database, request.source.table, *request.unpaid);
+    for (const auto& condition : {request.unpaid, request.resend}) {
+        if (condition) {
+            check_expression(database, request.source.table, *condition);
+        }
     }
 }
 

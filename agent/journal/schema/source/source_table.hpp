@@ -26,6 +26,8 @@ struct ConnectRequest {
     std::optional<std::string> unpaid{};
     std::optional<std::chrono::milliseconds> time_limit = max_catch_up_time;
     bool accepts_changes = true;  ///< rows that were corrected after sending are no longer reported
+    /// An SQL condition that says which sent rows are to be copied again, with their first ids.
+    std::optional<std::string> resend{};
 };
 
 struct ConnectReport {
