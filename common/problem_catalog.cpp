@@ -344,8 +344,8 @@ constexpr auto rows = std::to_array<ProblemType>({
      "tapline-central pours seen --gap {}"},
     {"card_in_gap",
      warning,
-     "Bring them back as in docs/guides/usb-export.md#after-a-restore. If this problem remains "
-     "afterwards, or if the card is lost, run on the server:"},
+     "Bring them back as in docs/guides/usb-export.md#after-a-restore. An export from before the "
+     "card's last pour isn't enough. Afterwards, or if the card is lost, run on the server:"},
     {"history_trigger",
      critical,
      "Late pours wait in quarantine, because their guest, keg or price is in doubt. Run this with "

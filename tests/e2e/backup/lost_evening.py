@@ -1,6 +1,7 @@
 """Only last night's dump is left of an evening of 60 pours by 10 new guests from a new keg."""
 
 import contextlib
+import json
 import re
 import shlex
 import unittest
@@ -120,9 +121,12 @@ class LostEvening(PageCase):
         self.sql("""INSERT INTO tapline.journal (journal_id, controller, created_at, reported_at)
                     VALUES (gen_random_uuid(), %s, '2020-01-01', '2020-02-01')""", (device,))
         self.assertEqual(stage.settled(), 5)
-        self.assertNotIn("card_in_gap", self.type_in("status --json"))
-        self.type_in(f"devices retire {device} --reason replaced --yes")
+        # The export may have been made before the card's last pour, so only a person can end the warning.
+        problems = json.loads(self.type_in("status --json"))["problems"]
+        [card] = [each for each in problems if each["kind"] == "card_in_gap"]
+        self.type_in(card["remedy"].rpartition("tapline-central ")[2] + " --yes")
         self.assertNotIn(warning, self.stderr)
+        self.assertNotIn("card_in_gap", self.type_in("status --json"))
 
     def test_the_page_does_the_same(self):
         books = self.lose_evening()

@@ -63,12 +63,15 @@ ORDER BY r.settled_at, r.journal_id, r.seq LIMIT $2::bigint
 // An import moves a journal's cursor, although the device stays silent. A journal that had a
 // successor before the gap has lost nothing.
 constexpr std::string_view unheard_journals_sql = R"sql(
-SELECT DISTINCT c.name, j.journal_id, @replaced(j) FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
-JOIN tapline.gap g ON g.cause IN ('restore', 'device') AND g.lost_until > greatest(j.created_at, j.reported_at)
+SELECT c.name, j.journal_id, @replaced(j), EXISTS (SELECT FROM tapline.cursor WHERE journal_id = j.journal_id AND updated_at > last.lost_until)
+FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
+CROSS JOIN LATERAL (
+    SELECT g.lost_until FROM tapline.gap g
+    WHERE g.cause IN ('restore', 'device') AND g.lost_until > greatest(j.created_at, j.reported_at)
+        AND NOT EXISTS (SELECT FROM tapline.journal later
+            WHERE later.controller = c.name AND later.created_at > j.reported_at AND later.created_at < g.lost_from)
+    ORDER BY g.lost_until DESC LIMIT 1) last
 WHERE @in_service(c) AND @in_use(j)
-    AND NOT EXISTS (SELECT FROM tapline.cursor WHERE journal_id = j.journal_id AND updated_at > g.lost_until)
-    AND NOT EXISTS (SELECT FROM tapline.journal later
-        WHERE later.controller = c.name AND later.created_at > j.reported_at AND later.created_at < g.lost_from)
 ORDER BY 1, 2
 )sql";
 
@@ -208,7 +211,7 @@ std::string describe_unheard_devices(
     }
     std::vector<std::string> names;
     for (const UnheardJournal& each : list_unheard_journals(session)) {
-        if ((device.empty() || each.device == device) &&
+        if (!each.is_imported && (device.empty() || each.device == device) &&
             (journal_id.empty() || each.id == journal_id) &&
             (names.empty() || names.back() != each.device)) {
             names.push_back(each.device);
@@ -221,7 +224,8 @@ std::string describe_unheard_devices(
         "warning: a journal of {} hasn't reported since the database was restored, so pours that "
         "it had delivered may be missing. A Pi resends them when it returns. If the Pi or its SD "
         "card was replaced, only the old card has them: run `tapline-agent journal export --all` "
-        "on it, and import that file (docs/guides/usb-export.md#after-a-restore)\n",
+        "on it, and import that file (docs/guides/usb-export.md#after-a-restore). For a program's "
+        "own table, run `sudo tapline-agent journal connect FILE --resend all` instead\n",
         printable(first_few(names, 5))
     );
 }

@@ -48,12 +48,13 @@ struct UnheardJournal {
     std::string device;
     std::string id;
     bool is_replaced = false;  ///< its device now reports another journal
+    bool is_imported = false;  ///< since the gap, although that file may have lacked its last pours
 };
 
 [[nodiscard]] std::vector<UnheardJournal> list_unheard_journals(pg::Session& session);
 
-/// Returns a warning that names the devices of the unheard journals, or "" if there are none. With
-/// `device` or `journal_id`, only those count. It works on every schema.
+/// Returns a warning that names the devices of the unheard journals that weren't imported, or "" if
+/// there are none. With `device` or `journal_id`, only those count. It works on every schema.
 [[nodiscard]] std::string describe_unheard_devices(
     pg::Session& session, const std::string& device = {}, const std::string& journal_id = {}
 );
