@@ -190,6 +190,7 @@ std::string unpack_recorded(const Context& context, const DeployOptions& options
     pg::Session session(connect());
     const deploy::RecordedFiles found = deploy::find_recorded_files(session, changes);
     std::string directory = deploy::unpack_recorded_files(found, changes);
+    deploy::refuse_lost_undo(session, changes);
     if (found.is_undo_unfinished && !options.undo) {
         throw Error(
             ErrorKind::refused,
@@ -200,7 +201,6 @@ std::string unpack_recorded(const Context& context, const DeployOptions& options
                 revision::directory_option(directory) + "`"
         );
     }
-    deploy::refuse_lost_undo(session, changes);
     std::cerr << (directory.empty() ? "" : "The revision files are in " + directory + ".\n");
     return directory;
 }

@@ -312,13 +312,16 @@ void refuse_lost_undo(pg::Session& session, const fs::path& changes_directory) {
         ),
         fmt::format(
             "a change can't be undone twice. Make sure that your checkout has their files, which "
-            "are in {1}. Then write one new revision with the SQL of all their downgrades, and "
+            "are in {1}. {2}Then write one new revision with the SQL of all their downgrades, and "
             "deploy it. For each of these changes that had altered prices, then run a command such "
             "as `tapline-central reconcile --correct --change {0}`",
             restored.front(),
             unpack_recorded_files(
                 find_recorded_files(session, changes_directory), changes_directory
-            )
+            ),
+            is_undo_unfinished(session) ? "The taps' part of the undo is still in force, so leave "
+                                          "out the files of that deployment's journal revisions. "
+                                        : ""
         )
     );
 }

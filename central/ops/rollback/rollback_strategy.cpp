@@ -298,7 +298,7 @@ void require_recoverable(
             fmt::format(
                 "{} is {}, so there is nothing to roll back", change.id, to_string(change.state)
             ),
-            newest.empty()
+            newest.empty() || change.state == State::recovered
                 ? "`tapline-central change list` shows all changes"
                 : fmt::format(
                       "`change recover {}` rolls back the last change that is still applied",

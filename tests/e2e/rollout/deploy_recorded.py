@@ -8,7 +8,7 @@ import shutil
 import unittest
 
 from lab import wait_until
-from lab.deploy_case import WORD, PouringCase
+from lab.deploy_case import ADD_GLASS, DROP_GLASS, WORD, PouringCase
 
 
 class Recorded(PouringCase):
@@ -127,6 +127,28 @@ class Recorded(PouringCase):
         self.assertEqual(self.rows("SELECT sell_price_per_liter FROM beverages ORDER BY 1"), prices)
         self.shell(f"{correct} --reason undone --yes")
         self.assertEqual(float(balances - self.rows("SELECT sum(balance) FROM guests")[0][0]), doubled / 2)
+        self.assertEqual(self.deploy(f"{WORD} --recorded"), "done")
+
+    def test_a_backup_from_the_middle_of_an_undo_has_a_way_out(self):
+        self.add_column("glass")
+        undo = f"{WORD} --undo --taps-updated --lose public.pours.glass"
+        self.pour(0, glass="pint")
+        self.assertEqual(self.deploy(f"{undo} --timeout 0s", 6), "devices")
+        backup = json.loads(self.shell("tapline-central backup take --json 2>/dev/null"))["backup"]
+        self.pour(0, 21)
+        self.pour(1, 21)
+        self.assertEqual(self.deploy(undo), "done")
+        [change] = re.findall(r"c\d{4}", self.shell(f"ls -r {self.stage.path('changes')}"))[:1]
+        self.assertNotIn("change recover", self.shell(f"tapline-central change undo {change} {WORD}", 3))
+        self.restore(backup)
+        self.stage.central.start().wait_ready()
+        self.assertEqual(self.deploy(f"{WORD} --recorded", 3), "undo_lost")
+        self.assertIn("leave out the files of that deployment's journal revisions", self.stdout)
+        self.shell("rm migrations/journal/*_glass.sql")
+        self.write_revision("app", "unstore", DROP_GLASS, ADD_GLASS)
+        self.assertEqual(self.deploy(WORD), "done")
+        self.assertEqual(self.have("glass"), [False] * 3)
+        self.pour(0)
         self.assertEqual(self.deploy(f"{WORD} --recorded"), "done")
 
     def test_each_change_that_a_restore_brings_back_is_named_also_beneath_a_hotfix(self):
