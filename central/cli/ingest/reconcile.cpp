@@ -158,7 +158,7 @@ void correct_prices(Context& context, const ReconcileOptions& options) {
     if (context.json) {
         std::cout << json_text(mispriced_pours_json(pours, book)) << '\n';
     } else if (pours.empty()) {
-        std::cout << "Every pour cost the price that was in effect when it was poured.\n";
+        std::cout << "Every pour cost the price that the database has on record for its time.\n";
     } else {
         const char* booked =
             reconcile::appends_corrections(books)
