@@ -325,7 +325,7 @@ std::string ConfigFile::text_of(const std::filesystem::path& path, bool required
     if (!text) {
         throw config_error(
             fmt::format("cannot read the configuration {}", path.string()),
-            "check its read permissions"
+            "run this command with sudo, or as a user who may read that file"
         );
     }
     return std::move(*text);
