@@ -1,4 +1,5 @@
 #include <array>
+#include <filesystem>
 #include <iostream>
 #include <optional>
 #include <string_view>
@@ -176,6 +177,17 @@ int run_program(int argc, char** argv) {
                 return report_error(context, revision::with_hint(error, *hint));
             }
         }
+        return report_error(context, error);
+    } catch (const std::filesystem::filesystem_error& failure) {
+        const Error error(
+            ErrorKind::storage,
+            "io_error",
+            printable(failure.path1().string()) + ": " + failure.code().message(),
+            failure.code() == std::errc::permission_denied
+                ? "run this command with sudo, or as a user who may use that path"
+                : "check that path and its disk"
+        );
+        audit.finish(context, error.code());
         return report_error(context, error);
     }
 }

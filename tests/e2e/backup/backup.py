@@ -37,6 +37,14 @@ class Backup(unittest.TestCase):
     def databases(self):
         return [name for (name,) in self.stage.cluster.rows("SELECT datname FROM pg_database ORDER BY 1")]
 
+    @unittest.skipUnless(os.geteuid() == 0, "only root can become another user")
+    def test_a_user_who_may_not_read_the_backups_is_told_to_use_sudo(self):
+        os.mkdir(self.directory, 0o700)
+        done = run_command("tapline-central", ["backup", "list", "--dir", f"{self.directory}/inner", "--json"],
+                           user="daemon")
+        self.assertEqual(done.returncode, 5, done.stderr)
+        self.assertIn("sudo", json.loads(done.stdout)["error"]["hint"])
+
     def test_expired_backups_go_first_and_needed_ones_stay(self):
         newest = self.taken()["backup"]
         directory = pathlib.Path(self.directory)
