@@ -225,7 +225,7 @@ class Offsite(ChangeCase):
     @only_long(SHORT)
     def test_the_unit_reads_credentials_and_a_lesser_role_says_what_it_cannot_read(self):
         self.good("backup", "key", self.key)
-        self.stage.cluster.rows("CREATE ROLE lesser LOGIN IN ROLE pg_write_all_data; "
+        self.stage.cluster.rows("CREATE ROLE lesser LOGIN IN ROLE pg_write_all_data; CREATE ROLE till LOGIN; "
                                 "GRANT USAGE ON SCHEMA tapline TO lesser; "
                                 "GRANT SELECT ON ALL TABLES IN SCHEMA public, tapline TO lesser; "
                                 "GRANT SELECT ON ALL SEQUENCES IN SCHEMA public, tapline TO lesser")
