@@ -1,6 +1,7 @@
 #include "central/ops/change/rehearse.hpp"
 
 #include <algorithm>
+#include <optional>
 
 #include <fmt/format.h>
 
@@ -9,12 +10,14 @@
 #include "central/db/sql/analyze.hpp"
 #include "central/ingest/offline/replay.hpp"
 #include "central/ops/backup/sums.hpp"
+#include "central/ops/backup/trial_server.hpp"
 #include "central/ops/change/impact/unplanned_drops.hpp"
 #include "central/ops/change/kinds/change_kind.hpp"
 #include "central/ops/change/monitoring/faults.hpp"
 #include "central/ops/change/restore_proof.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/steps.hpp"
+#include "central/ops/rollback/carry_settings.hpp"
 #include "central/ops/rollback/external_write_tracker.hpp"
 #include "central/schema/catalog/accepted_rules.hpp"
 #include "central/schema/catalog/read.hpp"
@@ -160,7 +163,8 @@ bool has_unwritten_downgrade(const RehearsedCopy& copy) {
 }
 
 /// Undoes the change as `change undo` would, compares schema and rows, and applies it again.
-void verify_downgrade(const RehearsedCopy& copy, const Before& before, Rehearsal& result) {
+/// Returns false if an error has ended that midway.
+bool verify_downgrade(const RehearsedCopy& copy, const Before& before, Rehearsal& result) {
     std::string& why = result.downgrade_failure;
     try {
         revision::RunOptions down = copy.run;
@@ -197,7 +201,9 @@ void verify_downgrade(const RehearsedCopy& copy, const Before& before, Rehearsal
             throw;
         }
         why = strip_error_detail(error.what());
+        return false;
     }
+    return true;
 }
 
 /// A change of the bar's own may leave our schema below those that this program settles into.
@@ -228,6 +234,34 @@ std::vector<ReplayedPours> replay(const pg::ConnectOptions& connect) {
         );
     }
     return list;
+}
+
+/// A failed test of the downgrade may have left the copy at an earlier revision, where pours prove
+/// nothing. If the copy can't be upgraded again, a new one takes its place.
+std::vector<ReplayedPours> replay_after_failed_downgrade(RehearsedCopy copy) {
+    std::optional<backup::TrialCopy> fresh;
+    try {
+        upgrade_copy(copy, copy.plan.target);
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable || error.code() == "stopped") {
+            throw;
+        }
+        const ChangeContext& context = copy.context;
+        fresh.emplace(backup::restore_for_trial(
+            backup::Store(context.backups),
+            copy.restored.manifest,
+            context.work,
+            context.choose_trial_place(),
+            context.restore_jobs
+        ));
+        copy.run.connect = backup::as_at_home(context.work.connect, *fresh);
+        pg::Session live(context.connect);
+        pg::Session session(fresh->database->connect());
+        carry_settings_switch(live, session);
+        write_stamp(copy.plan, copy.set, copy.run);
+        upgrade_copy(copy, copy.plan.target);
+    }
+    return replay(copy.run.connect);
 }
 
 }  // namespace
@@ -272,14 +306,15 @@ Rehearsal rehearse(const RehearsedCopy& copy) {
         prove_restorable(copy, schema);
     }
     result.smoke = smoke_failures(copy.plan.settings.smoke, copy.run.connect);
+    bool is_upgraded = true;
     if (brings_tapline(copy.plan)) {
         result.downgrade_failure = "the change installs tapline itself";
     } else {
-        verify_downgrade(copy, before, result);
+        is_upgraded = verify_downgrade(copy, before, result);
     }
     result.downgrade_proven = result.downgrade_failure.empty();
     // Last, because it leaves pours.
-    result.replayed = replay(copy.run.connect);
+    result.replayed = is_upgraded ? replay(copy.run.connect) : replay_after_failed_downgrade(copy);
     const bool served = std::ranges::none_of(result.replayed, &ReplayedPours::broken);
     result.passed = served && result.drift.empty() && result.smoke.empty();
     return result;

@@ -6,7 +6,6 @@ import unittest
 
 from lab import wait_until
 from lab.change_case import ChangeCase, revision
-from lab.long_run import only_long
 from lab.programs import ROOT
 
 VISITS = """
@@ -73,7 +72,6 @@ class Settling(ChangeCase):
         self.stage.cluster.rows("DELETE FROM tapline.settling_rules")
         self.assertIn("pours.till", self.verb("recognise", "--dir", self.files)[1]["settling"]["obstacle"])
 
-    @only_long("change_settling.such_rules_fail_also_without_ddl_and_when_all_visits_are_closed")
     def test_rules_that_leave_out_the_visit_fail_the_rehearsal(self):
         self.pour()
         head = "-- Rules: old\n-- Based On: bar_0001\n-- Needs: visits.visit_id\n-- tapline: book\n"
