@@ -205,6 +205,11 @@ TEST_CASE("After any of our tables is dropped, the program writes on and each po
         journal::Database database(own.file);
         journal::drop_unusable_triggers(database);
     }
+    // A migration that is still running would fail to drop a table that is gone already.
+    CHECK(
+        own.one("SELECT count(*) FROM sqlite_schema WHERE name = '_tapline_source_pour'") ==
+        (table == "_tapline_source_pour" ? "0" : "1")
+    );
     own.dispense(400);
     static_cast<void>(own.restore());
     own.dispense(500);

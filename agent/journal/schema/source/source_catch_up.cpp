@@ -276,6 +276,7 @@ class CatchUp {
         }
         forget_manual_triggers(database_, source_.table);
         drop_source_triggers(database_);
+        database_.exec(sql_drop_relay);
         // The program's own triggers may need functions that only it has.
         const bool could_compile = !trigger_error(database_, source_.table);
         database_.exec(sql_.create_relay());
@@ -323,7 +324,6 @@ void drop_source_triggers(Database& database) {
     for (const auto& [name, sql] : installed_triggers(database)) {
         database.exec("DROP TRIGGER " + quote_name(name));
     }
-    database.exec("DROP TABLE IF EXISTS _tapline_source_pour");
 }
 
 bool is_connected(Database& database, const Source& source) {

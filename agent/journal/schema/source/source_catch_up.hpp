@@ -2,6 +2,7 @@
 #pragma once
 
 #include <optional>
+#include <string_view>
 
 #include "agent/journal/schema/source/source_table.hpp"
 
@@ -13,6 +14,9 @@ namespace tapline::journal {
     Database& database, ConnectRequest request, const std::optional<Source>& before
 );
 
+inline constexpr std::string_view sql_drop_relay = "DROP TABLE IF EXISTS _tapline_source_pour";
+
+/// Leaves their tables, because a schema tool may be about to drop those itself.
 void drop_source_triggers(Database& database);
 
 /// Whether the table has exactly this source's triggers, and the file all that they need.

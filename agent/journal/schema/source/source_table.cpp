@@ -276,6 +276,7 @@ void disconnect_source(Database& database, const std::string& table) {
     auto source = read_source(database);
     if (source && (table.empty() || lower_case(table) == lower_case(source->table))) {
         drop_source_triggers(database);
+        database.exec(sql_drop_relay);
         source->is_stopped = true;
         ++source->catch_ups;
         store_source(database, *source);
