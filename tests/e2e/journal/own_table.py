@@ -295,7 +295,7 @@ class OwnTable(unittest.TestCase):
         self.assertIn("Rename that table", self.connect("pours", ["tap_id=faucet", "volume_ml=litres"], code=5))
         sql(self.file, "ALTER TABLE pours RENAME TO dispenses")
         self.assertIn("journal connect", run_command("tapline-agent", ["journal", "adopt", self.file]).stderr)
-        subprocess.run(["sh", "-c", command], check=True, cwd=self.stage.directory,
+        subprocess.run(["sh", "-ec", command + resend], check=True, cwd=self.stage.directory,
                        env=clean_environment({"PATH": os.path.dirname(program("tapline-agent")) + ":/bin"}))
         sql(self.file, "UPDATE dispenses SET litres = 0.3, finished = '2026-01-02' WHERE id = 3")
         must("tapline-agent", ["journal", "connect", self.file, "--undo"])
