@@ -216,16 +216,29 @@ class OwnTable(unittest.TestCase):
 
     def test_resending_doubles_nothing_and_leaves_out_rows_that_were_never_sent(self):
         sql(self.file, POUR_EVENTS)
-        self.insert_event(1, 50)
+        for key in range(1, 7):
+            self.insert_event(key, 50)
         agent = self.connect_events("--unpaid", "none")
         self.volumes = [100, 100]
-        self.insert_event(2, 100)
-        self.insert_event(3, 100)
+        self.insert_event(7, 100)
+        self.insert_event(8, 100)
         self.expect_each_pour_once()
         self.drop_journal(agent)
         self.assertEqual(sql(self.file, "SELECT volume_ml FROM pours"), [])
-        self.assertEqual(json.loads(self.connect("pour_events", [], "--resend", "all"))["copied"], 2)
+        report = json.loads(self.connect("pour_events", [], "--resend", "all"))
+        self.assertEqual((report["copied"], report["not_resent"], report["not_resent_keys"]), (2, 6, list("23456")))
         self.expect_each_pour_once()
+        for which, warning in (("all", "6 rows can't be resent (id ..., 2, 3, 4, 5, 6)"),
+                               ("id > 1", "5 rows can't be resent (id 2, 3, 4, 5, 6)")):
+            done = run_command("tapline-agent", ["journal", "connect", self.file, "--resend", which])
+            self.assertIn(warning, done.stdout)
+
+        # A row that this very command copies isn't in the ledger yet.
+        agent.sigkill()
+        self.rebuild("pour_events", sqlalchemy.Column("note", sqlalchemy.Text))
+        sql(self.file, "INSERT INTO pour_events VALUES (9, 1, 300, strftime('%Y-%m-%dT%H:%M:%fZ'), '')")
+        report = json.loads(self.connect("pour_events", [], "--resend", "id > 6"))
+        self.assertEqual((report["copied"], report["not_resent"]), (1, 0))
 
     def test_answering_a_doubt_neither_doubles_a_quarantined_pour_nor_hides_a_correction(self):
         agent = self.connect_events()

@@ -35,6 +35,9 @@ constexpr std::string_view sql_list_row =
     "INSERT OR REPLACE INTO _tapline_source_row VALUES (?1, ?2, 0)";
 constexpr std::string_view sql_free_key = R"sql(
 UPDATE _tapline_source_row SET _tapline_key = lower(hex(randomblob(16))), _tapline_is_absent = 2 WHERE _tapline_key = ?1)sql";
+// The prefix ends with '-', which '.' follows.
+constexpr std::string_view sql_find_pour_of_key = R"sql(
+SELECT 1 FROM pours WHERE client_tx_id >= ?1 AND client_tx_id < substr(?1, 1, length(?1) - 1) || '.')sql";
 
 std::map<std::string, std::string> installed_triggers(Database& database) {
     std::map<std::string, std::string> triggers;
@@ -256,9 +259,24 @@ class CatchUp {
             facts.sent = ledger_.find(row.text(1));
             facts.values = facts.earlier_values = row.text(2);
             facts.has_time = row.integer(3) != 0;
-            for (const std::string& pour_id : find_sent_ids(facts)) {
+            const std::vector<std::string> pour_ids = find_sent_ids(facts);
+            for (const std::string& pour_id : pour_ids) {
                 report_.copied += copy(row.value(0), pour_id);
             }
+            // The agent resends a pour that is still in the journal by itself.
+            if (pour_ids.empty() &&
+                !database_.cached(sql_find_pour_of_key).bind(1, row.text(1)).step()) {
+                report_not_resent(row.text(0));
+            }
+        }
+    }
+
+    void report_not_resent(std::string key) {
+        ++report_.not_resent;
+        std::vector<std::string>& keys = report_.not_resent_keys;
+        keys.push_back(std::move(key));
+        if (keys.size() > max_named_keys) {
+            keys.erase(keys.begin());
         }
     }
 

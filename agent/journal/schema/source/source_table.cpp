@@ -20,7 +20,6 @@ namespace tapline::journal {
 
 namespace {
 
-constexpr std::size_t max_named_keys = 5;
 constexpr std::int64_t any_pages = 1'000'000'000;
 
 constexpr std::string_view sql_source_triggers =

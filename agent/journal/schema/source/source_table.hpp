@@ -17,6 +17,8 @@ namespace tapline::journal {
 /// A catch-up reads the whole table while the program's writes wait, as in a migration.
 inline constexpr std::chrono::milliseconds max_catch_up_time{2'000};
 
+inline constexpr std::size_t max_named_keys = 5;
+
 /// As ConnectRequest::unpaid, it leaves out the rows that resemble a sent one.
 inline constexpr std::string_view all_rows = "1";
 
@@ -34,6 +36,9 @@ struct ConnectReport {
     std::int64_t copied = 0;
     std::int64_t sent_before = 0;  ///< called unpaid, but left out because they resemble a sent row
     std::vector<std::string> replaced_triggers{};  ///< those that were written by hand
+    /// The rows that can't be resent, and their last few keys, because a restore loses the newest.
+    std::int64_t not_resent = 0;
+    std::vector<std::string> not_resent_keys{};
 };
 
 /// The newer of the file's and the ledger's. Throws Error{refused, "newer_source"}.
