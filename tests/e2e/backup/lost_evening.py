@@ -133,6 +133,12 @@ class LostEvening(PageCase):
         keg = self.enter_evening(999)
         self.type_in("quarantine show 1")
         self.assertIn("a period that a restore has lost", self.stderr)
+        advice = re.search(r"`resolve (.*?)`", self.stderr)[1]
+        [(guest,)] = self.sql("SELECT guest_id::text FROM cards WHERE card_uid = %s", (CARDS[0],))
+        advice = advice.replace("GUEST", guest).replace("KEG", keg).replace("MONEY", "10")
+        [result] = json.loads(self.type_in(f"quarantine resolve 1 {advice} --reason x --dry-run --json"))["results"]
+        self.assertEqual((result["guest_id"], result["keg_id"], result["balance_change_cents"]),
+                         (guest, keg, -result["volume_ml"]))
         anna = self.person(self.serve(), "anna", "settle")
         self.assertIn("A lost disk would costeverything", anna.get("/").text("safety"))
         self.assertEqual(len(anna.get("/quarantine").rows("lost")), 11)
