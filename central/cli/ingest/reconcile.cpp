@@ -158,7 +158,9 @@ void correct_prices(Context& context, const ReconcileOptions& options) {
     if (context.json) {
         std::cout << json_text(mispriced_pours_json(pours, book)) << '\n';
     } else if (pours.empty()) {
-        std::cout << "Every pour cost the price that the database has on record for its time.\n";
+        std::cout << "No pour was found to correct. Some pours aren't checked, such as those whose "
+                     "price an operator chose. After a restore, the prices on record may be out of "
+                     "date.\n";
     } else {
         const char* booked =
             reconcile::appends_corrections(books)

@@ -117,7 +117,7 @@ class Reconcile(unittest.TestCase):
     def test_what_cost_a_wrong_price_is_shown_and_then_booked_once(self):
         self.bar_with_three_pours("t0008_rules")
         self.assertEqual(self.json_of("--accept", "--reason", "x", code=3)["error"]["kind"], "behind_head")
-        self.assertIn("Every pour cost", self.verb("reconcile", "--correct"))
+        self.assertIn("No pour was found", self.verb("reconcile", "--correct"))
         known = ("--correct", "--beverage", "beer", "--price", "450.00", "--until", "2026-11-21")
         self.assertIn("guests owe 891.00", self.verb("reconcile", *known, code=1))
         found = self.json_of(*known, code=1)
@@ -137,13 +137,13 @@ class Reconcile(unittest.TestCase):
         # A price that was changed since is known without being told.
         self.run_sql("UPDATE beverages SET sell_price_per_liter = 5; UPDATE tapline.price_history"
                      " SET old_price_per_liter = 4.40, changed_at = '2026-11-22'")
-        self.assertIn("Every pour cost", self.verb("reconcile", "--correct"), "nobody knows what beer cost before t0008")
+        self.assertIn("No pour was", self.verb("reconcile", "--correct"), "nobody knows what beer cost before t0008")
         self.run_sql("UPDATE tapline.revision_log SET finished_at = '2026-11-01'")
         # The row of an authorisation has an id of the bar's own program.
         self.run_sql("UPDATE tapline.receipt SET pour_id = '00000000-0000-4000-8005-000000000003' WHERE seq = 3;"
                      "UPDATE pours SET pour_id = '00000000-0000-4000-8005-000000000003'"
                      " WHERE pour_id = '00000000-0000-7000-8005-000000000003'")
-        self.assertIn("Every pour cost", self.verb("reconcile", "--correct"))
+        self.assertIn("No pour was found", self.verb("reconcile", "--correct"))
         self.run_sql("UPDATE tapline.receipt SET pour_id = '00000000-0000-7000-8005-000000000003' WHERE seq = 3;"
                      "UPDATE pours SET pour_id = '00000000-0000-7000-8005-000000000003'"
                      " WHERE pour_id = '00000000-0000-4000-8005-000000000003'")
