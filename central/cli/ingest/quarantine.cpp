@@ -124,7 +124,8 @@ void warn_of_gap(pg::Session& session, std::int64_t id) {
         std::cerr << "warning: this pour may be from a period that a restore has lost. Card "
                      "holders, kegs and prices that were entered again count only from then, so "
                      "those that tapline finds for the pour's time may be out of date. `resolve "
-                     "--guest GUEST --keg KEG --price MONEY` names the true ones\n";
+                     "--guest GUEST --keg KEG --price MONEY` names the true ones, with the price "
+                     "per litre\n";
     }
 }
 

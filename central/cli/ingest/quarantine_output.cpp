@@ -61,11 +61,11 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
      "it is right, assign the tap with `devices taps` and `retry`"},
     {"tap_without_keg",
      "name the keg with `resolve --keg KEG`. If the tap had a keg, but that keg had no price, use "
-     "`resolve --price MONEY`"},
+     "`resolve --price MONEY` with the price per litre"},
     {"tap_", "name the tap with `resolve --tap N`"},
     {"unknown_tap", "add the tap and `retry`, or use `resolve --tap N`"},
     {"history_missing",
-     "use `resolve --guest GUEST --keg KEY --price MONEY` with the price of that time"},
+     "use `resolve --guest GUEST --keg KEY --price MONEY` with that time's price per litre"},
     {"settle_error/22",
      "remove the cause and `retry`, or `resolve` or `write-off` the pour. If an added column still "
      "refuses its value, give another with `resolve --value NAME=VALUE`"},
