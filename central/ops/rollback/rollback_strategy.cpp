@@ -292,13 +292,15 @@ void require_recoverable(
         );
     }
     if (!begun) {
+        // The earlier change is unrelated, unless the operator goes back through a key conversion.
+        const bool is_repeated_undo = change.state == State::recovered && phases.empty();
         throw Error(
             ErrorKind::refused,
             "wrong_state",
             fmt::format(
                 "{} is {}, so there is nothing to roll back", change.id, to_string(change.state)
             ),
-            newest.empty() || change.state == State::recovered
+            newest.empty() || is_repeated_undo
                 ? "`tapline-central change list` shows all changes"
                 : fmt::format(
                       "`change recover {}` rolls back the last change that is still applied",
