@@ -35,9 +35,6 @@ constexpr std::string_view sql_list_row =
     "INSERT OR REPLACE INTO _tapline_source_row VALUES (?1, ?2, 0)";
 constexpr std::string_view sql_free_key = R"sql(
 UPDATE _tapline_source_row SET _tapline_key = lower(hex(randomblob(16))), _tapline_is_absent = 2 WHERE _tapline_key = ?1)sql";
-// The prefix ends with '-', which '.' follows.
-constexpr std::string_view sql_find_pour_of_key = R"sql(
-SELECT 1 FROM pours WHERE client_tx_id >= ?1 AND client_tx_id < substr(?1, 1, length(?1) - 1) || '.')sql";
 
 std::map<std::string, std::string> installed_triggers(Database& database) {
     std::map<std::string, std::string> triggers;
@@ -254,6 +251,7 @@ class CatchUp {
 
     /// Central recognises a pour that it still has by its id.
     void resend_rows(const std::string& condition) {
+        const std::string find_pour = "SELECT 1 FROM pours WHERE " + has_id_prefix("client_tx_id");
         for (auto row = database_.prepare(sql_.select_rows(condition)); row.step();) {
             SourceRowFacts facts;
             facts.sent = ledger_.find(row.text(1));
@@ -264,8 +262,7 @@ class CatchUp {
                 report_.copied += copy(row.value(0), pour_id);
             }
             // The agent resends a pour that is still in the journal by itself.
-            if (pour_ids.empty() &&
-                !database_.cached(sql_find_pour_of_key).bind(1, row.text(1)).step()) {
+            if (pour_ids.empty() && !database_.cached(find_pour).bind(1, row.text(1)).step()) {
                 report_not_resent(row.text(0));
             }
         }

@@ -28,13 +28,6 @@ CREATE INDEX IF NOT EXISTS pour_by_values ON pour (vals);
 CREATE TABLE IF NOT EXISTS progress AS SELECT 0 AS recorded, '' AS newest, 0 AS acked, -1 AS listed)sql";
 constexpr std::string_view sql_name_of_pour =
     "SELECT journal_id || client_tx_id FROM tapline_journal, pours WHERE seq = ?1";
-// The prefix ends with '-', which '.' follows.
-constexpr std::string_view sql_find_sent =
-    "SELECT id, vals, is_acked FROM pour WHERE id >= ?1 AND id < substr(?1, 1, length(?1) - 1) || "
-    "'.'";
-constexpr std::string_view sql_add_listed = R"sql(
-INSERT INTO pour SELECT ?1, ?2, 1 WHERE NOT EXISTS (
-    SELECT 1 FROM pour WHERE vals = ?2 AND id >= ?1 AND id < substr(?1, 1, length(?1) - 1) || '.'))sql";
 
 class LedgerUpdate {
   public:
@@ -77,7 +70,11 @@ class LedgerUpdate {
             return;
         }
         Transaction transaction(ledger_);
-        auto insert = ledger_.prepare(sql_add_listed);
+        auto insert = ledger_.prepare(
+            "INSERT INTO pour SELECT ?1, ?2, 1 WHERE NOT EXISTS (SELECT 1 FROM pour WHERE vals = "
+            "?2 AND " +
+            has_id_prefix("id") + ")"
+        );
         for (auto row = journal_.prepare(sql_.select_listed_rows()); row.step();) {
             insert.bind(1, row.text(0)).bind(2, row.text(1)).run();
         }
@@ -233,7 +230,7 @@ bool SourceLedger::is_complete() {
 }
 
 std::vector<SentRow> SourceLedger::find(const std::string& id_prefix) {
-    return select(sql_find_sent, id_prefix);
+    return select("SELECT id, vals, is_acked FROM pour WHERE " + has_id_prefix("id"), id_prefix);
 }
 
 std::vector<SentRow> SourceLedger::find_equal(const std::string& values) {

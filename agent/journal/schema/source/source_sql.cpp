@@ -135,6 +135,11 @@ std::string SourceSql::id_prefix(const std::string& key) const {
     return fmt::format("{} || substr({}, -40) || '-'", quote_text(source_.id + "-"), key);
 }
 
+// The prefix ends with '-', which '.' follows.
+std::string has_id_prefix(std::string_view column) {
+    return fmt::format("{0} >= ?1 AND {0} < substr(?1, 1, length(?1) - 1) || '.'", column);
+}
+
 // Key and time give a row the same id however often it is copied, so central charges it once.
 std::string SourceSql::pour_id(const std::string& suffix) const {
     if (!has_time()) {

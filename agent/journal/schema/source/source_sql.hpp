@@ -36,6 +36,9 @@ struct Source {
     bool is_stopped = false;      ///< its list of rows is kept, in case it is connected again
 };
 
+/// The condition that the pour id in `column` begins with the id prefix in ?1. It can use an index.
+[[nodiscard]] std::string has_id_prefix(std::string_view column);
+
 class SourceSql {
   public:
     /// The source must have passed check_source(), and must outlive this.
