@@ -122,20 +122,6 @@ std::string shown_time(const std::string& time) {
     return is_unix_time ? format_utc(UtcTime(std::chrono::seconds(*seconds))) : printable(time);
 }
 
-std::string not_resent_warning(
-    const journal::Source& source, const journal::ConnectReport& report
-) {
-    return fmt::format(
-        "Warning: {} can't be resent ({} {}{}). Such a row was never sent, or tapline no longer "
-        "knows the id that it was sent with. If central lacks one that was sent, correct the "
-        "totals by hand.",
-        counted(report.not_resent, "row"),
-        source.key,
-        report.not_resent > std::ssize(report.not_resent_keys) ? "..., " : "",
-        printable(joined(report.not_resent_keys))
-    );
-}
-
 void print_preview(const journal::Source& source, const journal::ConnectPreview& preview) {
     print_safely("The table {}, by its key {}, gives these pours:\n", source.table, source.key);
     for (const auto& [column, expression] : source.values) {
@@ -172,9 +158,6 @@ void print_preview(const journal::Source& source, const journal::ConnectPreview&
             "condition.\n",
             counted(preview.report.sent_before, "row that resembles", "rows that resemble")
         );
-    }
-    if (preview.report.not_resent > 0) {
-        print_safely("{}", wrapped(not_resent_warning(source, preview.report)));
     }
     for (const std::string& warning : preview.warnings) {
         print_safely("{}", wrapped("Warning: " + warning));

@@ -227,11 +227,19 @@ class OwnTable(unittest.TestCase):
         self.assertEqual(sql(self.file, "SELECT volume_ml FROM pours"), [])
         report = json.loads(self.connect("pour_events", [], "--resend", "all"))
         self.assertEqual((report["copied"], report["not_resent"], report["not_resent_keys"]), (2, 6, list("23456")))
+        self.assertIn("6 rows can't be resent", " ".join(report["warnings"]))
         self.expect_each_pour_once()
         for which, warning in (("all", "6 rows can't be resent (id ..., 2, 3, 4, 5, 6)"),
                                ("id > 1", "5 rows can't be resent (id 2, 3, 4, 5, 6)")):
             done = run_command("tapline-agent", ["journal", "connect", self.file, "--resend", which])
             self.assertIn(warning, done.stdout)
+
+        # The manual's way to enter a row that can't be resent.
+        sql(self.file, "INSERT INTO pours (client_tx_id, card_uid, tap_id, volume_ml, end_ts)"
+                       " VALUES ('town-dispense-6', ?, 1, 50, strftime('%Y-%m-%dT%H:%M:%SZ'))",
+            (next(iter(self.stage.bar.cards)),))
+        self.volumes.append(50)
+        self.expect_each_pour_once()
 
         # A row that this very command copies isn't in the ledger yet.
         agent.sigkill()

@@ -12,6 +12,7 @@
 #include "agent/journal/schema/source/source_rebuild.hpp"
 #include "agent/journal/schema/sql/fence.hpp"
 #include "common/counted.hpp"
+#include "common/log.hpp"
 #include "common/pour.hpp"
 #include "common/strings.hpp"
 
@@ -68,6 +69,18 @@ std::vector<std::string> decimal_comma_warnings(Database& database, const Source
         }
     }
     return warnings;
+}
+
+std::string not_resent_warning(const Source& source, const ConnectReport& report) {
+    return fmt::format(
+        "{} can't be resent ({} {}{}). Such a row was never sent, or tapline no longer knows the "
+        "id that it was sent with. If one was sent and central lacks it, enter it as a new pour "
+        "(docs/reference/own-table.md).",
+        counted(report.not_resent, "row"),
+        source.key,
+        report.not_resent > std::ssize(report.not_resent_keys) ? "..., " : "",
+        printable(joined(report.not_resent_keys))
+    );
 }
 
 void sum_up_rows(Database& database, const Source& source, ConnectPreview& preview) {
@@ -144,6 +157,9 @@ ConnectPreview preview_connection(
             .bind(1, newest)
     );
     sum_up_rows(database, request.source, preview);
+    if (preview.report.not_resent > 0) {
+        preview.warnings.push_back(not_resent_warning(request.source, preview.report));
+    }
     return preview;
 }
 
