@@ -305,7 +305,9 @@ void decide(Context& context, const QuarantineOptions& options, actions::Verdict
     const auto word = word_of(context, options);
     const actions::Decision decision{verdict, word, override_of(session, options, word)};
     const auto preview = [&] { return actions::preview(session, options.id, decision); };
-    if (verdict == actions::Verdict::resolve && options.guest.empty()) {
+    const bool needs_history =
+        options.guest.empty() || options.instead.keg_id.empty() || !options.price;
+    if (verdict == actions::Verdict::resolve && needs_history) {
         warn_of_gap(session, options.id);
     }
     if (!options.instead.card_uid.empty() && decision.instead.given.guest_id.empty()) {

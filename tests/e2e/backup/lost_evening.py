@@ -139,6 +139,11 @@ class LostEvening(PageCase):
         [result] = json.loads(self.type_in(f"quarantine resolve 1 {advice} --reason x --dry-run --json"))["results"]
         self.assertEqual((result["guest_id"], result["keg_id"], result["balance_change_cents"]),
                          (guest, keg, -result["volume_ml"]))
+        self.assertNotIn("a restore has lost", self.stderr)
+        for left_out in ("--guest", "--keg", "--price"):
+            partial = re.sub(rf"{left_out} \S+", "", advice)
+            self.type_in(f"quarantine resolve 1 {partial} --reason x --dry-run")
+            self.assertIn("a restore has lost", self.stderr, left_out)
         anna = self.person(self.serve(), "anna", "settle")
         self.assertIn("A lost disk would costeverything", anna.get("/").text("safety"))
         self.assertEqual(len(anna.get("/quarantine").rows("lost")), 11)
