@@ -234,12 +234,14 @@ class OwnTable(unittest.TestCase):
             done = run_command("tapline-agent", ["journal", "connect", self.file, "--resend", which])
             self.assertIn(warning, done.stdout)
 
-        # The manual's way to enter a row that can't be resent.
-        sql(self.file, "INSERT INTO pours (client_tx_id, card_uid, tap_id, volume_ml, end_ts)"
-                       " VALUES ('town-dispense-6', ?, 1, 50, strftime('%Y-%m-%dT%H:%M:%SZ'))",
-            (next(iter(self.stage.bar.cards)),))
-        self.volumes.append(50)
+        # The manual's way to enter a row that can't be resent keeps the row's time.
+        manual = pathlib.Path(ROOT, "docs/reference/own-table.md").read_text()
+        insert = re.search(r'INSERT INTO pours [^"]*', manual)[0].replace("'A1B2C3D4'", self.card.partition("=")[2])
+        sql(self.file, re.sub(r"'20[^']*Z'", "strftime('%Y-%m-%dT%H:%M:%SZ', 'now', '-3 days')", insert))
+        self.volumes.append(300)
         self.expect_each_pour_once()
+        old = "SELECT volume_ml FROM pours WHERE poured_at < now() - interval '71 hours'"
+        self.assertEqual(self.stage.cluster.rows(old), [(300,)])
 
         # A row that this very command copies isn't in the ledger yet.
         agent.sigkill()
