@@ -311,7 +311,7 @@ class OwnTable(unittest.TestCase):
 
     def test_the_manuals_example_and_a_foreign_table_named_pours(self):
         page = pathlib.Path(ROOT, "docs/reference/own-table.md").read_text()
-        table, command, resend = re.findall(r"```(?:sql|sh)\n(?:sudo )?(.*?)```", page, re.S)
+        table, command, resend, _insert = re.findall(r"```(?:sql|sh)\n(?:sudo )?(.*?)```", page, re.S)
         sql(self.file, table.replace("dispenses", "pours"))
         sql(self.file,
             "INSERT INTO pours VALUES (1, 1, 0.1, '2026-01-01', 1), (2, 1, 0.2, '2026-01-01', 0), (3, 1, 0, NULL, 0)")
