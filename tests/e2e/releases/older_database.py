@@ -50,7 +50,9 @@ class OlderDatabase(unittest.TestCase):
         stage.finish_taps()
         stage.wait_quiet()
         self.assertEqual(sql(RECEIPTS), receipts)
-        self.assertNotIn("permission denied", stage.central.log_text())
+        # Central reports its state on a timer, so one report may fall between `upgrade` and `grants`.
+        denied = [line for line in stage.central.log_text().splitlines() if "permission denied" in line]
+        self.assertEqual([line for line in denied if "can't report its state" not in line], [])
 
         stage.verb("quarantine", "write-off", "2", *WHY)
         stage.verb("quarantine", "resolve", "3", "--guest", guest, *WHY)
