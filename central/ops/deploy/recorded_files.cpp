@@ -101,8 +101,10 @@ std::vector<StartedChange> list_started(pg::Session& session, const fs::path& di
 bool has_applied_files(
     pg::Session& session, const revision::Lineage& app, const std::vector<std::string>& heads
 ) {
-    return revision::heads_with_files(app, heads) == heads &&
-           !change::has_edited_files(session, {{revision::LineageName::app, app}}, {heads});
+    if (revision::heads_with_files(app, heads) != heads) {
+        return false;
+    }
+    return !change::has_edited_files(session, {{revision::LineageName::app, app}}, {heads});
 }
 
 struct RecordedCopy {
