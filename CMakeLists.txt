@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 if(NOT DEFINED CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE Release CACHE STRING "For whoever builds without a preset")
 endif()
@@ -6,9 +6,11 @@ endif()
 set(CMAKE_CXX_FLAGS_RELEASE -O2 CACHE STRING "Flags used by the CXX compiler during RELEASE builds")
 project(tapline VERSION 0.5.0 LANGUAGES CXX DESCRIPTION "Keeps a fleet of beer-tap journals and one PostgreSQL in step")
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+# tapline has no modules, and looking for them would preprocess every file once more.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
@@ -16,6 +18,7 @@ option(TAPLINE_TESTS "Build the tests" ON)
 option(TAPLINE_CENTRAL "Build tapline-central, which needs libpq" ON)
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
+include(compiler)
 include(sanitizers)
 include(embed_sql)
 include(dependencies)

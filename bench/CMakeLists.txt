@@ -9,5 +9,5 @@ tapline_program(tapline-bench
         lab/statistics.cpp
         lab/tap.cpp lab/tls_central.cpp lab/visits.cpp lab/work_directory.cpp
         outage/chain.cpp outage/controller.cpp outage/outage.cpp
-    LINK tapline_bar tapline_pg tapline_trust tapline_common OpenSSL::SSL PkgConfig::PQ SQLite::SQLite3 tapline_text
+    LINK tapline_bar tapline_pg tapline_trust tapline_common OpenSSL::SSL PkgConfig::PQ SQLite3::SQLite3 tapline_text
         tapline_fleet tapline_sync nlohmann_json::nlohmann_json CLI11::CLI11)

@@ -31,6 +31,8 @@ if(TAPLINE_CENTRAL)
     include(postgres_libraries)
 endif()
 find_package(SQLite3 REQUIRED)
+# Debian's SQLiteCpp links SQLite by the name that CMake has deprecated, and only Debian can change that.
+set_property(TARGET SQLite::SQLite3 PROPERTY DEPRECATION)
 find_package(ZLIB REQUIRED)
 
 # Asio and Beast are compiled once, in common/net/net_impl.cpp; every other unit sees declarations only.

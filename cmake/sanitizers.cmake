@@ -11,7 +11,7 @@ if(TAPLINE_SANITIZE)
     # These programs are large and none is shipped. GNU ld took three times as long for the largest.
     find_program(TAPLINE_LLD ld.lld)
     if(TAPLINE_LLD)
-        add_link_options(-fuse-ld=lld)
+        set(CMAKE_LINKER_TYPE LLD)
     endif()
     if(TAPLINE_SANITIZE MATCHES address)
         add_compile_definitions(_GLIBCXX_ASSERTIONS)

@@ -32,9 +32,9 @@ jobs:
     timeout-minutes: 240
     container:
       # Only Debian 12 has the linters' versions, and its packages run on Debian 13 too.
-      image: debian:12
+      image: mambaorg/micromamba:debian12
       # Tests and sysroots need namespaces and mounts. Tests also leave orphans, and run scripts from /dev/shm.
-      options: --privileged --init --tmpfs /dev/shm:rw,exec,size=8g
+      options: --user root --privileged --init --tmpfs /dev/shm:rw,exec,size=8g
     env:
       LANG: C.UTF-8
     steps:
@@ -49,6 +49,11 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+
+      - name: Install GCC 16 and CMake 4.4
+        run: |
+          cmake/install_toolchain /opt/toolchain
+          echo /opt/toolchain/bin >>"$GITHUB_PATH"
 
       - uses: actions/cache@v4
         with:

@@ -2,4 +2,4 @@
 unset(tapline_precompiled)
 tapline_program(tapline-tap-sim
     SOURCES main.cpp connection.cpp latency.cpp pour_source.cpp release.cpp slow_sync.cpp tap.cpp
-    LINK SQLite::SQLite3 tapline_text nlohmann_json::nlohmann_json CLI11::CLI11)
+    LINK SQLite3::SQLite3 tapline_text nlohmann_json::nlohmann_json CLI11::CLI11)

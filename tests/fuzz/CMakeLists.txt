@@ -12,7 +12,7 @@ target_compile_definitions(fuzz_tests PRIVATE
 tapline_library(tapline_format_harness
     SOURCES export_format.cpp formats.cpp journal_formats.cpp sample_journal.cpp sql_formats.cpp
         ../sqlite/files.cpp ../../central/ingest/offline/export_reader.cpp
-    LINK tapline_salvage tapline_settle SQLite::SQLite3 ZLIB::ZLIB)
+    LINK tapline_salvage tapline_settle SQLite3::SQLite3 ZLIB::ZLIB)
 
 tapline_tests(format_fuzz_tests sqlite SANITIZED SOURCES format_replay_test.cpp LINK tapline_format_harness)
 target_compile_definitions(format_fuzz_tests PRIVATE TAPLINE_REGRESSIONS="${CMAKE_CURRENT_SOURCE_DIR}/regressions")

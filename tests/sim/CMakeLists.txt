@@ -6,7 +6,7 @@ tapline_pg_tests(sim_tests
         ../pg/ingest/later_bar.cpp ../sqlite/files.cpp
     FILES charges_pgtest.cpp fleet_pgtest.cpp storm_pgtest.cpp
     LINK tapline_gateway tapline_fleet tapline_hold tapline_settle tapline_sync tapline_journal tapline_agent_service
-        SQLite::SQLite3)
+        SQLite3::SQLite3)
 # See virtual_process.hpp.
 foreach(symbol IN ITEMS _ZNSt6chrono3_V212steady_clock3nowEv clock_gettime nanosleep getrandom RAND_bytes
         _ZNSt13random_device9_M_getvalEv)

@@ -120,13 +120,17 @@ debian_sources() {
         done
 }
 
+# install_from_conda <directory> <package>
+install_from_conda() {
+    command -v micromamba >/dev/null && quietly micromamba create -y -p "$1" --override-channels -c conda-forge "$2"
+}
+
 # find_postgres <major>: prints the directory of its programs. Debian 13 has 17; elsewhere conda-forge's is taken, where
 # micromamba is installed.
 find_postgres() {
     local debian=/usr/lib/postgresql/$1/bin conda=$root/build/postgresql-$1
     if [ ! -x "$debian/postgres" ] && [ ! -x "$conda/bin/postgres" ]; then
-        command -v micromamba >/dev/null || return 1
-        quietly micromamba create -y -p "$conda" --override-channels -c conda-forge "postgresql=$1" || return 1
+        install_from_conda "$conda" "postgresql=$1" || return 1
     fi
     [ -x "$debian/postgres" ] || debian=$conda/bin
     echo "$debian"
@@ -137,9 +141,7 @@ find_postgres() {
 provide_program() {
     local conda=$root/build/$1
     PATH=$PATH:$conda/bin
-    command -v "$1" >/dev/null && return
-    command -v micromamba >/dev/null || return 1
-    quietly micromamba create -y -p "$conda" --override-channels -c conda-forge "$1"
+    command -v "$1" >/dev/null || install_from_conda "$conda" "$1"
 }
 
 # A compiler job of the largest unit takes about 1.5 GiB.
@@ -229,8 +231,19 @@ lock_for_tests() {
     lock_build --shared
 }
 
+# Debian's own CMake would only say that it can't read the presets.
+require_cmake() {
+    local needed found
+    needed=$(sed -n 's/^cmake_minimum_required(VERSION \(.*\))$/\1/p' "${BASH_SOURCE[0]%/*}/../../CMakeLists.txt")
+    found=$(cmake --version 2>/dev/null | sed -n '1s/^cmake version //p') || true
+    ! printf '%s\n' "$needed" "$found" | sort --version-sort --check=quiet || return 0
+    say "tapline needs CMake $needed or later (found: ${found:-none}). See cmake/install_toolchain --help."
+    return 1
+}
+
 # configure_preset <preset> [-D...]
 configure_preset() {
+    require_cmake || return
     # A plain `cmake -B build` shares this preset's directory. CMake would refuse another generator there, and for
     # another compiler it would silently drop the preset's settings.
     if [ "$1" = release ] && ! grep -qs '^TAPLINE_SCRIPT_TESTS:BOOL=ON' "$root/build/CMakeCache.txt"; then

@@ -22,8 +22,9 @@ suggest_container() {
     cat >&2 <<'END'
 This runs the demo in a container, from the top of the clone (podman takes the same arguments):
 
-docker run --rm -it --init -v "$PWD:/src:ro,z" docker.io/library/debian:12 \
-    sh -c 'mkdir /tapline && tar -C /src --exclude=./build -c . | tar -C /tapline -xo && /tapline/demo'
+docker run --rm -it --init --user root -v "$PWD:/src:ro,z" docker.io/mambaorg/micromamba:debian12 \
+    sh -c 'mkdir /tapline && cd /tapline && tar -C /src --exclude=./build -c . | tar -xo &&
+           cmake/install_toolchain /opt/toolchain && PATH=/opt/toolchain/bin:$PATH ./demo'
 END
 }
 

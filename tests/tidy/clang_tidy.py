@@ -60,7 +60,7 @@ def file_digest(path: str) -> str:
 
 
 def cache_key(source: str, flags: tuple[str, ...], tool_version: str) -> str:
-    listed = run("g++", *flags, "-M", source)
+    listed = run("/usr/bin/g++", *flags, "-M", source)
     if listed.returncode:
         raise ToolFailed(listed.stderr)
     inputs = [__file__, ".clang-tidy", *shlex.split(listed.stdout.replace("\\\n", ""))[1:]]
@@ -78,7 +78,9 @@ def check(unit: Unit, paths: list[str], tool_version: str) -> list[str]:
         cached = CACHE / cache_key(str(source), unit.flags, tool_version)
         if not cached.exists():
             print(f"checking {unit.name}", file=sys.stderr, flush=True)
-            result = run(CLANG_TIDY, "--quiet", "--config-file=.clang-tidy", str(source), "--", *unit.flags, *OPTIONS)
+            # Clang 14 knows C++23 only by the name of its draft.
+            flags = (flag.replace("-std=c++23", "-std=c++2b") for flag in unit.flags)
+            result = run(CLANG_TIDY, "--quiet", "--config-file=.clang-tidy", str(source), "--", *flags, *OPTIONS)
             if result.returncode:
                 errors = [match[0] for match in DIAGNOSTIC.finditer(result.stdout) if match["level"] == "error"]
                 raise ToolFailed("\n".join([f"{CLANG_TIDY} failed on {unit.name}:", *(errors or [result.stderr])]))

@@ -11,7 +11,7 @@ from unittest import mock
 import compile_commands
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PROJECT = f"""cmake_minimum_required(VERSION 3.25)
+PROJECT = f"""cmake_minimum_required(VERSION 4.4)
 set(CMAKE_CXX_COMPILER_FORCED ON)
 project(sample CXX)
 add_library(tapline_warnings INTERFACE)

@@ -9,8 +9,8 @@ import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-CONTAINER_COMMAND = re.search(r"^docker run .*\n.*\n", (ROOT / "README.md").read_text(encoding="utf-8"), re.M)[0]
-LIBRARY_PROJECT = f"""cmake_minimum_required(VERSION 3.25)
+CONTAINER_COMMAND = re.search(r"^docker run .*\n(?: .*\n)+", (ROOT / "README.md").read_text(encoding="utf-8"), re.M)[0]
+LIBRARY_PROJECT = f"""cmake_minimum_required(VERSION 4.4)
 project(sample NONE)
 add_library(PkgConfig::PQ INTERFACE IMPORTED)
 add_library(Threads::Threads INTERFACE IMPORTED)
@@ -64,6 +64,27 @@ class Configured(Case):
         self.assertIn("test_hook_disabled.cpp", (self.work / "common/tapline_test_hooks_0.cpp").read_text())
 
 
+class Toolchain(Case):
+    def test_the_gcc_of_debian_is_taken_only_on_request(self):
+        command = ("cmake", "-B", self.work, "-GNinja", "-DCMAKE_CXX_COMPILER=/usr/bin/g++", "-DTAPLINE_TESTS=OFF")
+        self.assertIn("tapline needs GCC 16 or later", self.output(*command, code=1))
+        self.output(*command, "-DTAPLINE_DEBIAN_GCC=ON")
+
+    def test_the_packages_are_built_and_sanitized_with_the_gcc_of_debian(self):
+        for preset in ("package", "asan"):
+            self.output("cmake", "--preset", preset, "-B", self.work / preset, "-DTAPLINE_TESTS=OFF")
+            entries = json.loads((self.work / preset / "compile_commands.json").read_text())
+            self.assertEqual({entry["command"].split()[0] for entry in entries}, {"/usr/bin/g++"})
+
+    def test_the_scripts_refuse_an_old_cmake_with_advice(self):
+        script = '. tests/support/setup.sh; cmake() { echo "cmake version $0"; }; configure_preset quick'
+        for version in ("3.25.1", "4.3.9"):
+            printed = self.output("bash", "-euc", script, version, code=1)
+            self.assertIn(f"needs CMake 4.4 or later (found: {version}). See cmake/install_toolchain", printed)
+        for version in ("4.4.0", "4.10.1"):
+            self.output("bash", "-euc", script, version)
+
+
 class OtherSystem(Case):
     def setUp(self):
         super().setUp()
@@ -89,7 +110,7 @@ class OtherSystem(Case):
         # In a copy without sources, a script that doesn't refuse can't build anything.
         self.output("cp", "-r", "--parents", "demo", "test", "package", ".ci", "cmake", "tests/support", self.work)
         for command in ("demo", "demo --live", "demo --cluster", "test", "package all", ".ci/run", ".ci/full",
-                        ".ci/tidy", ".ci/alone", "cmake/install_packages"):
+                        ".ci/tidy", ".ci/alone", "cmake/install_packages", "cmake/install_toolchain toolchain"):
             with self.subTest(command):
                 script, *arguments = command.split()
                 printed = self.output(self.work / script, *arguments, code=1)

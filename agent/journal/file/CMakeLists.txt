@@ -4,4 +4,4 @@ tapline_library(tapline_journal_file
         integrity.cpp unparsed_schema.cpp
         new_file.cpp proc.cpp schema_queries.cpp
         owner.cpp probe.cpp reserve.cpp restored.cpp split_file_detector.cpp stable_copy.cpp wal_file.cpp wal_mode.cpp
-    LINK tapline_common SQLiteCpp SQLite::SQLite3)
+    LINK tapline_common SQLiteCpp SQLite3::SQLite3)

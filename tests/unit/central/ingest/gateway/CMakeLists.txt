@@ -4,4 +4,4 @@ tapline_tests(net_tests unit SANITIZED
         handshake_log_test.cpp ../../service/heartbeat_test.cpp ${CMAKE_SOURCE_DIR}/central/service/heartbeat.cpp
         rotation_test.cpp heartbeat_grouper_test.cpp
     LINK tapline_agent_service tapline_sync tapline_gateway tapline_metrics tapline_identity tapline_trust
-        SQLite::SQLite3)
+        SQLite3::SQLite3)
