@@ -9,6 +9,7 @@ block()
     if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS minimum)
         message(FATAL_ERROR "tapline needs GCC ${minimum} or later, and ${CMAKE_CXX_COMPILER} is "
             "${CMAKE_CXX_COMPILER_VERSION}. Install it (see cmake/install_toolchain --help) and configure again with "
-            "--fresh. To build with Debian's own GCC, as the packages are built, add -DTAPLINE_DEBIAN_GCC=ON.")
+            "--fresh. To build with Debian's own GCC, as the packages are built, add "
+            "--fresh -DCMAKE_CXX_COMPILER=/usr/bin/g++ -DTAPLINE_DEBIAN_GCC=ON")
     endif()
 endblock()

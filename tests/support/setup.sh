@@ -244,9 +244,11 @@ require_cmake() {
 # configure_preset <preset> [-D...]
 configure_preset() {
     require_cmake || return
-    # A plain `cmake -B build` shares this preset's directory. CMake would refuse another generator there, and for
-    # another compiler it would silently drop the preset's settings.
-    if [ "$1" = release ] && ! grep -qs '^TAPLINE_SCRIPT_TESTS:BOOL=ON' "$root/build/CMakeCache.txt"; then
+    local cache=$root/build/$1/CMakeCache.txt
+    [ "$1" != release ] || cache=$root/build/CMakeCache.txt
+    # A plain `cmake -B build` or an older commit may have used these presets' directories. CMake would refuse another
+    # generator there, and for another compiler it would drop the preset's settings.
+    if [[ $1 == @(release|asan) && $(grep -Ecs '^TAPLINE_(SCRIPT_TESTS|DEBIAN_GCC):BOOL=ON' "$cache") != 2 ]]; then
         set -- "$@" --fresh
     fi
     say "configuring preset $1"

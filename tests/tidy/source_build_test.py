@@ -70,6 +70,20 @@ class Toolchain(Case):
         self.assertIn("tapline needs GCC 16 or later", self.output(*command, code=1))
         self.output(*command, "-DTAPLINE_DEBIAN_GCC=ON")
 
+    def test_the_advice_for_the_gcc_of_debian_keeps_the_settings_of_the_preset(self):
+        command = ("cmake", "--preset", "install", "-B", self.work)
+        self.output(*command)
+        refusal = self.output(*command, "-DCMAKE_CXX_COMPILER=/usr/bin/g++", code=1)
+        self.output(*command, *re.search(r"add\s+(-.*=ON)", refusal, re.S)[1].split())
+        for entry in json.loads((self.work / "compile_commands.json").read_text()):
+            self.assertLessEqual({"/usr/bin/g++", "-fstack-protector-strong"}, set(entry["command"].split()))
+
+    def test_the_scripts_replace_the_settings_of_another_compiler(self):
+        script = 'root=$0; . tests/support/setup.sh; configure_preset "$1" -B "$root/$2" -DTAPLINE_TESTS=OFF'
+        for preset, directory in (("release", "build"), ("asan", "build/asan")):
+            self.output("cmake", "--preset", "dev", "-B", self.work / directory, "-DTAPLINE_TESTS=OFF")
+            self.output("bash", "-euc", script, self.work, preset, directory)
+
     def test_the_packages_are_built_and_sanitized_with_the_gcc_of_debian(self):
         for preset in ("package", "asan"):
             self.output("cmake", "--preset", preset, "-B", self.work / preset, "-DTAPLINE_TESTS=OFF")
