@@ -1,4 +1,5 @@
 // Database::overwrite, apart because it is the one place that uses SQLite's backup API.
+#include <cstdint>  // Debian 12's SQLiteCpp uses it without including it.
 #include <memory>
 
 #include <SQLiteCpp/SQLiteCpp.h>

@@ -1,5 +1,6 @@
 #include "agent/journal/file/unparsed_schema.hpp"
 
+#include <cstdint>  // Debian 12's SQLiteCpp uses it without including it.
 #include <optional>
 
 #include <SQLiteCpp/SQLiteCpp.h>
