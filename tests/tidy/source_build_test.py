@@ -91,7 +91,7 @@ class Toolchain(Case):
             self.assertEqual({entry["command"].split()[0] for entry in entries}, {"/usr/bin/g++"})
 
     def test_the_scripts_refuse_an_old_cmake_with_advice(self):
-        script = '. tests/support/setup.sh; cmake() { echo "cmake version $0"; }; configure_preset quick'
+        script = 'root=.; . tests/support/setup.sh; cmake() { echo "cmake version $0"; }; configure_preset quick'
         for version in ("3.25.1", "4.3.9"):
             printed = self.output("bash", "-euc", script, version, code=1)
             self.assertIn(f"needs CMake 4.4 or later (found: {version}). See cmake/install_toolchain", printed)
