@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -83,6 +84,24 @@ class Toolchain(Case):
         for preset, directory in (("release", "build"), ("asan", "build/asan")):
             self.output("cmake", "--preset", "dev", "-B", self.work / directory, "-DTAPLINE_TESTS=OFF")
             self.output("bash", "-euc", script, self.work, preset, directory)
+            flag = "-fsanitize=address,undefined" if preset == "asan" else "-fstack-protector-strong"
+            self.assertIn(flag, (self.work / directory / "compile_commands.json").read_text())
+
+    def test_a_build_directory_keeps_its_settings_when_another_compiler_comes_first_on_the_path(self):
+        for compiler in ("g++", "clang++-19"):
+            (self.work / compiler).write_text(f'#!/bin/sh\nexec {shutil.which(compiler)} "$@"\n')
+            (self.work / compiler).chmod(0o755)
+        for preset, flag in (("tsan", "-fsanitize=thread"), ("install", "-D_FORTIFY_SOURCE=2"), ("quick", "-Werror ")):
+            with self.subTest(preset):
+                build = self.work / preset
+                configure = ("cmake", "--preset", preset, "-B", build, "-DTAPLINE_TESTS=OFF")
+                self.env["PATH"] = os.environ["PATH"]
+                self.output(*configure)
+                self.output(*configure)
+                self.env["PATH"] = f"{self.work}:{os.environ['PATH']}"
+                for command in (("cmake", "--build", build, "--target", "rebuild_cache"), configure):
+                    self.output(*command)
+                    self.assertTrue(flag in (build / "compile_commands.json").read_text(), command)
 
     def test_the_packages_are_built_and_sanitized_with_the_gcc_of_debian(self):
         for preset in ("package", "asan"):
