@@ -112,7 +112,7 @@ std::string time_sentences(pg::Session& session, const Explanation& explanation)
 
 std::string basis_sentence(const Explanation& explanation) {
     const page::Translations words = english_view().translate;
-    const std::string key = "basis." + explanation.basis;
+    const std::string key = "basis." + explanation.shown_basis;
     return words(words.has(key) ? key : "basis.none").plain_text();
 }
 

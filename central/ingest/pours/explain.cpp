@@ -4,6 +4,7 @@
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/search.hpp"
 #include "central/ingest/settle/core/assignment.hpp"
+#include "central/ingest/settle/core/flags.hpp"
 
 namespace tapline::pours {
 
@@ -100,6 +101,25 @@ void add_tenures(const Store& store, Explanation& explanation) {
     }
 }
 
+bool is_from_history(std::optional<settle::Basis> basis) {
+    using enum settle::Basis;
+    return basis == unchanged || basis == only_candidate || basis == tap_price ||
+           basis == authorisation;
+}
+
+void add_shown_basis(Explanation& explanation) {
+    explanation.shown_basis = explanation.basis;
+    // A person may have named another card or tap, which the receipt's basis doesn't show.
+    if (explanation.resolution && explanation.resolution->action == "resolve") {
+        explanation.shown_basis = settle::to_string(settle::Basis::by_operator);
+    } else if (is_from_history(settle::parse_basis(explanation.basis))) {
+        explanation.payer_held_card = (explanation.pour.flags & settle::flag_history_lost) == 0;
+        if (!explanation.payer_held_card) {
+            explanation.shown_basis = "history_lost";
+        }
+    }
+}
+
 }  // namespace
 
 Explanation explain(const Store& store, const std::string& id) {
@@ -125,6 +145,7 @@ Explanation explain(const Store& store, const std::string& id) {
     }
     result.corrections = pg::decode_all<PastCorrection>(read(past_corrections_sql));
     result.seen = pg::decode_all<SeenMark>(read(seen_marks_sql));
+    add_shown_basis(result);
     add_tenures(store, result);
     if (store.rules().has_rollout_tables) {
         result.added_values =

@@ -56,9 +56,13 @@ struct Explanation {
     std::optional<std::int64_t> earliest_us;
     std::optional<std::int64_t> latest_us;
     std::optional<std::int64_t> settled_us;
-    std::string basis;   ///< a settle::Basis as stored; empty on receipts of earlier releases
-    Tenure card_tenure;  ///< when the first payer had the card
-    Tenure keg_tenure;   ///< when the first keg was on the tap
+    std::string basis;  ///< a settle::Basis as stored; empty on receipts of earlier releases
+    /// The basis to tell a person. It is "by_operator" if somebody has resolved the pour, and
+    /// "history_lost" if the stored one rests on history that a restore may have lost.
+    std::string shown_basis;
+    bool payer_held_card = false;  ///< false if the history doesn't vouch for it
+    Tenure card_tenure;            ///< when the first payer had the card
+    Tenure keg_tenure;             ///< when the first keg was on the tap
     std::optional<Resolution> resolution;
     std::vector<PastCorrection> corrections;  ///< the oldest first
     std::vector<SeenMark> seen;

@@ -108,14 +108,11 @@ Html explanation_section(const View& view, const pours::Explanation& story, cons
     if (first.guest_id.empty()) {
         return section(view, "explanation", text);
     }
-    // A person may have named another card or tap, which the receipt's basis doesn't show.
-    const bool by_hand = story.resolution && story.resolution->action == "resolve";
-    const std::string basis = by_hand ? "basis.by_operator" : "basis." + story.basis;
-    const bool by_card = !by_hand && story.basis != "guessed" && story.basis != "first_charge" &&
-                         story.basis != "booking" && !story.basis.empty();
+    const std::string basis = "basis." + story.shown_basis;
+    const char* const payer = story.payer_held_card ? "explain.holder" : "explain.payer";
     text += paragraph(translate(translate.has(basis) ? basis : "basis.none"));
     text += paragraph(
-        translate(by_card ? "explain.holder" : "explain.payer", {payer_of(view, labels, first)}) +
+        translate(payer, {payer_of(view, labels, first)}) +
         tenure_sentences(view, labels, "explain.card_", story.card_tenure)
     );
     text += paragraph(

@@ -8,6 +8,7 @@ import urllib.parse
 
 from lab.chain import CARD, Sender, add_guest, furnish, hand_card_over
 from lab.page_case import NASTY, PAGE_ROLE, PageCase, local_time
+from lab.programs import must
 from lab.wire_calls import hello
 
 VOID, AMEND = "/charge/void", "/charge/amend"
@@ -223,6 +224,25 @@ class Charges(PageCase):
         anna.submit(gap, "/gap/seen")
         self.assertEqual(problems(), [])
         self.assertIn("Seen by anna", anna.get(gap).text())
+
+    def test_page_and_terminal_name_the_holder_only_if_the_history_vouches_for_it(self):
+        before_gap, in_gap = (local_time("yesterday", hour) for hour in (10, 13))
+        self.sql("INSERT INTO tapline.gap (lost_from) VALUES (%s)", (local_time("yesterday", 12),))
+        # The card is entered after its pour, so nothing says who had it then.
+        add_guest(self.stage.cluster, "Boris", "Berg", "BB01")
+        self.tap.pour(at=before_gap)
+        self.tap.pour(at=in_gap, card_uid="BB01")
+        self.tap.pour(at=before_gap, card_uid="nobody")
+        self.good("quarantine", "resolve", "1", "--card", "BB01", "--reason", "misread")
+        site = self.serve()
+        reasons = {"a-1": "were the same throughout", "a-2": "Another guest may have held", "a-3": "A person chose"}
+        for pour, reason in reasons.items():
+            page = site.get(f"/charge?id={pour}").text("explanation")
+            terminal = must("tapline-central", ["pours", "show", pour], env={"DATABASE_URL": self.stage.database_url})
+            for text in (page, terminal.stdout):
+                self.assertEqual([words for words in reasons.values() if words in text], [reason], text)
+            self.assertEqual("held the card and was charged" in page, pour == "a-1", page)
+        self.assertEqual(self.good("pours", "show", "a-2")["basis"], "unchanged", "JSON has the receipt's own value")
 
     def test_the_audit_log_has_the_same_entry_for_a_command_as_for_the_page(self):
         for hour in (12, 13):
