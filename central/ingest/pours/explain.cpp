@@ -5,6 +5,7 @@
 #include "central/ingest/pours/search.hpp"
 #include "central/ingest/settle/core/assignment.hpp"
 #include "central/ingest/settle/core/flags.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 
 namespace tapline::pours {
 
@@ -107,14 +108,24 @@ bool is_from_history(std::optional<settle::Basis> basis) {
            basis == authorisation;
 }
 
-void add_shown_basis(Explanation& explanation) {
+/// The flag isn't enough: a pour lacks it if it was charged before the gap was known, by its first
+/// charge or by a person.
+bool may_lack_history(const Store& store, const Explanation& explanation) {
+    const SettledPour& pour = explanation.pour;
+    const auto from_us = explanation.latest_us ? explanation.earliest_us : pour.time_us;
+    const std::int64_t until_us = explanation.latest_us.value_or(pour.time_us);
+    return (pour.flags & settle::flag_history_lost) != 0 ||
+           settle::overlaps_gap(store.session(), from_us, until_us);
+}
+
+void add_shown_basis(Explanation& explanation, bool lacks_history) {
     explanation.shown_basis = explanation.basis;
     // A person may have named another card or tap, which the receipt's basis doesn't show.
     if (explanation.resolution && explanation.resolution->action == "resolve") {
         explanation.shown_basis = settle::to_string(settle::Basis::by_operator);
     } else if (is_from_history(settle::parse_basis(explanation.basis))) {
-        explanation.payer_held_card = (explanation.pour.flags & settle::flag_history_lost) == 0;
-        if (!explanation.payer_held_card) {
+        explanation.payer_held_card = !lacks_history;
+        if (lacks_history) {
             explanation.shown_basis = "history_lost";
         }
     }
@@ -145,8 +156,12 @@ Explanation explain(const Store& store, const std::string& id) {
     }
     result.corrections = pg::decode_all<PastCorrection>(read(past_corrections_sql));
     result.seen = pg::decode_all<SeenMark>(read(seen_marks_sql));
-    add_shown_basis(result);
-    add_tenures(store, result);
+    const bool lacks_history = may_lack_history(store, result);
+    add_shown_basis(result, lacks_history);
+    // A lost change that was entered again has the time of that entry.
+    if (!lacks_history) {
+        add_tenures(store, result);
+    }
     if (store.rules().has_rollout_tables) {
         result.added_values =
             pg::decode_all<AddedValue>(store.session().query(added_values_sql, result.pour.pour_id)

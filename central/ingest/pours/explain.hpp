@@ -37,7 +37,8 @@ struct SeenMark {
     std::int64_t at_us = 0;
 };
 
-/// The recorded changes just before and after the pour. An end is empty if there is none.
+/// The recorded changes just before and after the pour. An end is empty if there is none, or if a
+/// restore may have lost the true one.
 struct Tenure {
     std::optional<std::int64_t> since_us;
     std::optional<std::int64_t> until_us;

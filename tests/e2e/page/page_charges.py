@@ -226,22 +226,31 @@ class Charges(PageCase):
         self.assertIn("Seen by anna", anna.get(gap).text())
 
     def test_page_and_terminal_name_the_holder_only_if_the_history_vouches_for_it(self):
-        before_gap, in_gap = (local_time("yesterday", hour) for hour in (10, 13))
-        self.sql("INSERT INTO tapline.gap (lost_from) VALUES (%s)", (local_time("yesterday", 12),))
+        before_gap, in_gap, after_gap = (local_time("yesterday", hour) for hour in (10, 13, 15))
+        self.tap.pour(at=in_gap)  # It is charged before the gap is known, and so isn't flagged.
+        self.sql("INSERT INTO tapline.gap (lost_from, lost_until) VALUES (%s, %s)",
+                 (local_time("yesterday", 12), local_time("yesterday", 14)))
         # The card is entered after its pour, so nothing says who had it then.
-        add_guest(self.stage.cluster, "Boris", "Berg", "BB01")
-        self.tap.pour(at=before_gap)
+        boris = add_guest(self.stage.cluster, "Boris", "Berg", "BB01")
         self.tap.pour(at=in_gap, card_uid="BB01")
-        self.tap.pour(at=before_gap, card_uid="nobody")
-        self.good("quarantine", "resolve", "1", "--card", "BB01", "--reason", "misread")
+        self.tap.pour(at=before_gap)
+        self.tap.pour(at=after_gap)  # The gap isn't marked yet, so this one is flagged.
+        self.tap.pour(at=in_gap, card_uid="nobody")
+        self.good("quarantine", "resolve", "1", "--card", CARD, "--reason", "misread")
+        self.good("pours", "seen", "--gap", "1")
+        self.sql("UPDATE tapline.gap SET seen_at = lost_until")
+        self.tap.pour(at=after_gap)
+        hand_card_over(self.stage.cluster, boris)
         site = self.serve()
-        reasons = {"a-1": "were the same throughout", "a-2": "Another guest may have held", "a-3": "A person chose"}
-        for pour, reason in reasons.items():
-            page = site.get(f"/charge?id={pour}").text("explanation")
-            terminal = must("tapline-central", ["pours", "show", pour], env={"DATABASE_URL": self.stage.database_url})
-            for text in (page, terminal.stdout):
-                self.assertEqual([words for words in reasons.values() if words in text], [reason], text)
-            self.assertEqual("held the card and was charged" in page, pour == "a-1", page)
+        reasons = same, lost, chosen = "were the same throughout", "Another guest may have held", "A person chose"
+        for number, reason in enumerate((lost, lost, same, lost, chosen, same), start=1):
+            page = site.get(f"/charge?id=a-{number}").text("explanation")
+            terminal = must("tapline-central", ["pours", "show", f"a-{number}"],
+                            env={"DATABASE_URL": self.stage.database_url}).stdout
+            for text in (page, terminal):
+                self.assertEqual([words for words in reasons if words in text], [reason], text)
+                self.assertEqual("had the card until" in text, reason == same, text)
+            self.assertEqual("held the card and was charged" in page, reason == same, page)
         self.assertEqual(self.good("pours", "show", "a-2")["basis"], "unchanged", "JSON has the receipt's own value")
 
     def test_the_audit_log_has_the_same_entry_for_a_command_as_for_the_page(self):
