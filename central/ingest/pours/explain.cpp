@@ -1,15 +1,19 @@
 #include "central/ingest/pours/explain.hpp"
 
+#include <algorithm>
+
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/search.hpp"
 #include "central/ingest/settle/core/assignment.hpp"
 #include "central/ingest/settle/core/flags.hpp"
-#include "central/ingest/settle/recovery/gaps.hpp"
+#include "central/ingest/settle/recovery/resend.hpp"
 
 namespace tapline::pours {
 
 namespace {
+
+using UnreliablePeriods = std::vector<settle::UnreliablePeriod>;
 
 // The audit log names no guest, so that `erase` needn't change it.
 constexpr std::string_view refund_sql = R"sql(
@@ -108,14 +112,28 @@ bool is_from_history(std::optional<settle::Basis> basis) {
            basis == authorisation;
 }
 
-/// The flag isn't enough: a pour lacks it if it was charged before the gap was known, by its first
-/// charge or by a person.
-bool may_lack_history(const Store& store, const Explanation& explanation) {
+/// The flag isn't enough, because a pour lacks it if it was charged before the gap was known.
+bool may_lack_history(const Explanation& explanation, const UnreliablePeriods& periods) {
     const SettledPour& pour = explanation.pour;
     const auto from_us = explanation.latest_us ? explanation.earliest_us : pour.time_us;
     const std::int64_t until_us = explanation.latest_us.value_or(pour.time_us);
-    return (pour.flags & settle::flag_history_lost) != 0 ||
-           settle::overlaps_gap(store.session(), from_us, until_us);
+    const auto is_lost = [&](const settle::UnreliablePeriod& period) {
+        return from_us.value_or(INT64_MIN) <= period.restored_us && until_us >= period.from_us;
+    };
+    return (pour.flags & settle::flag_history_lost) != 0 || std::ranges::any_of(periods, is_lost);
+}
+
+/// A gap between the pour and an end may have lost the true end. The recorded one is then often
+/// just the time at which somebody entered the change again.
+void drop_unreliable_ends(Tenure& tenure, std::int64_t pour_us, const UnreliablePeriods& periods) {
+    for (const settle::UnreliablePeriod& period : periods) {
+        for (std::optional<std::int64_t>* const end_us : {&tenure.since_us, &tenure.until_us}) {
+            if (*end_us && std::max(**end_us, pour_us) >= period.from_us &&
+                std::min(**end_us, pour_us) <= period.until_us.value_or(INT64_MAX)) {
+                end_us->reset();
+            }
+        }
+    }
 }
 
 void add_shown_basis(Explanation& explanation, bool lacks_history) {
@@ -156,12 +174,11 @@ Explanation explain(const Store& store, const std::string& id) {
     }
     result.corrections = pg::decode_all<PastCorrection>(read(past_corrections_sql));
     result.seen = pg::decode_all<SeenMark>(read(seen_marks_sql));
-    const bool lacks_history = may_lack_history(store, result);
-    add_shown_basis(result, lacks_history);
-    // A lost change that was entered again has the time of that entry.
-    if (!lacks_history) {
-        add_tenures(store, result);
-    }
+    const UnreliablePeriods periods = settle::read_unreliable_periods(store.session());
+    add_shown_basis(result, may_lack_history(result, periods));
+    add_tenures(store, result);
+    drop_unreliable_ends(result.card_tenure, result.pour.time_us, periods);
+    drop_unreliable_ends(result.keg_tenure, result.pour.time_us, periods);
     if (store.rules().has_rollout_tables) {
         result.added_values =
             pg::decode_all<AddedValue>(store.session().query(added_values_sql, result.pour.pour_id)

@@ -226,7 +226,7 @@ class Charges(PageCase):
         self.assertIn("Seen by anna", anna.get(gap).text())
 
     def test_page_and_terminal_name_the_holder_only_if_the_history_vouches_for_it(self):
-        before_gap, in_gap, after_gap = (local_time("yesterday", hour) for hour in (10, 13, 15))
+        before_gap, in_gap, after_gap, after_mark = (local_time("yesterday", hour) for hour in (10, 13, 15, 17))
         self.tap.pour(at=in_gap)  # It is charged before the gap is known, and so isn't flagged.
         self.sql("INSERT INTO tapline.gap (lost_from, lost_until) VALUES (%s, %s)",
                  (local_time("yesterday", 12), local_time("yesterday", 14)))
@@ -235,12 +235,14 @@ class Charges(PageCase):
         self.tap.pour(at=in_gap, card_uid="BB01")
         self.tap.pour(at=before_gap)
         self.tap.pour(at=after_gap)  # The gap isn't marked yet, so this one is flagged.
-        self.tap.pour(at=in_gap, card_uid="nobody")
+        self.tap.pour(at=after_gap, card_uid="nobody")
         self.good("quarantine", "resolve", "1", "--card", CARD, "--reason", "misread")
         self.good("pours", "seen", "--gap", "1")
-        self.sql("UPDATE tapline.gap SET seen_at = lost_until")
-        self.tap.pour(at=after_gap)
+        self.sql("UPDATE tapline.gap SET seen_at = %s", (local_time("yesterday", 16),))
+        self.tap.pour(at=after_mark)
         hand_card_over(self.stage.cluster, boris)
+        self.sql("INSERT INTO tapline.tap_keg_history (tap_id, changed_at, new_keg_id)"
+                 " SELECT tap_id, %s, keg_id FROM taps", (local_time("yesterday", 9),))
         site = self.serve()
         reasons = same, lost, chosen = "were the same throughout", "Another guest may have held", "A person chose"
         for number, reason in enumerate((lost, lost, same, lost, chosen, same), start=1):
@@ -249,7 +251,9 @@ class Charges(PageCase):
                             env={"DATABASE_URL": self.stage.database_url}).stdout
             for text in (page, terminal):
                 self.assertEqual([words for words in reasons if words in text], [reason], text)
-                self.assertEqual("had the card until" in text, reason == same, text)
+                # A time is shown only if the gap isn't between it and the pour.
+                self.assertEqual("had the card until" in text, number == 6, text)
+                self.assertEqual("on the tap at" in text or "on the tap from" in text, number == 3, text)
             self.assertEqual("held the card and was charged" in page, reason == same, page)
         self.assertEqual(self.good("pours", "show", "a-2")["basis"], "unchanged", "JSON has the receipt's own value")
 

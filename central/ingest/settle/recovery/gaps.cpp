@@ -46,11 +46,6 @@ constexpr std::string_view mark_gap_sql = R"sql(
 UPDATE tapline.gap SET seen_by = $2::text, seen_at = clock_timestamp() WHERE gap_id = $1::bigint AND seen_at IS NULL
 )sql";
 
-constexpr std::string_view overlaps_gap_sql = R"sql(
-SELECT EXISTS (SELECT FROM tapline.gap g WHERE g.cause IN ('restore', 'device')
-    AND extract(epoch FROM g.lost_until) * 1000000 >= $1::bigint AND extract(epoch FROM g.lost_from) * 1000000 <= $2::bigint)
-)sql";
-
 // $1 gap, $2 limit, $3 flag_resent, $4 flag_history_lost, $5 flag_resolved. The margin covers
 // transactions that had looked for gaps just before this one was recorded.
 constexpr std::string_view gap_pours_sql = R"sql(
@@ -233,12 +228,6 @@ std::string describe_unheard_devices(
         "own table, run `sudo tapline-agent journal connect FILE --resend all` instead\n",
         printable(first_few(names, 5))
     );
-}
-
-bool overlaps_gap(
-    pg::Session& session, std::optional<std::int64_t> from_us, std::int64_t until_us
-) {
-    return session.query(overlaps_gap_sql, from_us.value_or(0), until_us)[0].boolean(0);
 }
 
 GapPours list_gap_pours(pg::Session& session, std::int64_t id, std::int64_t limit) {

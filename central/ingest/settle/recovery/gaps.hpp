@@ -59,12 +59,6 @@ struct UnheardJournal {
     pg::Session& session, const std::string& device = {}, const std::string& journal_id = {}
 );
 
-/// Whether the database may have lost writes between these times, in microseconds since 1970 UTC.
-/// Without `from_us`, the interval has no start.
-[[nodiscard]] bool overlaps_gap(
-    pg::Session& session, std::optional<std::int64_t> from_us, std::int64_t until_us
-);
-
 /// A charge that may be wrong because of a gap.
 struct GapPour {
     std::string journal_id;

@@ -157,6 +157,10 @@ void prescribe_first_charge(
 
 }  // namespace
 
+std::vector<UnreliablePeriod> read_unreliable_periods(pg::Session& session) {
+    return pg::decode_all<UnreliablePeriod>(session.exec(find_unreliable_periods));
+}
+
 pg::Pending queue_key_and_gaps(pg::Session& session, const std::vector<const Prepared*>& batches) {
     pg::ArrayBuilder journals;
     for (const Prepared* batch : batches) {
@@ -242,9 +246,7 @@ void Resends::remember_waiting(pg::Session& session, const std::vector<SettleRow
 
 bool may_be_from_gap(pg::Session& session, const SettleRow& row) {
     return bar::has_charge_records(session) &&
-           may_fall_within(
-               row, pg::decode_all<UnreliablePeriod>(session.exec(find_unreliable_periods))
-           );
+           may_fall_within(row, read_unreliable_periods(session));
 }
 
 void recall_resend(
@@ -255,7 +257,7 @@ void recall_resend(
     }
     const auto stored = session.exec(find_waiting_resend, *row.journal_id, bytea_of(*row.hash));
     auto resend = stored.empty() ? WaitingResend{} : pg::decode<WaitingResend>(stored[0]);
-    const auto periods = pg::decode_all<UnreliablePeriod>(session.exec(find_unreliable_periods));
+    const auto periods = read_unreliable_periods(session);
     const auto is_open = [](const UnreliablePeriod& period) { return !period.until_us; };
     // Nobody reopens the visit of a guest who has left, so marking the gap ends the wait for it.
     if (resend.waits_for_visit && !operator_decided && std::ranges::none_of(periods, is_open)) {

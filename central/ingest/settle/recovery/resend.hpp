@@ -28,6 +28,9 @@ struct UnreliablePeriod {
     std::int64_t restored_us = 0;  ///< from then on, the database has recorded everything again
 };
 
+/// Needs the tables of t0012_gaps.
+[[nodiscard]] std::vector<UnreliablePeriod> read_unreliable_periods(pg::Session& session);
+
 [[nodiscard]] pg::Pending queue_key_and_gaps(
     pg::Session& session, const std::vector<const Prepared*>& batches
 );
