@@ -13,7 +13,7 @@ import unittest
 
 from lab import Agent, Central, Cluster, Stage, run_command, sql, unmarked, wait_until, work_directory
 from lab.backend import write_pour
-from lab.books_case import ACCOUNTS
+from lab.books_case import ACCOUNTS, ENTER_GUEST
 from lab.change_case import WORD, ChangeCase
 from lab.page_case import Visitor
 from lab.programs import ROOT, clean_environment, must
@@ -22,6 +22,13 @@ from lab.waiting import free_port
 ARRIVED = "SELECT (SELECT count(*) FROM pours) + (SELECT count(*) FROM tapline.quarantine WHERE state = 'waiting')"
 DEVICE = {"TAPLINE_TEST_FINGERPRINT": "stored", "TAPLINE_REVISION_PROBATION_S": "0"}
 CONFIRM = ("--confirm", WORD)
+LOSE_COLUMNS = ("--lose", "public.pours.glass", "--lose", "public.pours.foam_ml")
+# What must stay as the release showed it: a command, a list in its JSON, and the members of that list's entries.
+FIGURES = (("pours list", "pours",
+            "client_tx_id poured_at tap_id guest beer volume_ml amount_cents flags unseen_flags"),
+           ("quarantine list", "quarantine", "id client_tx_id code"),
+           ("kegs --all", "kegs", "tap beer size_ml left_ml"),
+           ("kegs --all", "removed", "tap beer size_ml left_ml removed_at"))
 
 
 class StoredCase(unittest.TestCase):
@@ -56,9 +63,12 @@ class StoredCase(unittest.TestCase):
         self.addCleanup(service.stop)
         return service.start()
 
-    def deliver(self):
+    def start_programs(self):
         central = self.start(Central(str(self.home), self.cluster.url("bar")))
-        agent = self.start(Agent(str(self.home), self.journal, central.url, "pi", env=DEVICE))
+        return self.start(Agent(str(self.home), self.journal, central.url, "pi", env=DEVICE))
+
+    def deliver(self):
+        agent = self.start_programs()
         wait_until(lambda: unmarked(self.journal) == 0, 60, agent.log_tail)
 
     def enter_project(self):
@@ -71,6 +81,19 @@ class StoredCase(unittest.TestCase):
     def check_accounts(self):
         self.assertEqual(dict(self.cluster.rows(ACCOUNTS)), json.loads((self.home / "accounts.json").read_text()))
         self.central("reconcile")
+
+    def shown(self, command):
+        """What the release itself printed for the stored bar. Archives have that since 6153e336."""
+        return json.loads((self.home / "shown.json").read_text())[command]
+
+    def check_figures(self):
+        for command, name, members in FIGURES:
+            now, then = ([{member: entry[member] for member in members.split()} for entry in result.get(name, [])]
+                         for result in (self.central(*command.split(), codes=(0, 1, 5)), self.shown(command)))
+            self.assertEqual(now, then, command)
+        then = self.shown("takings")
+        now = self.central("takings", "--from", then["from"], "--through", then["to"], codes=(0, 1))
+        self.assertLessEqual(then["total"].items(), now["total"].items())
 
 
 class StoredData(StoredCase):
@@ -89,6 +112,8 @@ class StoredData(StoredCase):
         self.assertEqual(self.central("check")["findings"], [])
         self.assertEqual(self.cluster.one(ARRIVED), 12)
         self.check_accounts()
+        if (self.home / "shown.json").exists():
+            self.check_figures()
 
     def check_device(self):
         self.central("tls", "show", "--dir", self.home / "tls", codes=(0, 1))
@@ -141,11 +166,27 @@ class StoredData(StoredCase):
         self.check_rules_and_key_conversion()
         self.check_user_revision_period_and_copies()
 
+    def test_6153e336(self):
+        self.check_release("6153e336")
+        self.check_rules_and_key_conversion()
+        self.check_user_revision_period_and_copies()
+
     def test_a_change_of_ec4d1831_is_undone_by_restoring_its_backup(self):
         self.check_undo_by_restore("ec4d1831")
 
     def test_a_change_of_2e3f6555_is_undone_by_restoring_its_backup(self):
         self.check_undo_by_restore("2e3f6555")
+
+    def test_a_change_of_6153e336_is_undone_by_restoring_its_backup(self):
+        self.check_undo_by_restore("6153e336")
+
+    def test_a_revision_that_6153e336_ran_is_reverted_without_its_file(self):
+        self.unpack("6153e336")
+        (self.home / "migrations/app/aaaa.sql").unlink()
+        self.central("environment", "dev", *CONFIRM)
+        self.central("downgrade", "0001_m1_baseline", "--lineage", "app", "--dir", self.home / "migrations")
+        self.assertEqual(self.cluster.one("SELECT version_num FROM alembic_version"), "0001_m1_baseline")
+        self.check_accounts()
 
     def check_undo_by_restore(self, release):
         self.unpack(release)
@@ -160,6 +201,9 @@ class StoredData(StoredCase):
 
     def test_pours_that_the_backend_booked_beside_2e3f6555_are_not_charged_again(self):
         self.check_outage("2e3f6555")
+
+    def test_pours_that_the_backend_booked_beside_6153e336_are_not_charged_again(self):
+        self.check_outage("6153e336")
 
     def check_outage(self, release):
         self.unpack(f"{release}.outage")
@@ -243,8 +287,8 @@ class StoredDeployments(StoredCase):
         self.start_device(1)
         self.start_device(2)
         self.assertEqual(self.foam_values(), [7, 7, 8])
-        losses = ("--lose", "public.pours.glass", "--lose", "public.pours.foam_ml")
-        self.assertEqual(self.central("deploy", "--undo", "--taps-updated", *losses, *CONFIRM)["outcome"], "done")
+        undo = ("deploy", "--undo", "--taps-updated", *LOSE_COLUMNS, *CONFIRM)
+        self.assertEqual(self.central(*undo)["outcome"], "done")
         self.assertEqual(self.added_columns(), [[]] * 3)
         self.check_every_pour_is_charged_once()
 
@@ -270,9 +314,77 @@ class DeploymentsOf2e3f6555(StoredDeployments):
     AFTER_RETIRING = ["glass", "foam_ml"]  # This release's revision leaves a retired column in the journals.
 
 
+class DeploymentsOf6153e336(DeploymentsOf2e3f6555):
+    RELEASE = "6153e336"
+
+    def check_both_columns_are_deployed(self, *options):
+        self.assertEqual(self.central("deploy", *options, "--widen", *CONFIRM)["outcome"], "done")
+        self.assertEqual(self.added_columns(), [["glass", "foam_ml"]] * 3)
+
+    def test_an_undone_deployment_is_deployed_again(self):
+        self.reopen("undone")
+        self.check_figures()
+        self.assertEqual(self.added_columns(), [[]] * 3)
+        self.start_device(1)
+        self.start_device(2)
+        self.check_both_columns_are_deployed()
+        write_pour(self.journals[0], self.shown("pours list")["pours"][0]["card_uid"], 10, foam_ml=8)
+        self.assertEqual(self.foam_values(), [7, 7, 8])  # The deployment refills the column.
+        self.assertEqual(self.central("check")["findings"], [])
+        self.check_every_pour_is_charged_once()
+
+    def test_a_deployment_that_a_restore_loses_is_repeated_from_its_record(self):
+        self.reopen("deployed")
+        self.server.stop()
+        self.enterContext(contextlib.chdir(self.home))
+        shutil.rmtree(self.home / "project/migrations")
+        self.cluster.rows("DROP DATABASE bar WITH (FORCE)", database="postgres")
+        self.central("backup", "restore", "newest", "--into", "bar")
+        self.central("change", "transfer", "--reason", "restored for a test", *CONFIRM)
+        self.assertEqual(self.added_columns()[0], [])
+        self.server.start().wait_ready()
+        self.start_device(1)
+        self.start_device(2)
+        self.check_both_columns_are_deployed("--recorded")
+        wait_until(lambda: self.foam_values() == [7, 7], 60, "the pours are resent with their values")
+
+
+class StoredGap(StoredCase):
+    """A restore has lost the pours of 200 and 300 ml, which were resent. The second waits for its lost guest. The pour
+    of 400 ml came after the restore, and one of 500 ml is unsent."""
+
+    def gaps(self, status):
+        return [problem["since"] for problem in status["problems"] if problem["kind"] == "gap"]
+
+    def flags(self):
+        return {pour["volume_ml"]: pour["flags"] for pour in self.central("pours", "list")["pours"]}
+
+    def test_it_stays_open_with_its_flags_until_it_is_filled(self):
+        self.unpack("6153e336.gap")
+        self.central("upgrade", "--lineage", "tapline")
+        self.check_figures()
+        self.check_accounts()
+        [since] = self.gaps(self.shown("status"))
+        self.assertEqual(self.gaps(self.central("status", codes=range(6))), [since])
+        self.assertEqual(self.central("pours", "seen")["unseen_flags"], self.shown("pours seen")["unseen_flags"])
+        self.deliver()
+        self.assertEqual(self.flags(), {100: [], 200: ["resent"], 400: ["history_lost"], 500: ["history_lost"]})
+        [lost] = self.central("quarantine", "list", codes=(0, 1, 5))["lost"]
+        self.assertEqual((lost["kind"], lost["cards"], lost["amount"]), ("guest", ["c0ffee00"], "150.00"))
+        self.cluster.rows(ENTER_GUEST)
+        self.central("quarantine", "resolve", *lost["ids"], "--all", "--guest", "Lovelace", "--reason", "entered again")
+        self.central("pours", "seen", "--gap", "1")
+        self.assertEqual(self.gaps(self.central("status", codes=range(6))), [])
+        charges = [(pour["volume_ml"], pour["amount_cents"]) for pour in self.central("pours", "list")["pours"]]
+        self.assertCountEqual(charges, [(ml, 50 * ml) for ml in range(100, 600, 100)])
+        self.central("reconcile")
+
+
 class StoredOwnTable(StoredCase):
     """The rows have 100 to 600 ml. The program had sent the first itself, and the agent the next two. The last one
     isn't finished."""
+
+    RELEASE = "2e3f6555"
 
     def check_charged(self, *volumes_ml):
         def charged():
@@ -287,7 +399,7 @@ class StoredOwnTable(StoredCase):
                           " SELECT 1, card, ?, datetime('now') FROM dispenses LIMIT 1", (litres,))
 
     def test_unsent_unfinished_and_new_rows_arrive_once(self):
-        self.unpack("2e3f6555.own_table")
+        self.unpack(f"{self.RELEASE}.own_table")
         self.central("upgrade", "--lineage", "tapline")
         self.check_accounts()
         self.dispense(0.7)  # The program goes on writing while its agent is being upgraded.
@@ -308,11 +420,45 @@ class StoredOwnTable(StoredCase):
         self.central("reconcile")
 
 
+class OwnTableOf6153e336(StoredOwnTable):
+    RELEASE = "6153e336"
+
+    def test_the_connection_returns_although_a_schema_tool_has_dropped_all_of_it(self):
+        """Only the file beside the program's own then knows the connection, and which rows were sent."""
+        self.unpack(f"{self.RELEASE}.own_table")
+        self.central("upgrade", "--lineage", "tapline")
+        self.check_figures()
+        ours = "type IN ('trigger', 'view', 'table') AND name NOT IN ('dispenses', 'sqlite_sequence')"
+        for kind, name in sql(self.journal, f"SELECT type, name FROM sqlite_master WHERE {ours} ORDER BY type DESC"):
+            sql(self.journal, f"DROP {kind} {name}")
+        self.dispense(0.7)
+        self.start_programs()
+        self.check_charged(200, 300, 400, 500, 700)
+
+    def test_a_doubtful_row_waits_for_a_decision_and_then_arrives_once(self):
+        """The program has replaced the row of 200 ml by one of 700 ml, with the same key and time."""
+        self.unpack(f"{self.RELEASE}.undecided")
+        self.central("upgrade", "--lineage", "tapline")
+        self.check_figures()
+        self.dispense(0.8)
+        agent = self.start_programs()
+        self.check_charged(200, 300, 400, 500, 800)
+        status = ["status", "--journal", self.journal, "--status-file", agent.status_file]
+        self.assertIn("source_table", json.dumps(self.run_json("tapline-agent", status, range(6))))
+        for _ in range(2):
+            self.run_json("tapline-agent", ["journal", "connect", self.journal, "--unpaid", "id = 2"])
+        self.dispense(0.9)
+        self.check_charged(200, 300, 400, 500, 700, 800, 900)
+        self.central("reconcile")
+
+
 class StoredInterruption(StoredCase):
     """The guest has paid for 100 ml, at 50 cents per ml. The tap then lost power at 320 ml, and that pour waits."""
 
+    RELEASE = "2e3f6555"
+
     def setUp(self):
-        self.unpack("2e3f6555.interrupted")
+        self.unpack(f"{self.RELEASE}.interrupted")
         self.central("upgrade", "--lineage", "tapline")
         self.assertEqual(self.cluster.rows("SELECT active_tap_id FROM visits"), [(1,)])
         [self.waiting] = self.central("quarantine", "list", codes=(0, 1, 5))["quarantine"]
@@ -345,25 +491,31 @@ class StoredInterruption(StoredCase):
         self.check_charged_once_and_free()
 
 
+class InterruptionOf6153e336(StoredInterruption):
+    RELEASE = "6153e336"
+
+
 class StoredSetup(StoredCase):
     """The recording bar that `setup` made with the package's paths. Commands find the database by its stored URL."""
 
+    RELEASE = "2e3f6555"
     ROLE = "tapline LOGIN CREATEDB"
     SEALED = [(100, None), (200, 90), (300, 135)]
     ALL = [*SEALED, (400, 180), (500, 225)]
 
     def setUp(self):
-        self.unpack("2e3f6555.setup")
+        self.unpack(f"{self.RELEASE}.setup")
         for database in ("bar", "bar_tapline_changes"):
             self.cluster.rows(f"ALTER DATABASE {database} OWNER TO tapline", database="postgres")
         self.etc, self.state = self.home / "etc/tapline", self.home / "var/lib/tapline-central"
         self.config, self.port, self.page_port = self.etc / "central.toml", free_port(), free_port()
         # Only addresses and folders change, because a test can't have those of the package.
         self.replace(self.config, {
-            '\nlisten = "0.0.0.0:8444"': f'\nlisten = "127.0.0.1:{self.page_port}"',
-            '"0.0.0.0:8443"': f'"127.0.0.1:{self.port}"', "/srv/": f"{self.home}/",
-            r"\[backup]": f'[backup]\ndir = "{self.state}/backups"',
-            r"\[change]": f'[change]\ndir = "{self.state}/changes"'})
+            '"0.0.0.0:8444"': f'"127.0.0.1:{self.page_port}"', '"0.0.0.0:8443"': f'"127.0.0.1:{self.port}"',
+            "/srv/": f"{self.home}/",
+            # The keys stand in tables, or since 6153e336 have dotted names.
+            r"(?m)^(backup\.|)copy_command =": rf'\1dir = "{self.state}/backups"\n\g<0>',
+            r"(?m)^(change\.|)one_person =": rf'\1dir = "{self.state}/changes"\n\g<0>'})
         self.replace(self.etc / "database_url", {r"\?.*": "?" + self.cluster.url().partition("?")[2]})
 
     def replace(self, file, replacements):
@@ -453,6 +605,20 @@ class StoredSetup(StoredCase):
         shutil.rmtree(self.state)
         [sealed] = (self.home / "offsite").iterdir()
         self.assertEqual(self.restore(sealed), self.SEALED)
+
+
+class SetupOf6153e336(StoredSetup):
+    RELEASE = "6153e336"
+
+    def test_its_kegs_keep_their_levels_and_go_on_from_them(self):
+        self.upgrade()
+        self.check_figures()
+        self.serve()
+        levels = {keg["beer"]: keg["left_ml"] for keg in self.shown("kegs --all")["kegs"]}
+        levels["Märzen"] -= 500
+        levels["Cider"] = 20_000
+        self.central("kegs", "tap", "2")  # A full keg like the last one.
+        self.assertEqual({keg["beer"]: keg["left_ml"] for keg in self.central("kegs")["kegs"]}, levels)
 
 
 if __name__ == "__main__":

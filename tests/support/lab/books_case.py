@@ -19,6 +19,12 @@ INSERT INTO transactions (transaction_id, guest_id, amount, type)
 VALUES (gen_random_uuid(), %(guest)s, %(cents)s * 0.01, 'top-up');
 UPDATE guests SET balance = balance + %(cents)s * 0.01 WHERE guest_id = %(guest)s
 """
+ENTER_GUEST = """
+WITH guest AS (
+    INSERT INTO guests (guest_id, last_name, first_name, phone_number, date_of_birth, id_document, balance, is_active)
+    VALUES (gen_random_uuid(), 'Lovelace', 'Ada', '1', '1990-01-01', 'd', 500, true) RETURNING guest_id)
+INSERT INTO cards (card_uid, guest_id, status) SELECT 'c0ffee00', guest_id, 'active' FROM guest
+"""
 ACCOUNTS = """
 SELECT guest_id::text, (balance * 100)::bigint FROM guests UNION ALL SELECT keg_id::text, current_volume_ml FROM kegs
 """
