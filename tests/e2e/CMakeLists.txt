@@ -54,7 +54,7 @@ foreach(script IN LISTS scripts)
     # The script itself takes the oldest release. Its cases of mixed versions run again with each later one.
     file(STRINGS ${script} mixes_versions REGEX "@(needs_old_release|with_every_release)$" LIMIT_COUNT 1)
     if(TAPLINE_LONG AND mixes_versions)
-        foreach(release IN ITEMS fd73ca45 ec4d1831 2e3f6555)
+        foreach(release IN ITEMS fd73ca45 ec4d1831 2e3f6555 6153e336)
             tapline_e2e_test(${name}.${release} "${labels};mixed" "${words}"
                 ${CMAKE_SOURCE_DIR}/tests/support/with_release.py ${release} ${script})
         endforeach()

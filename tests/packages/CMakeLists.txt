@@ -6,7 +6,7 @@ if(TAPLINE_LONG)
         if(release STREQUAL bookworm)
             # The old programs need this release's libraries.
             list(APPEND scripts old_upgrade.067108c3 old_upgrade.fd73ca45 old_upgrade.ec4d1831 old_upgrade.2e3f6555
-                recording_upgrade)
+                old_upgrade.6153e336 recording_upgrade)
         endif()
         foreach(script IN LISTS scripts)
             string(REPLACE . ";" parts ${script})

@@ -32,7 +32,8 @@ class OldUpgrade(container.ServedCase):
 
     def test_every_pour_settles_once_through_the_upgrade(self):
         machine, packages = self.machine, container.PACKAGES
-        old = {"067108c3": "0.1.0", "fd73ca45": "0.2.0", "ec4d1831": "0.3.0", "2e3f6555": "0.4.0"}[OLD_RELEASE]
+        old = {"067108c3": "0.1.0", "fd73ca45": "0.2.0", "ec4d1831": "0.3.0", "2e3f6555": "0.4.0",
+               "6153e336": "0.5.0"}[OLD_RELEASE]
         new = output("dpkg-deb", "-f", packages["tapline-central"], "Version")
         # A rollback must be able to end the oracle's session, which is a superuser's.
         machine.run("psql", "--command=ALTER ROLE beer_user SUPERUSER", user="postgres")

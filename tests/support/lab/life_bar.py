@@ -22,7 +22,7 @@ from .waiting import PATIENCE, free_port, wait_until, work_directory
 
 OLD_RELEASE = "ec4d1831"
 # These managed bars open with the programs of the release that they name.
-UPGRADING = (f"managed@{OLD_RELEASE}", "managed@2e3f6555")
+UPGRADING = (f"managed@{OLD_RELEASE}", "managed@2e3f6555", "managed@6153e336")
 KINDS = ("managed", "alembic", "owner", "recording", "visits", *UPGRADING)
 CONFIRM = "--confirm bar-PROD-OK"
 COMMAND_LIMIT_S = 300

@@ -13,7 +13,7 @@ OLD_BIN = os.environ.get("TAPLINE_OLD_BIN", "")
 OLD_RELEASE = os.environ.get("TAPLINE_OLD_RELEASE", "067108c3")
 # The newest revision of the lineage tapline that the release knows.
 OLD_HEAD = {"067108c3": "t0009_page", "fd73ca45": "t0021_bar_days", "ec4d1831": "t0022_bookings",
-            "2e3f6555": "t0024_values"}[OLD_RELEASE]
+            "2e3f6555": "t0024_values", "6153e336": "t0025_kegs"}[OLD_RELEASE]
 
 # For a claim about something that only this release lacks.
 needs_067108c3 = unittest.skipUnless(OLD_BIN and OLD_RELEASE == "067108c3", "needs the programs of 067108c3")
