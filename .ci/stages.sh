@@ -9,7 +9,6 @@ run_stage() {
     local name=$1 started_s=$SECONDS result=passed
     shift
     say "== $name"
-    [ "$name" != tidy ] || [ "$(debian_release)" = bookworm ] || result=skipped
     "$@" || { result=FAILED && failed_stages+=("$name"); }
     stage_results+=("$(printf '%-12s %-7s %5d s' "$name" $result $((SECONDS - started_s)))")
 }

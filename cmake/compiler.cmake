@@ -1,15 +1,18 @@
-# tapline is built with GCC 16. The packages are the exception: they must run with Debian 12's libstdc++, and Debian
-# has no newer compiler for the Pis. The presets that build or check what is shipped therefore name Debian's own GCC.
-option(TAPLINE_DEBIAN_GCC "Accept the older GCC of Debian 12 or 13" OFF)
-block()
-    set(minimum 16)
-    if(TAPLINE_DEBIAN_GCC)
-        set(minimum 12)
-    endif()
-    if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS minimum)
-        message(FATAL_ERROR "tapline needs GCC ${minimum} or later, and ${CMAKE_CXX_COMPILER} is "
-            "${CMAKE_CXX_COMPILER_VERSION}. Install it (see cmake/install_toolchain --help) and configure again with "
-            "--fresh. To build with Debian's own GCC, as the packages are built, add "
-            "--fresh -DCMAKE_CXX_COMPILER=/usr/bin/g++ -DTAPLINE_DEBIAN_GCC=ON")
-    endif()
-endblock()
+# Before 16.2, GCC leaks what a structured binding in a coroutine holds (its bug 124584). Clang, which builds the preset
+# quick and the fuzz targets, takes the C++ library of the g++ on the PATH.
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16.2)
+    message(FATAL_ERROR "tapline needs GCC 16.2 or later, and ${CMAKE_CXX_COMPILER} is "
+        "${CMAKE_CXX_COMPILER_VERSION}. Install it with this command, and configure again with --fresh:\n"
+        " sudo env \"PATH=$PATH\" cmake/install_toolchain /opt/toolchain && export PATH=/opt/toolchain/bin:$PATH")
+elseif(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+    block()
+        execute_process(COMMAND g++ -print-libgcc-file-name OUTPUT_VARIABLE libgcc COMMAND_ERROR_IS_FATAL ANY)
+        cmake_path(GET libgcc PARENT_PATH folder)
+        add_compile_options(--gcc-install-dir=${folder})
+        add_link_options(--gcc-install-dir=${folder} LINKER:-rpath,${folder})
+    endblock()
+endif()
+
+# conda-forge builds libstdc++ for a glibc without pthread_cond_clockwait. A condition variable would then wait by the
+# wall clock, and a clock that is set back would prolong each timed wait.
+add_compile_definitions(_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1)

@@ -4,8 +4,8 @@
 option(TAPLINE_PRECOMPILE "Precompile the libraries' headers; needs Clang" OFF)
 
 set(tapline_product_headers
-    algorithm array atomic charconv chrono deque filesystem fstream functional future iostream map memory mutex optional
-    random set span sstream string thread unordered_map utility variant vector
+    algorithm array atomic charconv chrono deque expected filesystem fstream functional future iostream map memory mutex
+    optional random set span sstream string thread unordered_map utility variant vector
     boost/asio/co_spawn.hpp boost/asio/io_context.hpp boost/asio/post.hpp boost/asio/steady_timer.hpp
     boost/asio/thread_pool.hpp boost/asio/use_awaitable.hpp fmt/format.h nlohmann/json.hpp spdlog/spdlog.h)
 
@@ -17,13 +17,15 @@ function(tapline_precompile name)
     set(file ${CMAKE_BINARY_DIR}/${name}.pch)
     get_target_property(asio_macros tapline_asio INTERFACE_COMPILE_DEFINITIONS)
     get_target_property(log_macros tapline_log INTERFACE_COMPILE_DEFINITIONS)
-    set(macros ${asio_macros} ${log_macros})
+    get_directory_property(common_macros COMPILE_DEFINITIONS)
+    set(macros ${asio_macros} ${log_macros} ${common_macros})
     list(TRANSFORM macros PREPEND -D)
     list(TRANSFORM ARGN PREPEND --include= OUTPUT_VARIABLE headers)
     separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS}")
+    get_directory_property(options COMPILE_OPTIONS)
     add_custom_command(OUTPUT ${file} DEPFILE ${file}.d VERBATIM COMMENT "Precompiling the headers of ${name}"
         DEPENDS ${CMAKE_CXX_COMPILER}
-        COMMAND ${CMAKE_CXX_COMPILER} -std=c++${CMAKE_CXX_STANDARD} ${flags} ${macros} ${headers}
+        COMMAND ${CMAKE_CXX_COMPILER} -std=c++${CMAKE_CXX_STANDARD} ${flags} ${options} ${macros} ${headers}
             -fpch-instantiate-templates -MD -MF ${file}.d -x c++-header /usr/include/stdc-predef.h -o ${file})
     add_custom_target(${name}_headers DEPENDS ${file})
     set(tapline_precompiled ${name} PARENT_SCOPE)

@@ -5,10 +5,10 @@ target_compile_options(tapline_warnings INTERFACE
     -Wnon-virtual-dtor -Woverloaded-virtual -Wformat=2 -Wextra-semi -Wsuggest-override -Wimplicit-fallthrough)
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
     target_compile_options(tapline_warnings INTERFACE -Wduplicated-cond -Wlogical-op
-        # GCC 12 at -O2 takes a coroutine frame's own operator new and delete for a mismatch.
+        # GCC takes the operator new and delete of Asio's coroutine frames for a mismatch.
         -Wno-mismatched-new-delete)
 else()
-    # Embedded files are long strings, and std::stable_sort of libstdc++ 12 calls a function that it has deprecated.
+    # Embedded files are long strings, and Debian's Beast uses std::aligned_storage, which C++23 deprecates.
     target_compile_options(tapline_warnings INTERFACE -Wno-overlength-strings -Wno-deprecated-declarations)
 endif()
 if(TAPLINE_JOINED)

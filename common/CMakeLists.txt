@@ -19,7 +19,7 @@ tapline_library(tapline_common
     LINK
         tapline_asio tapline_log tapline_text nlohmann_json::nlohmann_json
         tapline_test_hooks tapline_toml OpenSSL::Crypto)
-if(TAPLINE_STATIC OR TAPLINE_PORTABLE)
+if(TAPLINE_PORTABLE)
     target_sources(tapline_common PRIVATE log_impl.cpp)
     tapline_library(tapline_fmt SOURCES fmt_impl.cpp)
 endif()

@@ -1,8 +1,14 @@
 # What the two toolchain files share. They set TAPLINE_TARGET (pi64, pi-zero), TAPLINE_TRIPLE and
-# TAPLINE_EMULATOR; the sysroot is made by cross/sysroot when it isn't there.
+# TAPLINE_EMULATOR; cross/compiler and cross/sysroot fetch what isn't there.
 set(CMAKE_SYSTEM_NAME Linux)
 # CMake reads this file again for each of its trial programs, in a project that has no cache yet.
-list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES TAPLINE_SYSROOT)
+list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES TAPLINE_COMPILER TAPLINE_SYSROOT)
+if(NOT TAPLINE_COMPILER)
+    execute_process(
+        COMMAND ${CMAKE_CURRENT_LIST_DIR}/compiler
+        OUTPUT_VARIABLE TAPLINE_COMPILER OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+    set(TAPLINE_COMPILER ${TAPLINE_COMPILER} CACHE PATH "Made by cross/compiler")
+endif()
 if(NOT TAPLINE_SYSROOT)
     execute_process(
         COMMAND ${CMAKE_CURRENT_LIST_DIR}/sysroot ${TAPLINE_TARGET}
@@ -10,9 +16,8 @@ if(NOT TAPLINE_SYSROOT)
     set(TAPLINE_SYSROOT ${TAPLINE_SYSROOT} CACHE PATH "Made by cross/sysroot")
 endif()
 
-set(CMAKE_C_COMPILER ${TAPLINE_TRIPLE}-gcc)
-set(CMAKE_CXX_COMPILER ${TAPLINE_TRIPLE}-g++)
-set(CMAKE_STRIP ${TAPLINE_TRIPLE}-strip)
+set(TAPLINE_TOOL_PREFIX ${TAPLINE_COMPILER}/usr/bin/${TAPLINE_TRIPLE}-)
+set(CMAKE_CXX_COMPILER ${TAPLINE_TOOL_PREFIX}g++)
 set(CMAKE_LIBRARY_ARCHITECTURE ${TAPLINE_TRIPLE})
 set(CMAKE_SYSROOT ${TAPLINE_SYSROOT})
 set(CMAKE_FIND_ROOT_PATH ${TAPLINE_SYSROOT})

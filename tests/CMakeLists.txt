@@ -7,6 +7,8 @@ if(Catch2_VERSION VERSION_GREATER_EQUAL 3)
     include_directories(BEFORE SYSTEM ${CMAKE_CURRENT_SOURCE_DIR}/support/catch2_3)
     set(catch_header catch2/catch_all.hpp)
 endif()
+# Catch2's macros use __COUNTER__, which isn't standard yet.
+target_compile_options(Catch2::Catch2 INTERFACE $<$<CXX_COMPILER_ID:Clang>:-Wno-c2y-extensions>)
 tapline_precompile(tests ${tapline_product_headers} ${catch_header})
 
 option(TAPLINE_SCRIPT_TESTS "Also give CTest the scripts and the linters, which expect what ./test sets up" OFF)

@@ -4,7 +4,7 @@ set(TAPLINE_PAPERS ${CMAKE_BINARY_DIR}/papers CACHE PATH
 
 # An installation by hand has no change log, and generates the other two itself.
 set(papers_optional OPTIONAL)
-if(TAPLINE_PORTABLE OR TAPLINE_STATIC)
+if(TAPLINE_PORTABLE)
     set(papers_optional "")
 endif()
 
@@ -24,8 +24,17 @@ function(tapline_install_generated_help program component)
         file(REMOVE_RECURSE \"\${help}\")" COMPONENT ${component})
 endfunction()
 
+# conda-forge's GCC makes each program look in that GCC's folder for libraries, which a package must not do.
+function(tapline_install_executable program place component)
+    install(TARGETS ${program} RUNTIME DESTINATION ${place} COMPONENT ${component})
+    if(TAPLINE_PORTABLE AND NOT CMAKE_CROSSCOMPILING)
+        install(CODE "file(RPATH_REMOVE FILE \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${place}/${program}\")"
+            COMPONENT ${component})
+    endif()
+endfunction()
+
 function(tapline_install_program program component)
-    install(TARGETS ${program} RUNTIME DESTINATION bin COMPONENT ${component})
+    tapline_install_executable(${program} bin ${component})
     if(papers_optional AND NOT CMAKE_CROSSCOMPILING)
         tapline_install_generated_help(${program} ${component})
         return()
@@ -35,8 +44,20 @@ function(tapline_install_program program component)
         DESTINATION share/bash-completion/completions COMPONENT ${component} ${papers_optional})
 endfunction()
 
+# A program holds its compiler's C++ library, which apt can't update. So each package says which one that is.
+execute_process(COMMAND ${CMAKE_CXX_COMPILER} --version OUTPUT_VARIABLE built_with)
+string(REGEX MATCH "^[^\n]*\n" built_with "${built_with}")
+if(TAPLINE_COMPILER)
+    file(READ ${TAPLINE_COMPILER}/versions compiler_packages)
+    string(APPEND built_with "\nThe cross compilers are these packages of Debian:\n${compiler_packages}")
+endif()
+file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/built-with CONTENT "${built_with}" @ONLY)
+
 function(tapline_install_papers component)
     set(place share/doc/tapline-${component})
+    if(NOT component STREQUAL copy)
+        install(FILES ${CMAKE_BINARY_DIR}/built-with DESTINATION ${place} COMPONENT ${component})
+    endif()
     install(FILES ${CMAKE_SOURCE_DIR}/cmake/packages/copyright DESTINATION ${place} COMPONENT ${component})
     install(FILES ${TAPLINE_PAPERS}/changelog.gz DESTINATION ${place} COMPONENT ${component} ${papers_optional})
 endfunction()
@@ -44,13 +65,12 @@ endfunction()
 # A package has its units where Debian has them. By hand they go below the prefix, and start the programs there. The
 # prefix decides this, because one build directory can serve both purposes.
 function(tapline_install_units component)
-    set(for_packages $<OR:$<BOOL:${TAPLINE_PORTABLE}>,$<BOOL:${TAPLINE_STATIC}>>)
     foreach(unit IN LISTS ARGN)
         install(CODE "
             file(READ \"${CMAKE_SOURCE_DIR}/systemd/${unit}\" text)
             string(REPLACE /usr/bin/tapline \"\${CMAKE_INSTALL_PREFIX}/bin/tapline\" text \"\${text}\")
             set(place \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/lib/systemd/system/${unit}\")
-            if(${for_packages} AND CMAKE_INSTALL_PREFIX STREQUAL /usr)
+            if(${TAPLINE_PORTABLE} AND CMAKE_INSTALL_PREFIX STREQUAL /usr)
                 file(INSTALL \"${CMAKE_SOURCE_DIR}/systemd/${unit}\" DESTINATION /lib/systemd/system)
             else()
                 message(STATUS \"Installing: \${place}\")
@@ -96,7 +116,7 @@ endif()
 if(TAPLINE_CENTRAL)
     tapline_install_program(tapline-central central)
     # Central runs it to test journal revisions.
-    install(TARGETS tapline-agent RUNTIME DESTINATION libexec/tapline-central COMPONENT central)
+    tapline_install_executable(tapline-agent libexec/tapline-central central)
     tapline_install_papers(central)
     tapline_install_service(central)
     install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs ${doc_links} DESTINATION share/doc/tapline-central COMPONENT central)

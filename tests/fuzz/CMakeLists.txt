@@ -1,5 +1,3 @@
-option(TAPLINE_FUZZ "Build the libFuzzer targets; needs clang (preset fuzz)" OFF)
-
 tapline_library(tapline_request_harness
     SOURCES request_harness.cpp
     LINK tapline_gateway tapline_settle tapline_common)

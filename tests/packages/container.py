@@ -220,18 +220,31 @@ class Installed(Case):
             self.machine.run("bash", "-ec", f". /usr/share/bash-completion/completions/{name}; complete -p {name}")
             self.machine.run("gzip", "--test", f"/usr/share/man/man1/{name}.1.gz")
 
-    def test_no_packaged_program_contains_test_hooks(self):
-        # The packages of the other architectures are checked too, if they were built from this version.
+    def packaged_programs(self):
+        """Yields each program with its unpacked package, also those of other architectures that have this version."""
         version = output("dpkg-deb", "-f", PACKAGES["tapline-agent"], "Version")
         files = {file for file in glob.glob(f"{ROOT}/dist/*.deb") if output("dpkg-deb", "-f", file, "Version") == version}
         for file in sorted(files | set(PACKAGES.values())):
-            with tempfile.TemporaryDirectory() as tree:
+            with tempfile.TemporaryDirectory(suffix=os.path.basename(file)) as tree:
                 output("dpkg-deb", "--extract", file, tree)
                 programs = glob.glob(f"{tree}/usr/bin/*")
                 self.assertTrue(programs, file)
                 for path in programs:
-                    with open(path, "rb") as program:
-                        self.assertEqual(re.findall(rb"TAPLINE_TEST_\w*", program.read()), [], f"{file}: {path}")
+                    yield path, tree
+
+    def test_no_packaged_program_contains_test_hooks(self):
+        for path, _ in self.packaged_programs():
+            with open(path, "rb") as program:
+                self.assertEqual(re.findall(rb"TAPLINE_TEST_\w*", program.read()), [], path)
+
+    def test_gcc_16_built_each_program_and_none_loads_a_second_cxx_library(self):
+        for path, tree in self.packaged_programs():
+            if not path.endswith("/tapline-copy"):
+                self.assertNotRegex(output("readelf", "--dynamic", path), r"libstdc\+\+|R(UN)?PATH", path)
+                self.assertRegex(output("head", "-1", *glob.glob(f"{tree}/usr/share/doc/*/built-with")), r" 16\.\d")
+        # A library that a program loads could need libstdc++ in turn.
+        for name in ("tapline-agent", "tapline-central", "tapline-tap-sim", "tapline-bench"):
+            self.assertNotRegex(self.machine.run("ldd", f"/usr/bin/{name}"), r"libstdc\+\+|not found")
 
     def test_each_document_that_a_program_names_came_with_it(self):
         for name in ("tapline-agent", "tapline-central"):

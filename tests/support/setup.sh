@@ -120,6 +120,14 @@ debian_sources() {
         done
 }
 
+# make_links_relative <unpacked tree>. Otherwise a link such as libz.so -> /lib/…/libz.so.1 leads to this machine's file.
+make_links_relative() {
+    local tree=$1 link
+    find "$tree" -lname '/*' | while read -r link; do
+        ln -sfrn "$tree$(readlink "$link")" "$link"
+    done
+}
+
 # install_from_conda <directory> <package>
 install_from_conda() {
     command -v micromamba >/dev/null && quietly micromamba create -y -p "$1" --override-channels -c conda-forge "$2"
@@ -231,38 +239,41 @@ lock_for_tests() {
     lock_build --shared
 }
 
-# Debian's own CMake would only say that it can't read the presets.
-require_cmake() {
-    local needed found
-    needed=$(sed -n 's/^cmake_minimum_required(VERSION \(.*\))$/\1/p' "${BASH_SOURCE[0]%/*}/../../CMakeLists.txt")
-    found=$(cmake --version 2>/dev/null | sed -n '1s/^cmake version //p') || true
-    ! printf '%s\n' "$needed" "$found" | sort --version-sort --check=quiet || return 0
-    say "tapline needs CMake $needed or later (found: ${found:-none}). See cmake/install_toolchain --help."
+# require_version <name> <needed> <found>
+require_version() {
+    ! printf '%s\n' "$2" "$3" | sort --version-sort --check=quiet || return 0
+    say "tapline needs $1 $2 or later (found: ${3:-none}). This installs GCC and CMake:"
+    # shellcheck disable=SC2016  # a command to copy
+    say '  sudo env "PATH=$PATH" cmake/install_toolchain /opt/toolchain && export PATH=/opt/toolchain/bin:$PATH'
     return 1
+}
+
+# Debian's own CMake would only say that it can't read the presets.
+require_toolchain() {
+    require_debian
+    require_version CMake 4.4 "$(cmake --version 2>/dev/null | sed -n '1s/^cmake version //p')" &&
+        require_version GCC 16.2 "$(g++ -dumpfullversion 2>/dev/null)"
 }
 
 # configure_preset <preset> [-D...]
 configure_preset() {
-    require_cmake || return
+    require_toolchain || return
     local cache=$root/build/$1/CMakeCache.txt
     [ "$1" != release ] || cache=$root/build/CMakeCache.txt
-    # A plain `cmake -B build` or an older commit may have used these presets' directories. CMake would refuse another
-    # generator there, and for another compiler it would drop the preset's settings.
-    if [[ $1 == @(release|asan) && $(grep -Ecs '^TAPLINE_(SCRIPT_TESTS|DEBIAN_GCC):BOOL=ON' "$cache") != 2 ]]; then
+    # A plain `cmake -B build` or an older commit may have used the preset's directory. CMake would refuse another
+    # generator there, and would keep another compiler. Only today's presets set this variable.
+    if [ -e "$cache" ] && ! grep -q '^CMAKE_COMPILE_WARNING_AS_ERROR:' "$cache"; then
         set -- "$@" --fresh
     fi
     say "configuring preset $1"
     quietly cmake --preset "$@"
 }
 
-# build_preset <preset> [target...]
-build_preset() {
-    local preset=$1 targets=()
-    shift
-    [ $# = 0 ] || targets=(--target "$@")
-    say "building preset $preset"
+# build_targets <build directory> <target...>
+build_targets() {
+    say "building in $1"
     GLIBC_TUNABLES=$huge_pages NINJA_STATUS='[%f/%t, %e s] ' \
-        cmake --build --preset "$preset" -j "$(build_jobs)" "${targets[@]}" >&2
+        cmake --build "$1" -j "$(build_jobs)" --target "${@:2}" >&2
 }
 
 # run_ctest <build directory> <argument of CTest...>

@@ -128,7 +128,6 @@ class Tiers(unittest.TestCase):
         self.commit()
         self.write("build/os-release", "VERSION_CODENAME=trixie\n")
         self.assertEqual((self.run_tier(".ci/full")[0], self.verified()), (0, self.first))
-        self.assertIn(["tidy", "skipped"], [line.split()[:2] for line in self.lines])
 
     def test_an_unknown_stage_runs_nothing(self):
         self.assertEqual(self.run_tier(".ci/full", "test", "lint"), (2, []))

@@ -22,7 +22,7 @@ from collections import defaultdict
 from compile_commands import Unit, compiled_files, nearest_unit, run, select_files
 from lint import ToolFailed, new_files
 
-CLANG_TIDY = "clang-tidy-14"
+CLANG_TIDY = "clang-tidy-22"
 # By default the analyzer explores 225,000 states of each function, which CI has no time for. It would also skip
 # a function that it has entered from a caller, and so miss the paths that this caller doesn't take.
 OPTIONS = ("-w", "-Xclang", "-analyzer-config", "-Xclang", "max-nodes=10000", "-Xclang", "-analyzer-inlining-mode=all")
@@ -59,8 +59,14 @@ def file_digest(path: str) -> str:
     return hashlib.sha256(pathlib.Path(path).read_bytes()).hexdigest()
 
 
+@functools.cache
+def library_option() -> str:
+    """Makes Clang read the C++ library of the g++ on the PATH, instead of Debian's older one."""
+    return f"--gcc-install-dir={os.path.dirname(run('g++', '-print-libgcc-file-name').stdout)}"
+
+
 def cache_key(source: str, flags: tuple[str, ...], tool_version: str) -> str:
-    listed = run("/usr/bin/g++", *flags, "-M", source)
+    listed = run("g++", *flags, "-M", source)
     if listed.returncode:
         raise ToolFailed(listed.stderr)
     inputs = [__file__, ".clang-tidy", *shlex.split(listed.stdout.replace("\\\n", ""))[1:]]
@@ -78,8 +84,7 @@ def check(unit: Unit, paths: list[str], tool_version: str) -> list[str]:
         cached = CACHE / cache_key(str(source), unit.flags, tool_version)
         if not cached.exists():
             print(f"checking {unit.name}", file=sys.stderr, flush=True)
-            # Clang 14 knows C++23 only by the name of its draft.
-            flags = (flag.replace("-std=c++23", "-std=c++2b") for flag in unit.flags)
+            flags = (*unit.flags, library_option())
             result = run(CLANG_TIDY, "--quiet", "--config-file=.clang-tidy", str(source), "--", *flags, *OPTIONS)
             if result.returncode:
                 errors = [match[0] for match in DIAGNOSTIC.finditer(result.stdout) if match["level"] == "error"]

@@ -22,7 +22,6 @@ FREED = "int* %s() {\n    int* value = new int;\n    delete value;\n    return v
 CALLER = '#include "common/old.hpp"\nint* fresh() {\n    int* value = new int;\n    use(value);\n    return value;\n}\n'
 
 
-@unittest.skipUnless(shutil.which("clang-tidy-14"), "only Debian 12 has clang-tidy 14")
 class ClangTidy(unittest.TestCase):
     def setUp(self):
         self.tree = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="tapline tidy ")))

@@ -11,11 +11,12 @@ import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CONTAINER_COMMAND = re.search(r"^docker run .*\n(?: .*\n)+", (ROOT / "README.md").read_text(encoding="utf-8"), re.M)[0]
+INSTALL_COMMAND = re.search(r"^sudo env .*", (ROOT / "docs/reference/install.md").read_text(encoding="utf-8"), re.M)[0]
 LIBRARY_PROJECT = f"""cmake_minimum_required(VERSION 4.4)
 project(sample NONE)
 add_library(PkgConfig::PQ INTERFACE IMPORTED)
 add_library(Threads::Threads INTERFACE IMPORTED)
-include("{ROOT}/cmake/postgres_libraries.cmake")
+include("{ROOT}/cmake/central_libraries.cmake")
 include(CMakePrintHelpers)
 cmake_print_properties(TARGETS pqxx::pqxx pg_query::pg_query PROPERTIES IMPORTED_LOCATION INTERFACE_INCLUDE_DIRECTORIES)
 """
@@ -66,32 +67,28 @@ class Configured(Case):
 
 
 class Toolchain(Case):
-    def test_the_gcc_of_debian_is_taken_only_on_request(self):
-        command = ("cmake", "-B", self.work, "-GNinja", "-DCMAKE_CXX_COMPILER=/usr/bin/g++", "-DTAPLINE_TESTS=OFF")
-        self.assertIn("tapline needs GCC 16 or later", self.output(*command, code=1))
-        self.output(*command, "-DTAPLINE_DEBIAN_GCC=ON")
+    def test_an_older_gcc_is_refused_with_the_command_that_installs_ours(self):
+        (self.work / "g++").write_text('#!/bin/sh\nexec g++ -U__GNUC_MINOR__ -D__GNUC_MINOR__=1 "$@"\n')
+        (self.work / "g++").chmod(0o755)
+        printed = self.output("cmake", "-B", self.work, "-GNinja", f"-DCMAKE_CXX_COMPILER={self.work}/g++", code=1)
+        self.assertRegex(printed, r"needs GCC 16.2 or later, and\s+\S+\s+is\s+16.1")
+        self.assertIn(INSTALL_COMMAND, printed)
 
-    def test_the_advice_for_the_gcc_of_debian_keeps_the_settings_of_the_preset(self):
-        command = ("cmake", "--preset", "install", "-B", self.work)
-        self.output(*command)
-        refusal = self.output(*command, "-DCMAKE_CXX_COMPILER=/usr/bin/g++", code=1)
-        self.output(*command, *re.search(r"add\s+(-.*=ON)", refusal, re.S)[1].split())
-        for entry in json.loads((self.work / "compile_commands.json").read_text()):
-            self.assertLessEqual({"/usr/bin/g++", "-fstack-protector-strong"}, set(entry["command"].split()))
-
-    def test_the_scripts_replace_the_settings_of_another_compiler(self):
+    def test_the_scripts_replace_the_settings_of_an_older_commit(self):
         script = 'root=$0; . tests/support/setup.sh; configure_preset "$1" -B "$root/$2" -DTAPLINE_TESTS=OFF'
         for preset, directory in (("release", "build"), ("asan", "build/asan")):
-            self.output("cmake", "--preset", "dev", "-B", self.work / directory, "-DTAPLINE_TESTS=OFF")
+            self.output("cmake", "-B", self.work / directory, "-DTAPLINE_TESTS=OFF", "-DTAPLINE_SCRIPT_TESTS=ON",
+                        "-DCMAKE_CXX_FLAGS=-DSTALE")
             self.output("bash", "-euc", script, self.work, preset, directory)
             flag = "-fsanitize=address,undefined" if preset == "asan" else "-fstack-protector-strong"
-            self.assertIn(flag, (self.work / directory / "compile_commands.json").read_text())
+            commands = (self.work / directory / "compile_commands.json").read_text()
+            self.assertEqual((flag in commands, "-DSTALE" in commands), (True, False))
 
     def test_a_build_directory_keeps_its_settings_when_another_compiler_comes_first_on_the_path(self):
-        for compiler in ("g++", "clang++-19"):
+        for compiler in ("g++", "clang++-22"):
             (self.work / compiler).write_text(f'#!/bin/sh\nexec {shutil.which(compiler)} "$@"\n')
             (self.work / compiler).chmod(0o755)
-        for preset, flag in (("tsan", "-fsanitize=thread"), ("install", "-D_FORTIFY_SOURCE=2"), ("quick", "-Werror ")):
+        for preset, flag in (("asan", "-fsanitize="), ("install", "-D_FORTIFY_SOURCE=2"), ("quick", "-Werror ")):
             with self.subTest(preset):
                 build = self.work / preset
                 configure = ("cmake", "--preset", preset, "-B", build, "-DTAPLINE_TESTS=OFF")
@@ -103,19 +100,18 @@ class Toolchain(Case):
                     self.output(*command)
                     self.assertTrue(flag in (build / "compile_commands.json").read_text(), command)
 
-    def test_the_packages_are_built_and_sanitized_with_the_gcc_of_debian(self):
-        for preset in ("package", "asan"):
-            self.output("cmake", "--preset", preset, "-B", self.work / preset, "-DTAPLINE_TESTS=OFF")
-            entries = json.loads((self.work / preset / "compile_commands.json").read_text())
-            self.assertEqual({entry["command"].split()[0] for entry in entries}, {"/usr/bin/g++"})
-
-    def test_the_scripts_refuse_an_old_cmake_with_advice(self):
-        script = 'root=.; . tests/support/setup.sh; cmake() { echo "cmake version $0"; }; configure_preset quick'
-        for version in ("3.25.1", "4.3.9"):
-            printed = self.output("bash", "-euc", script, version, code=1)
-            self.assertIn(f"needs CMake 4.4 or later (found: {version}). See cmake/install_toolchain", printed)
-        for version in ("4.4.0", "4.10.1"):
-            self.output("bash", "-euc", script, version)
+    def test_the_scripts_refuse_an_old_toolchain_with_the_command_that_installs_ours(self):
+        script = ('. tests/support/setup.sh; cmake() { echo "cmake version $0"; }; gcc=$1; g++() { echo "$gcc"; }; '
+                  "require_toolchain")
+        for cmake, gcc, refusal in (("3.25.1", "16.2.0", "CMake 4.4 or later (found: 3.25.1)"),
+                                    ("4.3.9", "16.2.0", "CMake 4.4 or later (found: 4.3.9)"),
+                                    ("4.4.0", "12.2.0", "GCC 16.2 or later (found: 12.2.0)"),
+                                    ("4.4.0", "", "GCC 16.2 or later (found: none)")):
+            printed = self.output("bash", "-euc", script, cmake, gcc, code=1)
+            self.assertIn(refusal, printed)
+            self.assertIn(INSTALL_COMMAND, printed)
+        for cmake, gcc in (("4.4.0", "16.2.0"), ("4.10.1", "17.1.0")):
+            self.output("bash", "-euc", script, cmake, gcc)
 
 
 class OtherSystem(Case):
@@ -134,6 +130,8 @@ class OtherSystem(Case):
         self.write("CMakeLists.txt", LIBRARY_PROJECT)
         self.write("include/pqxx/version.hxx", f'#  define PQXX_VERSION "{pqxx}"\n')
         self.write("include/pg_query.h", f'#define PG_MAJORVERSION "{pg_query}"\n')
+        self.write("include/prometheus/registry.h")
+        self.write("lib/libprometheus-cpp-core.so")
         self.write("lib/libpqxx.so")
         self.write("lib/libpg_query.a")
         return self.output("cmake", "-S", self.work, "-B", self.work / "build", f"-DCMAKE_PREFIX_PATH={self.work}",
