@@ -26,12 +26,12 @@ jobs:
         command: >-
           ${{ fromJSON((github.event_name == 'pull_request' || github.event_name == 'push' && github.ref_type == 'branch')
           && '[".ci/run", "./package all"]'
-          || '[".ci/full test", ".ci/full rest", ".ci/full tidy", ".ci/full alone", "./package all",
+          || '[".ci/full test", ".ci/full rest", ".ci/full tidy", "./package all",
           "cmake/install_packages && cmake -B build && cmake --build build -j 4 && ctest --test-dir build"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:
-      # Only Debian 12 has the linters' versions, and its packages run on Debian 13 too.
+      # Only Debian 12 has clang-format 14, and its packages run on Debian 13 too.
       image: mambaorg/micromamba:debian12
       # Tests and sysroots need namespaces and mounts. Tests also leave orphans, and run scripts from /dev/shm.
       options: --user root --privileged --init --tmpfs /dev/shm:rw,exec,size=8g

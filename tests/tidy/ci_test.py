@@ -111,8 +111,8 @@ class Tiers(unittest.TestCase):
 
     def test_a_commit_is_verified_once_every_stage_has_passed_on_it(self):
         second = self.commit()
-        self.assertEqual(self.run_tier(".ci/full", failing="tidy"), (1, ["test", "test --rest", "tidy", "alone"]))
-        self.assertEqual((self.run_tier(".ci/full", "alone"), self.verified()), ((0, ["alone"]), self.first))
+        self.assertEqual(self.run_tier(".ci/full", failing="tidy"), (1, ["test", "test --rest", "tidy"]))
+        self.assertEqual((self.run_tier(".ci/full", "test"), self.verified()), ((0, ["test"]), self.first))
         self.assertEqual((self.run_tier(".ci/full", "tidy"), self.verified()), ((0, ["tidy"]), second))
         self.commit()
         self.assertEqual((self.run_tier(".ci/full", "tidy"), self.verified()), ((0, ["tidy"]), second))
