@@ -21,7 +21,7 @@ namespace {
 std::vector<std::string> unchecked_ids(std::span<const Check> checks) {
     std::vector<std::string> ids;
     for (const Check& check : checks) {
-        if (check.verdict == Verdict::unknown && !has_item(ids, check.id)) {
+        if (check.verdict == Verdict::unknown && !std::ranges::contains(ids, check.id)) {
             ids.push_back(check.id);
         }
     }

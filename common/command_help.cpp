@@ -1,5 +1,6 @@
 #include "common/command_help.hpp"
 
+#include <algorithm>
 #include <map>
 
 #include <fmt/format.h>
@@ -134,7 +135,7 @@ void find_similar(
     for (const Command& command : group.subcommands()) {
         const CommandInfo& info = command.info();
         const auto resembles = [&word](const std::string& name) { return is_similar(word, name); };
-        if (has_item(info.synonyms, word)) {
+        if (std::ranges::contains(info.synonyms, word)) {
             by_rank[-1].push_back('`' + info.path + '`');
         } else if (depth == 0 && lower_case(info.about).starts_with(word + ' ')) {
             by_rank[0].push_back('`' + info.path + '`');
@@ -227,7 +228,7 @@ Error usage_error(const Command& command, const Lines& unused, const std::string
             similar.push_back(name);
         }
     }
-    if (has_item(similar, typed)) {
+    if (std::ranges::contains(similar, typed)) {
         return {
             ErrorKind::usage,
             "usage",

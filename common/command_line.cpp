@@ -107,7 +107,7 @@ Option* Option::in_range(std::int64_t lowest, std::int64_t highest) {
 
 Option* Option::one_of(const std::vector<std::string>& words) {
     check([words](const std::string& text) {
-        return has_item(words, text)
+        return std::ranges::contains(words, text)
                    ? ""
                    : fmt::format("'{}' isn't one of {}", printable(text, 40), joined(words));
     });
@@ -306,7 +306,7 @@ bool CommandLine::run(int argc, char** argv) {
     }
     for (const Option& option : command->options_) {
         const auto overrides = [&option](const std::string& word) {
-            return has_item(option.info_.names, word.substr(0, word.find('='))) ||
+            return std::ranges::contains(option.info_.names, word.substr(0, word.find('='))) ||
                    word == "--help" || word == "-h";
         };
         const bool is_missing = option.fallback_ && std::ranges::none_of(words, overrides);
@@ -319,7 +319,7 @@ bool CommandLine::run(int argc, char** argv) {
 }
 
 void CommandLine::parse(std::vector<std::string> words) {
-    const bool shows_all = has_item(words, "--all");
+    const bool shows_all = std::ranges::contains(words, "--all");
     std::ranges::reverse(words);  // CLI11 takes them from the back.
     try {
         app_->parse(words);

@@ -69,7 +69,7 @@ bool has_only_digits(std::string_view text) {
 
 std::int64_t unit_factor(const QuantityKind& kind, std::string_view name) {
     for (const QuantityUnit& unit : kind.units) {
-        if (has_item(split_at(unit.names, ' '), lower_case(name))) {
+        if (std::ranges::contains(split_at(unit.names, ' '), lower_case(name))) {
             return unit.factor;
         }
     }

@@ -115,7 +115,7 @@ std::string known_spelling(std::string_view name, const std::vector<std::string>
     std::erase_if(matches, [&](const auto& each) {
         return folded_words(each) != folded_words(typed);
     });
-    if (matches.empty() || has_item(matches, typed)) {
+    if (matches.empty() || std::ranges::contains(matches, typed)) {
         return typed;
     }
     if (matches.size() > 1) {

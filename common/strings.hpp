@@ -9,11 +9,6 @@
 
 namespace tapline {
 
-template <typename List, typename Value>
-[[nodiscard]] bool has_item(const List& list, const Value& value) {
-    return std::find(std::begin(list), std::end(list), value) != std::end(list);
-}
-
 /// The result points into `text`.
 [[nodiscard]] std::string_view trimmed(
     std::string_view text, std::string_view blanks = " \t\r\n\f\v"

@@ -227,7 +227,7 @@ std::vector<std::int64_t> foreign_taps(
 ) {
     std::vector<std::int64_t> foreign;
     std::copy_if(taps.begin(), taps.end(), std::back_inserter(foreign), [&](std::int64_t tap) {
-        return !reply.taps.empty() && !has_item(reply.taps, tap);
+        return !reply.taps.empty() && !std::ranges::contains(reply.taps, tap);
     });
     return foreign;
 }
@@ -239,7 +239,7 @@ Check verdict_of(
     if (const auto foreign = foreign_taps(reply, question.unsettled_taps); !foreign.empty()) {
         std::vector<std::int64_t> own = question.taps;
         std::erase_if(own, [&](std::int64_t tap) {
-            return !has_item(foreign, tap) && !has_item(reply.taps, tap);
+            return !std::ranges::contains(foreign, tap) && !std::ranges::contains(reply.taps, tap);
         });
         check.verdict = Verdict::fail;
         check.code = foreign_taps_code;

@@ -82,12 +82,13 @@ JournalSummary summarize(const JournalStatus& status, const Report& problems) {
         if (!concerned || severity == ProblemSeverity::notice || problem.id == "settings") {
             continue;
         }
-        if (severity != ProblemSeverity::critical && !has_item(charging_codes, problem.id)) {
+        if (severity != ProblemSeverity::critical &&
+            !std::ranges::contains(charging_codes, problem.id)) {
             summary.warnings.push_back(problem);
             continue;
         }
         summary.urgent.push_back(problem);
-        if (!has_item(state_codes, problem.id)) {
+        if (!std::ranges::contains(state_codes, problem.id)) {
             troubles.push_back(problem.measured);
         }
     }

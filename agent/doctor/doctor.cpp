@@ -9,7 +9,6 @@
 #include "agent/doctor/looks.hpp"
 #include "agent/doctor/problems.hpp"
 #include "agent/service/living.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::doctor {
 
@@ -101,7 +100,7 @@ Troubles find_troubles(const Scope& scope, const Report& serving) {
     report = add_quick_checks(scope, settings, std::move(report));
     Report problems = problems_of(report);
     std::erase_if(problems, [&](const Check& check) {
-        return has_item(known_to_central, check.id);
+        return std::ranges::contains(known_to_central, check.id);
     });
     return {problems, unchecked_of(report).empty()};
 }

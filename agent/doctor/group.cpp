@@ -18,7 +18,6 @@
 
 #include "common/error.hpp"
 #include "common/json_text.hpp"
-#include "common/strings.hpp"
 #include "common/system/child.hpp"
 #include "common/system/files.hpp"
 #include "common/system/pipe.hpp"
@@ -229,7 +228,7 @@ Report complete(const Group& group, const Report& told, const End& end, const st
         }
     }
     for (const auto& check : told) {
-        if (group.keeps_other_ids && !has_item(group.ids, check.id)) {
+        if (group.keeps_other_ids && !std::ranges::contains(group.ids, check.id)) {
             report.push_back(check);
             report.back().subject = group.subject;
         }

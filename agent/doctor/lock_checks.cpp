@@ -1,4 +1,5 @@
 // Whether the tap's program can write its pours, as far as locks tell.
+#include <algorithm>
 #include <chrono>
 #include <thread>
 
@@ -10,7 +11,6 @@
 #include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/owner.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::doctor {
 
@@ -43,7 +43,7 @@ std::optional<std::int64_t> lasting(
 ) {
     for (const auto& lock : now) {
         const bool there = lock.first <= bytes.last && lock.last >= bytes.first;
-        if (there && has_item(before, lock) && lock.exclusive == exclusive) {
+        if (there && std::ranges::contains(before, lock) && lock.exclusive == exclusive) {
             return lock.pid;
         }
     }

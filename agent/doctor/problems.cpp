@@ -4,8 +4,6 @@
 #include <array>
 #include <tuple>
 
-#include "common/strings.hpp"
-
 namespace tapline::doctor {
 
 namespace {
@@ -36,7 +34,7 @@ bool is_listed(const Report& problems, const Check& check) {
 }
 
 std::string doctor_id(const Check& check, const std::vector<std::string_view>& ids) {
-    if (has_item(ids, check.id)) {
+    if (std::ranges::contains(ids, check.id)) {
         return check.id;
     }
     return check.id == "journal_mode" || check.id == "pour_trigger" ? "tap_can_pour"
@@ -59,7 +57,8 @@ Report problems_of(const Report& checks) {
 Report unchecked_of(const Report& checks) {
     Report unchecked = checks;
     std::erase_if(unchecked, [](const Check& check) {
-        return check.verdict != Verdict::unknown || has_item(normally_unknown, check.id);
+        return check.verdict != Verdict::unknown ||
+               std::ranges::contains(normally_unknown, check.id);
     });
     return unchecked;
 }

@@ -40,7 +40,7 @@ std::string_view unquoted(std::string_view value) {
 }
 
 void take(Variables& variables, std::string_view name, std::string_view value) {
-    if (has_item(wanted, name)) {
+    if (std::ranges::contains(wanted, name)) {
         variables[std::string(name)] = std::string(value.substr(0, max_value_bytes));
     }
 }
@@ -249,7 +249,7 @@ std::vector<TapProgram> find_tap_programs(const Look& look, const fs::path& jour
         TapProgram one;
         one.pid = pid;
         one.unit = unit_of(look, pid);
-        one.shell = has_item(shells, program);
+        one.shell = std::ranges::contains(shells, program);
         one.opened = there && look.has_open(pid, file);
         one.directory = directory;
         one.python = program.starts_with("python");
@@ -291,7 +291,8 @@ std::vector<std::string> find_tap_journals(const Look& look) {
         std::error_code error;
         const auto file =
             fs::read_symlink(look.at(fmt::format("/proc/{}/cwd", pid)), error) / "local_journal.db";
-        if (!error && fs::is_regular_file(file, error) && !has_item(journals, file.string())) {
+        if (!error && fs::is_regular_file(file, error) &&
+            !std::ranges::contains(journals, file.string())) {
             journals.push_back(file.string());
         }
     }

@@ -46,7 +46,7 @@ std::string lasting_readers(const Look& look, const std::string& shm) {
     std::this_thread::sleep_for(between_looks);
     std::vector<std::string> names;
     for (const auto& lock : readers(look, shm)) {
-        if (has_item(before, lock)) {
+        if (std::ranges::contains(before, lock)) {
             const auto mark = lock.first - journal::read_mark_bytes.first;
             names.push_back(fmt::format("{}, read mark {}", look.process(lock.pid), mark));
         }

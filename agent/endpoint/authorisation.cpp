@@ -37,7 +37,8 @@ bool is_refusal(int status, const nlohmann::json& body) {
     const nlohmann::json& reason = detail.contains("reason") ? detail.at("reason") : detail;
     // Those releases also have no reasons for their conflicts, which all concern a visit or a keg.
     return (status == 409 && detail.is_string()) ||
-           (reason.is_string() && has_item(refusal_reasons, reason.get<std::string>()));
+           (reason.is_string() && std::ranges::contains(refusal_reasons, reason.get<std::string>())
+           );
 }
 
 bool may_be_outage(FailureCause cause) {

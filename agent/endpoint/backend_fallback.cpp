@@ -9,7 +9,6 @@
 #include "agent/endpoint/backend_api.hpp"
 #include "agent/endpoint/routes.hpp"
 #include "common/log.hpp"
-#include "common/strings.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace asio = boost::asio;
@@ -131,7 +130,7 @@ asio::awaitable<bool> BackendFallback::offer(std::shared_ptr<Watched> watched) {
 }
 
 bool BackendFallback::was_declined(const std::string& id) const {
-    return has_item(declined_, id);
+    return std::ranges::contains(declined_, id);
 }
 
 bool BackendFallback::idle() const {

@@ -11,7 +11,6 @@
 
 #include "agent/endpoint/backend_api.hpp"
 #include "common/json_text.hpp"
-#include "common/strings.hpp"
 
 namespace asio = boost::asio;
 
@@ -36,7 +35,7 @@ Routes::Routes(
       backend_(settings.backend, clock),
       fallback_(backend_, disk, clock, [this](const std::string& id, const http::Request& request) {
           // The tap makes no sync call for a pour that the agent was the first to see.
-          if (!has_item(intercepted_ids_, id)) {
+          if (!std::ranges::contains(intercepted_ids_, id)) {
               start_refresh(request);
           }
       }) {

@@ -120,7 +120,7 @@ Settings load_settings(const Flags& flags) {
     Settings settings;
     settings.refresh_screens = read.refresh_screens || flags.refresh_screens;
     settings.backend_fallback = read.backend_fallback && !flags.no_backend_fallback;
-    if (backend.empty() || journals.empty() || has_item(journals, "")) {
+    if (backend.empty() || journals.empty() || std::ranges::contains(journals, "")) {
         throw Error(
             ErrorKind::usage,
             "endpoint_not_configured",
@@ -137,7 +137,7 @@ Settings load_settings(const Flags& flags) {
     }
     for (const auto& journal : journals) {
         auto absolute = std::filesystem::absolute(journal).lexically_normal();
-        if (!has_item(settings.journals, absolute)) {
+        if (!std::ranges::contains(settings.journals, absolute)) {
             settings.journals.push_back(std::move(absolute));
         }
     }

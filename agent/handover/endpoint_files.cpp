@@ -73,7 +73,7 @@ bool is_backend_url(const std::string& url) {
 }
 
 bool is_listen_address(const std::string& address) {
-    return address.starts_with("127.0.0.1:") && !has_item(address, '/') &&
+    return address.starts_with("127.0.0.1:") && !std::ranges::contains(address, '/') &&
            is_backend_url("http://" + address);
 }
 

@@ -17,7 +17,6 @@
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 #include "common/system/shell.hpp"
 
 namespace tapline::handover {
@@ -248,7 +247,7 @@ class Handover {
             // A new program can't run before its journal exists.
             const bool is_moot =
                 no_backend_ && (check.id == "old_loop_settings" || check.id == "tap_program");
-            if (has_item(shown, check.id) && !is_moot) {
+            if (std::ranges::contains(shown, check.id) && !is_moot) {
                 add(std::move(check));
             } else {
                 all_.push_back(std::move(check));

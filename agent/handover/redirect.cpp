@@ -10,7 +10,6 @@
 #include "agent/handover/tap_restart.hpp"
 #include "agent/handover/texts.hpp"
 #include "agent/journal/file/owner.hpp"
-#include "common/strings.hpp"
 #include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 #include "common/system/test_hook.hpp"
@@ -186,7 +185,7 @@ RedirectPlan plan_redirect(const Order& order) {
     const auto installed = doctor::read_endpoint_config(order.look);
     auto& config = plan.config = installed.value_or(EndpointConfig{});
     config.listen = order.listen.value_or(config.listen);
-    const bool known_journal = has_item(config.journals, plan.tap.journal.string());
+    const bool known_journal = std::ranges::contains(config.journals, plan.tap.journal.string());
     if (!known_journal) {
         config.journals.push_back(plan.tap.journal.string());
     }

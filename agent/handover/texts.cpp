@@ -128,12 +128,13 @@ NewText drop_in_text(const DropIn& wanted, const std::optional<std::string>& old
             return refuse_other_user(line, wanted.user);
         }
     }
-    const bool same_owner = has_item(lines, user) && has_item(lines, group);
+    const bool same_owner =
+        std::ranges::contains(lines, user) && std::ranges::contains(lines, group);
     const bool ours = !lines.empty() && lines.front() == marker;
     const bool opened = std::all_of(open.begin(), open.end(), [&](const auto& line) {
-        return has_item(lines, line);
+        return std::ranges::contains(lines, line);
     });
-    if (same_owner && (opened || (!ours && has_item(lines, persons_path)))) {
+    if (same_owner && (opened || (!ours && std::ranges::contains(lines, persons_path)))) {
         return {*old, false, "", "", ""};
     }
     if (!ours || !same_owner) {

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "common/strings.hpp"
-
 namespace tapline::identity {
 
 void AddressSearch::note_request(bool answered, MonoTime now) {
@@ -55,7 +53,7 @@ std::vector<std::string> AddressSearch::candidates(
 void move_to(Identity& identity, const std::string& url, const std::string& configured) {
     auto& previous = identity.previous;
     for (const std::string& left : {configured, identity.central}) {
-        if (!left.empty() && !has_item(previous, left)) {
+        if (!left.empty() && !std::ranges::contains(previous, left)) {
             previous.push_back(left);
         }
     }

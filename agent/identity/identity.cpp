@@ -1,5 +1,6 @@
 #include "agent/identity/identity.hpp"
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <string_view>
@@ -72,8 +73,9 @@ void copy_other_key(const std::filesystem::path& file, const std::string& key) {
 }  // namespace
 
 std::string address_in_use(const Identity& identity, const std::string& configured) {
-    return configured.empty() || has_item(identity.previous, configured) ? identity.central
-                                                                         : configured;
+    return configured.empty() || std::ranges::contains(identity.previous, configured)
+               ? identity.central
+               : configured;
 }
 
 Identity assemble(const std::string& central, sync::Credentials credentials) {

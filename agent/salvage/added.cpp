@@ -1,5 +1,6 @@
 #include "agent/salvage/added.hpp"
 
+#include <algorithm>
 #include <functional>
 #include <optional>
 #include <set>
@@ -253,7 +254,8 @@ std::vector<std::string> copy_added(
             }
         }
     }
-    const bool lost_keys = has_item(left, fmt::format("table {}", journal::source_rows_table));
+    const bool lost_keys =
+        std::ranges::contains(left, fmt::format("table {}", journal::source_rows_table));
     succeeds([&] { journal::repair_source_list(target, lost_keys); });
     transaction.commit();
     return left;

@@ -12,7 +12,6 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
-#include "common/strings.hpp"
 #include "common/version.hpp"
 
 namespace asio = boost::asio;
@@ -101,7 +100,8 @@ void Service::take(Settings fresh, Access access) {
 }
 
 bool Service::wanted(const Served& served) const {
-    return served.generation == generation_ && has_item(settings_.journals, served.file);
+    return served.generation == generation_ &&
+           std::ranges::contains(settings_.journals, served.file);
 }
 
 /// Steps towards the settings as far as it can go now; comes again whenever something has ended.

@@ -193,7 +193,7 @@ std::optional<bool> custody_of(const std::string& gate) {
 
 std::string checked_level(std::string level) {
     constexpr std::array<std::string_view, 4> levels{"debug", "info", "warn", "error"};
-    if (!has_item(levels, level)) {
+    if (!std::ranges::contains(levels, level)) {
         throw usage(
             fmt::format("log_level can't be \"{}\"", printable(level)),
             "use debug, info, warn or error"

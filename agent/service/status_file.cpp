@@ -13,7 +13,6 @@
 #include <fmt/format.h>
 
 #include "common/spdlog.hpp"
-#include "common/strings.hpp"
 #include "common/system/exclusive_lock.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
@@ -123,7 +122,7 @@ std::vector<FoundStatus> find_status_files(
                 const std::string name = entry.path().filename().string();
                 // RUNTIME_DIRECTORY usually repeats /run/tapline.
                 if (name.starts_with("agent-") && name.ends_with(".json") &&
-                    !has_item(files, entry.path())) {
+                    !std::ranges::contains(files, entry.path())) {
                     files.push_back(entry.path());
                 }
             }

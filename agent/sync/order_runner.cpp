@@ -16,7 +16,6 @@
 #include "common/revision/tap_statements.hpp"
 #include "common/revision/user_revisions.hpp"
 #include "common/spdlog.hpp"
-#include "common/strings.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::sync {
@@ -208,7 +207,7 @@ OrderRunner::Pause OrderRunner::upgrade(
 }
 
 void OrderRunner::downgrade(const journal::UserRevisionState& state) {
-    if (!record_.target.empty() && !has_item(state.ids(), record_.target)) {
+    if (!record_.target.empty() && !std::ranges::contains(state.ids(), record_.target)) {
         throw unusable_order(state.head(), record_.target);
     }
     record_.outcome->revision = state.unfinished.empty() ? state.head() : state.unfinished;
@@ -298,7 +297,7 @@ journal::UserMigrateOptions OrderRunner::migrate_options() const {
     options.migrate.writer_statements = settings_.writer_statements;
     const auto backups = backup_names(file_);
     options.backup = std::all_of(backups.begin(), backups.end(), [this](const std::string& name) {
-        return has_item(record_.earlier_backups, name);
+        return std::ranges::contains(record_.earlier_backups, name);
     });
     options.cancelled = [this] { return cancelled_.load(); };
     return options;

@@ -17,7 +17,6 @@
 #include "agent/sync/poll_schedule.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
-#include "common/strings.hpp"
 #include "common/system/clock.hpp"
 
 namespace asio = boost::asio;
@@ -183,7 +182,7 @@ bool Watch::needs_fast_tick(const Entry& entry) {
         return false;
     }
     const bool hints_work = entry.generation != 0 && entry.shm >= 0 && !entry.hints_missed &&
-                            !entry.watches.empty() && !has_item(entry.watches, -1);
+                            !entry.watches.empty() && !std::ranges::contains(entry.watches, -1);
     return !hints_work || entry.swap_check_due || entry.writer || journal::reader_of(entry.real) ||
            journal->is_displaced() || journal::key_of(entry.file) != entry.keys.main ||
            journal::key_of(journal::JournalPaths(entry.real).shm()) != entry.keys.shm;
@@ -220,7 +219,7 @@ void Watch::read_hints() {
 
 void Watch::take_hint(Entry& entry, int watch, std::uint32_t mask) {
     const bool overflow = (mask & IN_Q_OVERFLOW) != 0;
-    if (!overflow && !has_item(entry.watches, watch)) {
+    if (!overflow && !std::ranges::contains(entry.watches, watch)) {
         return;
     }
     if (overflow || watch == entry.descriptor) {
@@ -352,7 +351,7 @@ void Watch::ask_writer(Entry& entry) {
 }
 
 void Watch::watch_wal(Entry& entry) {
-    const bool complete = !entry.watches.empty() && !has_item(entry.watches, -1);
+    const bool complete = !entry.watches.empty() && !std::ranges::contains(entry.watches, -1);
     if (complete || !inotify_.is_open() || entry.store->peek() == nullptr) {
         return;
     }
@@ -362,7 +361,7 @@ void Watch::watch_wal(Entry& entry) {
         const int watch = ::inotify_add_watch(inotify_.native_handle(), path.c_str(), mask);
         // A directory may allow us to pass but not to read it. The idle tick sees its renaming.
         const bool unreadable = watch < 0 && errno == EACCES && (mask & IN_ATTRIB) == 0;
-        if (!unreadable && !has_item(entry.watches, watch)) {
+        if (!unreadable && !std::ranges::contains(entry.watches, watch)) {
             entry.watches.push_back(watch);
         }
         return watch;
@@ -382,7 +381,7 @@ void Watch::watch_wal(Entry& entry) {
     }
     // A commit may have begun before there was a watch.
     const auto now = std::chrono::steady_clock::now();
-    if (!has_item(entry.watches, -1)) {
+    if (!std::ranges::contains(entry.watches, -1)) {
         entry.writes = Writes{now, now};
         asio::post(tick_.get_executor(), [this] {
             if (!stopped_) {
@@ -395,7 +394,7 @@ void Watch::watch_wal(Entry& entry) {
 void Watch::forget_wal(Entry& entry) {
     for (const int watch : std::exchange(entry.watches, {})) {
         const bool shared = std::ranges::any_of(entries_, [watch](const auto& other) {
-            return has_item(other->watches, watch);
+            return std::ranges::contains(other->watches, watch);
         });
         if (watch >= 0 && !shared) {
             ::inotify_rm_watch(inotify_.native_handle(), watch);

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <array>
 #include <filesystem>
 #include <iostream>
@@ -158,11 +159,12 @@ int run_program(int argc, char** argv) {
     line.before_command([&](const Command& command) { audit.begin(context, command); });
     try {
         const std::vector<std::string_view> arguments(argv, argv + argc);
-        context.json = has_item(arguments, "--json");
+        context.json = std::ranges::contains(arguments, "--json");
         std::optional<FittedStream> output;
         std::optional<FittedStream> errors;
         if (prose_commands.find(' ' + context.typed_command + ' ') != std::string_view::npos &&
-            !context.json && !has_item(arguments, "--csv") && !has_item(arguments, "--help")) {
+            !context.json && !std::ranges::contains(arguments, "--csv") &&
+            !std::ranges::contains(arguments, "--help")) {
             output.emplace(std::cout, STDOUT_FILENO);
             errors.emplace(std::cerr, STDERR_FILENO);
         }

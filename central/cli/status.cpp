@@ -1,4 +1,5 @@
 // status: the start page's reading on one screen.
+#include <algorithm>
 #include <iostream>
 
 #include <fmt/format.h>
@@ -151,13 +152,14 @@ StatusReport read_status(
         ++findings.severities[ProblemSeverity::critical];
     }
     const auto key = backup::find_key_on_server(context.beside_config(backup::public_key_name));
-    if (key && !has_item(data.policy.accepted, "recovery_key_here")) {
+    if (key && !std::ranges::contains(data.policy.accepted, "recovery_key_here")) {
         findings.alerts.push_back({"recovery_key_here", *key, {}, *key});
         ++findings.severities[ProblemSeverity::notice];
     }
     const std::string zone = setup::machine_zone("/");
     if (!zone.empty() && context.settings().page.zone == "UTC" &&
-        !has_item(data.policy.accepted, "utc_days") && has_device_without_zone(session)) {
+        !std::ranges::contains(data.policy.accepted, "utc_days") &&
+        has_device_without_zone(session)) {
         findings.alerts.push_back({"utc_days", zone, {}, zone});
         ++findings.severities[ProblemSeverity::notice];
     }

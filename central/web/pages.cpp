@@ -18,7 +18,6 @@
 #include "central/web/views/view_taps.hpp"
 #include "central/web/views/views.hpp"
 #include "common/revision/embedded.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::page {
 
@@ -120,7 +119,7 @@ Page read_pour_page(const View& view, pg::Session& session, const Options& optio
                 .amounts_cents;
         story.lost = read_lost_entries(session);
         std::erase_if(story.lost, [&item](const auto& entry) {
-            return !has_item(entry.ids, item.id);
+            return !std::ranges::contains(entry.ids, item.id);
         });
     }
     if (item.state == "waiting" &&

@@ -1,5 +1,7 @@
 #include "common/revision/compose.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "common/error.hpp"
@@ -161,7 +163,7 @@ std::vector<std::string> parents_for(
         for (const std::string& id :
              is_keyword(parse_name(target).symbol) ? main_heads(lineage, named) : named) {
             const std::string& file = lineage.at(id).file;
-            if (has_item(parents, id)) {
+            if (std::ranges::contains(parents, id)) {
                 throw Error(
                     ErrorKind::usage,
                     "duplicate_id",

@@ -79,7 +79,7 @@ std::vector<Directive> find_directives(const Source& source, std::span<const Tok
         }
         const std::size_t verb_end = std::min(text->find_first_of(" \t"), text->size());
         const std::string_view verb = text->substr(0, verb_end);
-        if (!has_item(verbs, verb)) {
+        if (!std::ranges::contains(verbs, verb)) {
             syntax_error(
                 source,
                 tokens[i].line,
@@ -117,7 +117,7 @@ std::map<std::string, std::string, std::less<>> parse_arguments(
                 fmt::format("found '{}'", from)
             );
         }
-        if (!has_item(known, key)) {
+        if (!std::ranges::contains(known, key)) {
             syntax_error(
                 source,
                 directive.line,

@@ -120,7 +120,7 @@ std::vector<std::string> list_of(
     }
     for (const std::string& part : split_at(found->second.text, ',')) {
         const std::string item(trimmed(part));
-        if (!valid(item) || has_item(items, item) || items.size() == max_list_items) {
+        if (!valid(item) || std::ranges::contains(items, item) || items.size() == max_list_items) {
             syntax_error(
                 source,
                 found->second.line,

@@ -5,7 +5,6 @@
 
 #include "common/error.hpp"
 #include "common/revision/plan.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -79,7 +78,7 @@ class Interleaver {
                 continue;
             }
             for (const std::string& each : applied_[other]) {
-                if (has_item(parts_[other].lineage->needs_elsewhere(each), id)) {
+                if (std::ranges::contains(parts_[other].lineage->needs_elsewhere(each), id)) {
                     return fmt::format(
                         "{} can't be downgraded while {} of {} needs it",
                         id,

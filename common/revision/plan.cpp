@@ -148,7 +148,7 @@ Plan plan_downgrade(
     const Ids roots = roots_above(lineage, target);
     IdSet going = lineage.with_descendants(roots);
     std::erase_if(going, [&](const std::string& id) { return !done.contains(id); });
-    const bool is_head = target.id && has_item(heads, *target.id);
+    const bool is_head = target.id && std::ranges::contains(heads, *target.id);
     const bool forked =
         target.id ? !lineage.children(*target.id).empty() : !lineage.bases().empty();
     if ((target.id && going.empty() && !is_head) || (roots.empty() && forked)) {

@@ -8,7 +8,6 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/revision/retirement.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -72,7 +71,7 @@ Ids below_heads(const Lineage& lineage, const Name& name) {
     Ids found;
     for (const std::string& head : heads) {
         const Place place = walk(lineage, head, name, AtEnd::fail);
-        if (place && !has_item(found, *place)) {
+        if (place && !std::ranges::contains(found, *place)) {
             found.push_back(*place);
         }
     }

@@ -2,7 +2,6 @@
 
 #include "common/revision/plan.hpp"
 #include "common/revision/resolve.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -36,7 +35,7 @@ IdSet rows_of(const Lineage& lineage, const Ids& rows, std::string_view target, 
 
 void add_unique(Ids& ids, const Ids& more) {
     for (const std::string& id : more) {
-        if (!has_item(ids, id)) {
+        if (!std::ranges::contains(ids, id)) {
             ids.push_back(id);
         }
     }
@@ -56,7 +55,9 @@ Plan plan_stamp(const Lineage& lineage, const Ids& rows, const Ids& targets, boo
     }
     // A row that is named as a target stays, whatever happens to the others.
     Ids replaced(about.begin(), about.end());
-    std::erase_if(replaced, [&](const std::string& id) { return has_item(wanted, id); });
+    std::erase_if(replaced, [&](const std::string& id) {
+        return std::ranges::contains(wanted, id);
+    });
     IdSet after(before.begin(), before.end());
     Plan plan;
     const auto take_away = [&] {

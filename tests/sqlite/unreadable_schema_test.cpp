@@ -1,4 +1,6 @@
 // A tap's SQLite may be newer than the agent's, and may have collations and functions of its own.
+#include <algorithm>
+
 #include <catch2/catch.hpp>
 #include <sqlite3.h>
 
@@ -7,7 +9,6 @@
 #include "agent/journal/file/integrity.hpp"
 #include "agent/journal/journal.hpp"
 #include "agent/journal/schema/repair/damage_check.hpp"
-#include "common/strings.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/sqlite/salvage_checks.hpp"
 
@@ -92,7 +93,7 @@ TEST_CASE("Pours whose own schema is too new are neither written nor salvaged", 
     CHECK(code_of_refusal([&] { std::ignore = salvage::salvage(file); }) == "unreadable_schema");
     salvage::SalvageOptions options;
     options.drop_unreadable = true;
-    CHECK(has_item(salvage::salvage(file, options).left_behind, "table calibration"));
+    CHECK(std::ranges::contains(salvage::salvage(file, options).left_behind, "table calibration"));
     require_sends(*journal::Journal::open(file));
 }
 

@@ -229,7 +229,7 @@ Span value_after(const std::string& text, Span name, bool header) {
 }
 
 bool is_part(std::string_view name, const std::string& text, std::size_t at) {
-    const bool whole = has_item(whole_names, name);
+    const bool whole = std::ranges::contains(whole_names, name);
     const auto end = at + name.size();
     return whole && ((at > 0 && is_word(text[at - 1]) && text[at - 1] != '_') ||
                      (end < text.size() && is_word(text[end])));

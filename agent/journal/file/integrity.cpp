@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/first_column.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -69,7 +68,8 @@ std::vector<std::string> unreadable_objects(Database& database) {
     }
     std::vector<std::string> objects = database.unparsed_objects();
     for (const std::string& table : all_texts(database.prepare(stored_tables_sql))) {
-        if (!can_check(database, quote_name(table)) && !has_item(objects, "table " + table)) {
+        if (!can_check(database, quote_name(table)) &&
+            !std::ranges::contains(objects, "table " + table)) {
             objects.push_back("table " + table);
         }
     }

@@ -1,10 +1,11 @@
 #include "agent/journal/revisions/chain_checks.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "agent/journal/schema/schema_run.hpp"
 #include "common/revision/digest.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -91,7 +92,7 @@ bool needs_upgrade(const UserRevisionState& state, const LogEntry& next) {
 void require_central(const revision::Revision& revision, const CentralWord& central) {
     const auto& required = revision.requires_central;
     if (central.revision.empty() || central_has(required, central.revision) ||
-        has_item(central.app_revisions, required)) {
+        std::ranges::contains(central.app_revisions, required)) {
         return;
     }
     throw Error(

@@ -24,7 +24,6 @@
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/revision/user_revisions.hpp"
 #include "common/spdlog.hpp"
-#include "common/strings.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::journal {
@@ -311,7 +310,7 @@ bool is_waiting(const Error& error) noexcept {
     // The agent salvages a damaged journal by itself.
     return kind == ErrorKind::storage_busy || kind == ErrorKind::storage_full ||
            kind == ErrorKind::storage_corrupt || kind == ErrorKind::unreachable ||
-           has_item(waiting_refusals, error.code());
+           std::ranges::contains(waiting_refusals, error.code());
 }
 
 UserMigrateReport apply_user_revision(

@@ -16,7 +16,6 @@
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/log.hpp"
 #include "common/row_hash.hpp"
-#include "common/strings.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::journal {
@@ -64,7 +63,7 @@ constexpr int search_time_factor = 300;
 bool inserts_omit(const std::vector<WriterStatement>& registered, const std::string& column) {
     bool omitted = false;
     for (const auto& statement : registered) {
-        if (statement.positional || has_item(statement.columns, column)) {
+        if (statement.positional || std::ranges::contains(statement.columns, column)) {
             return false;
         }
         omitted =

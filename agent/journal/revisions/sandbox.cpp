@@ -1,5 +1,6 @@
 #include "agent/journal/revisions/sandbox.hpp"
 
+#include <algorithm>
 #include <array>
 
 #include <fmt/format.h>
@@ -23,7 +24,7 @@ constexpr std::array<std::string_view, 3> forbidden_virtual_tables{
     "dbstat", "sqlite_dbpage", "sqlite_stmt"};
 
 bool is_accessible(const std::string& table) {
-    return !is_reserved_name(table) && !has_item(forbidden_virtual_tables, table) &&
+    return !is_reserved_name(table) && !std::ranges::contains(forbidden_virtual_tables, table) &&
            !table.starts_with("pragma_");
 }
 
@@ -57,7 +58,7 @@ bool is_builtin_column(std::string_view name) {
 }
 
 void check_statement(const StatementInfo& info) {
-    if (!has_item(allowed_keywords, info.keyword)) {
+    if (!std::ranges::contains(allowed_keywords, info.keyword)) {
         refuse_forbidden(info.keyword);
     }
     if (info.alter == StatementInfo::Alter::rename_table &&
@@ -79,7 +80,7 @@ bool revision_may(const SqlAction& action) {
         case SQLITE_REINDEX:  // a part of CREATE INDEX
             return true;
         case SQLITE_FUNCTION:
-            return !has_item(forbidden_functions, lower_case(action.second));
+            return !std::ranges::contains(forbidden_functions, lower_case(action.second));
         case SQLITE_READ:
             return is_accessible(name);
         // DDL writes sqlite_schema. SQLite itself refuses any other statement that tries.

@@ -95,7 +95,7 @@ bool is_loopback(const std::string& host) {
 }
 
 std::string host_and_port(const std::string& host, const std::string& port) {
-    return (has_item(host, ':') ? '[' + host + ']' : host) + ':' + port;
+    return (std::ranges::contains(host, ':') ? '[' + host + ']' : host) + ':' + port;
 }
 
 std::variant<CentralAddress, std::string> parse_origin(const std::string& url) {

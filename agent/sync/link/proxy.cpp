@@ -58,7 +58,7 @@ Proxy parse_proxy(const ProxySettings& settings, ErrorKind error_kind) {
     Proxy proxy;
     if (const auto at = rest.rfind('@'); at != std::string_view::npos) {
         const std::string_view login = rest.substr(0, at);
-        const char* const no_password = has_item(login, ':') ? "" : ":";
+        const char* const no_password = std::ranges::contains(login, ':') ? "" : ":";
         proxy.authorization = "Basic " + wire::base64_encode(percent_decoded(login) + no_password);
         rest.remove_prefix(at + 1);
     }
@@ -68,17 +68,18 @@ Proxy parse_proxy(const ProxySettings& settings, ErrorKind error_kind) {
         throw bad_proxy_url(error_kind, settings, *why);
     }
     const auto& address = std::get<CentralAddress>(parsed);
-    if (!rest.starts_with('[') && has_item(address.host, ':')) {
+    if (!rest.starts_with('[') && std::ranges::contains(address.host, ':')) {
         throw bad_proxy_url(error_kind, settings, "its host name contains a colon");
     }
     proxy.host = address.host;
-    proxy.port = has_item(rest, ':') && !rest.ends_with(']') ? address.port : default_proxy_port;
+    proxy.port = std::ranges::contains(rest, ':') && !rest.ends_with(']') ? address.port
+                                                                          : default_proxy_port;
     return proxy;
 }
 
 /// Returns 4 or 16 bytes, or none if the text is no IP address.
 std::vector<unsigned char> ip_address_bytes(const std::string& text) {
-    const bool v6 = has_item(text, ':');
+    const bool v6 = std::ranges::contains(text, ':');
     std::vector<unsigned char> bytes(v6 ? sizeof(in6_addr) : sizeof(in_addr));
     if (::inet_pton(v6 ? AF_INET6 : AF_INET, text.c_str(), bytes.data()) != 1) {
         bytes.clear();

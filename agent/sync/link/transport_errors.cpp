@@ -1,5 +1,6 @@
 #include "agent/sync/link/transport_errors.hpp"
 
+#include <algorithm>
 #include <array>
 #include <string_view>
 
@@ -8,7 +9,6 @@
 #include <openssl/ssl.h>
 
 #include "common/log.hpp"
-#include "common/strings.hpp"
 #include "common/wire/wire.hpp"
 
 namespace tapline::sync {
@@ -73,7 +73,7 @@ bool is_handshake_failure(const Error& failure) {
         "tls_intercepted",
         "wrong_authority",
         "wrong_host"};
-    return has_item(codes, failure.code());
+    return std::ranges::contains(codes, failure.code());
 }
 
 Error central_unreachable(const CentralAddress& address, const std::string& what) {

@@ -91,7 +91,7 @@ std::string change_charges_text(
             settle::money_text(price.wrong_cents_per_liter),
             settle::money_text(price.right_cents_per_liter)
         );
-        if (!has_item(prices, pair)) {
+        if (!std::ranges::contains(prices, pair)) {
             prices.push_back(pair);
         }
     }

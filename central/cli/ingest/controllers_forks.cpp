@@ -1,4 +1,5 @@
 // controllers forks, forks grant, move: journals that two devices show, and whose a journal is.
+#include <algorithm>
 #include <memory>
 
 #include <fmt/format.h>
@@ -9,7 +10,6 @@
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
 #include "common/json_mapping.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::fleet {
 
@@ -154,8 +154,9 @@ void grant_epoch(const Context& context, const ForkFlags& flags) {
         std::string text;
         for (const auto& fork : fleet::list_forks(session, false)) {
             for (const auto& side : fork.sides) {
-                const char* fate =
-                    has_item(flags.sides, side.id) ? "would be charged:\n" : "would be refused:\n";
+                const char* fate = std::ranges::contains(flags.sides, side.id)
+                                       ? "would be charged:\n"
+                                       : "would be refused:\n";
                 text += fork.journal_id == journal ? fate + side_text(side) : "";
             }
         }

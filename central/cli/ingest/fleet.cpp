@@ -371,7 +371,7 @@ void compat_of(Context& context, CompatOptions options) {
     const auto published = compat::published_revisions(session);
     known.insert(known.end(), published.begin(), published.end());
     const std::string required =
-        has_item(known, options.revision)
+        std::ranges::contains(known, options.revision)
             ? options.revision
             : revision::required_journal(session, options.files.load(), options.revision, known);
     const auto found = compat::blockers(session, required);

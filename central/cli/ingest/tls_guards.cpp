@@ -1,5 +1,6 @@
 #include "central/cli/ingest/tls_guards.hpp"
 
+#include <algorithm>
 #include <functional>
 
 #include <fmt/format.h>
@@ -123,7 +124,9 @@ std::string require_new_root(const Context& context, const std::string& director
                "it.\n";
     }
     const std::string id = pki::root_id(next->root);
-    const auto has_root = [&](const auto& device) { return has_item(device.root_ids, id); };
+    const auto has_root = [&](const auto& device) {
+        return std::ranges::contains(device.root_ids, id);
+    };
     require_of_all_devices(devices, has_root, "may still lack the new root", rotation_remedy);
     return {};
 }
@@ -134,7 +137,7 @@ void require_new_certificates(const Context& context, const std::string& directo
         old_ids.push_back(pki::root_id(root));
     }
     const auto has_renewed = [&](const auto& device) {
-        return !device.issuer_id.empty() && !has_item(old_ids, device.issuer_id);
+        return !device.issuer_id.empty() && !std::ranges::contains(old_ids, device.issuer_id);
     };
     auto session = connect_for_guard(context, directory);
     require_of_all_devices(

@@ -1,5 +1,6 @@
 #include "central/cli/ops/backup_remove.hpp"
 
+#include <algorithm>
 #include <memory>
 
 #include <fmt/format.h>
@@ -64,7 +65,7 @@ void refuse_if_change_is_open(const Context& context, const backup::Manifest& ma
     ChangeOptions options;
     options.id = manifest.change;
     if (!options.id.empty() &&
-        has_item(change::list_changes(options.changes(context)), options.id) &&
+        std::ranges::contains(change::list_changes(options.changes(context)), options.id) &&
         !change::is_over(change::fold(options.record(context)).state)) {
         throw Error(
             ErrorKind::refused,

@@ -142,7 +142,7 @@ change::MigrateOptions MigrationFlags::read() const {
 void check_run_options(const change::Change& found, const change::MigrateOptions& options) {
     const std::vector<std::string>& smoke = found.planned().settings.smoke;
     for (const std::string& statement : options.despite) {
-        if (!has_item(smoke, statement)) {
+        if (!std::ranges::contains(smoke, statement)) {
             throw Error(
                 ErrorKind::usage,
                 "unknown_check",

@@ -1,5 +1,6 @@
 #include "central/cli/schema/rekey_output.hpp"
 
+#include <algorithm>
 #include <map>
 
 #include <fmt/format.h>
@@ -229,7 +230,7 @@ void RekeyOutput::add_plan(
     }
     json["notes"] = remarks_json(notes);
     std::erase_if(notes, [this](const rekey::Remark& note) {
-        return !verbose && has_item(descriptive_notes, note.code);
+        return !verbose && std::ranges::contains(descriptive_notes, note.code);
     });
     text += remarks_text("notes", notes, verbose);
 

@@ -1,5 +1,7 @@
 #include "central/cli/schema/revision_column.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -168,7 +170,7 @@ void refuse_beside_alembic(const Context& context, const std::string& directory)
 void require_taps_ready(const Context& context, const std::string& retired_by) {
     auto session = connect_if_possible(context, "whether the taps are ready");
     if (session && revision::keeps_alembic(*session) &&
-        (!has_item(compat::published_revisions(*session), retired_by) ||
+        (!std::ranges::contains(compat::published_revisions(*session), retired_by) ||
          !compat::are_taps_updated(*session, retired_by) ||
          !compat::blockers(*session, retired_by).empty())) {
         throw Error(

@@ -44,7 +44,7 @@ void add_entries(
     const Ids& rows
 ) {
     for (const std::string& id : ids) {
-        entries.push_back({&one, &one.lineage.at(id), has_item(rows, id)});
+        entries.push_back({&one, &one.lineage.at(id), std::ranges::contains(rows, id)});
     }
 }
 
@@ -76,7 +76,7 @@ void history(const Context& context, const ListOptions& options) {
     const std::vector<std::size_t> to = revision::lineages_in_range(set, range->to);
     std::vector<Entry> entries;
     for (std::size_t i = set.size(); i-- > 0;) {
-        if (has_item(from, i) && has_item(to, i)) {
+        if (std::ranges::contains(from, i) && std::ranges::contains(to, i)) {
             add_entries(entries, set[i], list_range(set[i].lineage, rows[i], *range), rows[i]);
         }
     }
@@ -124,8 +124,9 @@ Ids branch_points(const revision::Lineage& lineage) {
 }
 
 void show_revisions(const Context& context, const ListOptions& options) {
-    const LineageSet set =
-        has_item(options.targets, "current") ? options.load() : options.load_with_journal();
+    const LineageSet set = std::ranges::contains(options.targets, "current")
+                               ? options.load()
+                               : options.load_with_journal();
     std::vector<Entry> entries;
     for (const std::string& target : options.targets) {
         if (target == "current") {

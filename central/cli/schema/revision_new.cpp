@@ -239,7 +239,7 @@ void draft_and_write(
 bool merge_journal(const Context& context, const NewOptions& options) {
     const bool only_journal = revision::selects_only_journal(options);
     if (options.show_steps || options.directory.empty() || !revision::selects_journal(options) ||
-        (!only_journal && !has_item(options.targets, "heads"))) {
+        (!only_journal && !std::ranges::contains(options.targets, "heads"))) {
         return false;
     }
     std::vector<std::string> files;
@@ -289,7 +289,7 @@ void merge(const Context& context, NewOptions& options) {
             "name the heads, or write 'heads'"
         );
     }
-    if (fresh.revises.size() == 1 && has_item(options.targets, "heads")) {
+    if (fresh.revises.size() == 1 && std::ranges::contains(options.targets, "heads")) {
         print(context, {{"files", std::vector<std::string>()}}, "there is nothing to merge\n");
         return;
     }

@@ -31,7 +31,7 @@ std::string heads_line(
         if (one.lineage.find(id) == nullptr) {
             shown.push_back(id + " (unknown to this program)");
         } else {
-            shown.push_back(has_item(one.lineage.heads(), id) ? id + " (head)" : id);
+            shown.push_back(std::ranges::contains(one.lineage.heads(), id) ? id + " (head)" : id);
         }
     }
     return shown.empty() ? "base" : joined(shown);
@@ -62,7 +62,7 @@ std::vector<std::string> heads_by_dependency(
         const bool last = std::none_of(above.begin(), above.end(), [&](const std::string& each) {
             return applied.contains(each);
         });
-        if (last && !has_item(rows, id)) {
+        if (last && !std::ranges::contains(rows, id)) {
             found.push_back(id);
         }
     }

@@ -18,7 +18,7 @@ namespace {
 
 bool suggests_stamp(const Error& error) {
     constexpr std::string_view codes[] = {"half_done", "digest_changed", "not_at_head"};
-    return has_item(codes, error.code()) ||
+    return std::ranges::contains(codes, error.code()) ||
            dynamic_cast<const revision::VersionTableError*>(&error) != nullptr;
 }
 

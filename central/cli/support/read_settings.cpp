@@ -20,7 +20,7 @@ std::string load_word(ConfigFile& file, Setting setting, const std::vector<std::
     std::string word = words.front();
     setting.meaning += " (" + joined(words) + ")";
     file.load(setting, word);
-    if (!has_item(words, word)) {
+    if (!std::ranges::contains(words, word)) {
         file.refuse(setting.key + " must be one of " + joined(words), "correct the value");
     }
     return word;

@@ -1,5 +1,6 @@
 #include "central/cli/support/revision_options.hpp"
 
+#include <algorithm>
 #include <iostream>
 #include <set>
 
@@ -100,7 +101,7 @@ Command* add_revision_verb(
     add_dir_option(
         *verb,
         options.directory,
-        has_item(journal_commands, name) ? Revisions::any : Revisions::postgres
+        std::ranges::contains(journal_commands, name) ? Revisions::any : Revisions::postgres
     );
     add_json_option(*verb, context);
     return verb;

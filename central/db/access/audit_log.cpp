@@ -1,11 +1,12 @@
 #include "central/db/access/audit_log.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/db/level/capabilities.hpp"
 #include "central/db/pg/decode.hpp"
 #include "common/log.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::access {
 
@@ -150,7 +151,7 @@ AuditLog read_audit_log(pg::Session& session, const AuditFilter& filter) {
         if (access == level::Access::usable) {
             decisions += fmt::format(command_decisions_sql, outcome, sql);
         } else if (const std::string name = "tapline." + std::string(table);
-                   access == level::Access::denied && !has_item(log.unread, name)) {
+                   access == level::Access::denied && !std::ranges::contains(log.unread, name)) {
             log.unread.push_back(name);
         }
     }

@@ -1,5 +1,7 @@
 #include "central/db/compat/blockers.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
@@ -11,7 +13,6 @@
 #include "common/error.hpp"
 #include "common/revision/retirement.hpp"
 #include "common/revision/user_revisions.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::compat {
 
@@ -301,7 +302,7 @@ std::string why(const Dependent& dependent) {
 }
 
 std::string published_retirement(pg::Session& session, const std::string& id) {
-    if (!has_item(published_revisions(session), id)) {
+    if (!std::ranges::contains(published_revisions(session), id)) {
         return {};
     }
     const pg::Result body = session.query(retiring_body_sql, id);
@@ -319,7 +320,7 @@ bool are_taps_updated(pg::Session& session, const std::string& id) {
 std::vector<Blocker> blockers(pg::Session& session, const std::string& required) {
     std::vector<Blocker> found;
     const pg::Result rows =
-        has_item(published_revisions(session), required)
+        std::ranges::contains(published_revisions(session), required)
             ? session.query(
                   with_user_reports(session, user_blockers_sql),
                   required,

@@ -1,5 +1,6 @@
 #include "central/db/compat/contract.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -88,7 +89,7 @@ bool is_fixed(pg::Session& session, const Contract& contract) {
 
 /// A new or scratch database has no controllers, and nothing is published there.
 void refuse_unpublished(pg::Session& session, const Contract& contract) {
-    if (!has_item(published_revisions(session), contract.journal) &&
+    if (!std::ranges::contains(published_revisions(session), contract.journal) &&
         session.run(any_controller_sql)[0].boolean(0)) {
         throw Error(
             ErrorKind::refused,

@@ -1,5 +1,7 @@
 #include "central/db/level/capabilities.hpp"
 
+#include <algorithm>
+
 #include "common/strings.hpp"
 
 namespace tapline::level {
@@ -39,7 +41,7 @@ Access Capabilities::access(std::string_view table, Right right) const {
     if (found == rights_.end()) {
         return Access::absent;
     }
-    return has_item(found->second, right) ? Access::usable : Access::denied;
+    return std::ranges::contains(found->second, right) ? Access::usable : Access::denied;
 }
 
 // `grants` gives the rights on all these tables at once, so a few stand for the rest. A role that

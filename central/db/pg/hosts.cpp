@@ -57,7 +57,7 @@ std::vector<libpq::Settings> split_hosts(const libpq::Settings& settings) {
     ));
     for (const auto& [keyword, value] : settings) {
         const bool is_list =
-            keyword.starts_with("host") || (keyword == "port" && has_item(value, ','));
+            keyword.starts_with("host") || (keyword == "port" && std::ranges::contains(value, ','));
         const auto values = is_list ? split_at(value, ',') : std::vector(hosts.size(), value);
         if (values.size() != hosts.size()) {
             return {};

@@ -1,5 +1,6 @@
 #include "central/db/settling_rules/added_columns.hpp"
 
+#include <algorithm>
 #include <vector>
 
 #include <fmt/format.h>
@@ -68,10 +69,10 @@ std::string resolve_added_columns(Rules& rules, std::string_view file) {
     std::vector<std::string> names;
     for (const auto& [name, expression] : rules.added_columns) {
         const std::string need = pours.table.text() + "." + name;
-        if (has_item(pours.columns, name)) {
+        if (std::ranges::contains(pours.columns, name)) {
             throw_invalid_rules(file, fmt::format("`book` and `Added Column` both write {}", need));
         }
-        if (!has_item(rules.needs, need)) {
+        if (!std::ranges::contains(rules.needs, need)) {
             rules.needs.push_back(need);
         }
         rules.rights.push_back({table, fmt::format("SELECT ({})", sql::quote(name))});

@@ -38,7 +38,7 @@ std::vector<std::string> unfilled(const Rules& rules, const Schema& schema) {
          column != schema.columns.end() && column->first.starts_with(prefix);
          ++column) {
         const auto name = column->first.substr(prefix.size());
-        if (column->second && !has_item(target.columns, name)) {
+        if (column->second && !std::ranges::contains(target.columns, name)) {
             columns.push_back(column->first);
         }
     }
@@ -73,7 +73,8 @@ void remove_rights_on_dropped_columns(Rules& rules, const Schema& schema) {
         const auto dropped = std::erase_if(parsed.columns, [&](const std::string& column) {
             std::string name = right.table + "." + column;
             std::erase(name, '"');
-            return has_item(rules.no_longer_needs, name) && !schema.columns.contains(name);
+            return std::ranges::contains(rules.no_longer_needs, name) &&
+                   !schema.columns.contains(name);
         });
         if (dropped == 0) {
             remaining.push_back(right);

@@ -1,5 +1,6 @@
 #include "central/db/settling_rules/indexes.hpp"
 
+#include <algorithm>
 #include <array>
 #include <optional>
 #include <set>
@@ -98,7 +99,7 @@ bool is_run_by_settling(const Rules& rules, const SqlStatement& section) {
         &rules.correct,
         &rules.on_tap,
         &rules.shifts};
-    return !has_item(reports, &section) && !is_operator_section(section);
+    return !std::ranges::contains(reports, &section) && !is_operator_section(section);
 }
 
 }  // namespace

@@ -222,7 +222,7 @@ void drop_outdated_sections(Rules& rules, const std::vector<const SqlStatement*>
           {&rules.pours, &rules.booked_by_hand},
           {&rules.pours, &rules.search},
           {&rules.pours, &rules.amend}}) {
-        if (has_item(own, replaced) && !has_item(own, dependent)) {
+        if (std::ranges::contains(own, replaced) && !std::ranges::contains(own, dependent)) {
             *dependent = {};
         }
     }
@@ -243,7 +243,7 @@ std::vector<std::string> tables_of(const std::vector<std::string>& columns) {
     std::vector<std::string> tables;
     for (const std::string& column : columns) {
         const std::string table = column.substr(0, column.rfind('.'));
-        if (!has_item(tables, table)) {
+        if (!std::ranges::contains(tables, table)) {
             tables.push_back(table);
         }
     }
@@ -357,7 +357,7 @@ void add_columns(Rules& rules, const std::map<std::string, std::string>& columns
         return;
     }
     for (const auto& [name, expression] : columns) {
-        if (!has_item(pour_insert(rules).columns, name)) {
+        if (!std::ranges::contains(pour_insert(rules).columns, name)) {
             rules.added_columns[name] = expression;
         }
         // A column rule has no `Right` lines, but its SQL may look a value up.

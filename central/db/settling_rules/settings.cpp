@@ -1,11 +1,12 @@
 #include "central/db/settling_rules/settings.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/db/level/capabilities.hpp"
 #include "central/db/pg/texts.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::bar {
 
@@ -96,7 +97,7 @@ std::set<std::string> find_legacy_rules(
         pg::first_column(stored.empty() ? pg::Result() : session.run(marked_rules_sql));
     for (const auto& [name, body] : stored) {
         // Inherited sections may add the zone's offset themselves. Built-in ones never do.
-        if (!has_item(marked, name) || legacy.contains(base_name(body))) {
+        if (!std::ranges::contains(marked, name) || legacy.contains(base_name(body))) {
             legacy.insert(name);
         }
     }

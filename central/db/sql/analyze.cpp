@@ -5,7 +5,6 @@
 
 #include "central/db/sql/parse_tree.hpp"
 #include "central/db/sql/text.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::sql {
 
@@ -100,13 +99,13 @@ class Analyzer {
 
     bool record(std::string_view key, Node node) {
         // FOR UPDATE OF lists aliases, which look like tables in the tree.
-        if (has_item(definition_nodes, key) || key == "LockingClause" ||
+        if (std::ranges::contains(definition_nodes, key) || key == "LockingClause" ||
             (key == "AlterTableCmd" && node["subtype"].text() == "AT_ColumnDefault")) {
             return false;
         }
         if (key == "RangeVar") {
             const Name table = table_name(node);
-            if (!table.schema.empty() || !has_item(with_queries_, table.name)) {
+            if (!table.schema.empty() || !std::ranges::contains(with_queries_, table.name)) {
                 info_.reads.insert(table);
             }
         } else if (key == "FuncCall" || key == "funccall") {

@@ -5,7 +5,6 @@
 #include <set>
 
 #include "central/db/sql/parse_tree.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::sql {
 
@@ -29,7 +28,7 @@ std::vector<Node> outputs_of(Node source) {
     std::vector<Node> outputs;
     for (const Node function : source["functions"].items()) {
         const Node call = function["items"].items().at(0);
-        const bool unnests = has_item(call["funcname"].strings(), "unnest");
+        const bool unnests = std::ranges::contains(call["funcname"].strings(), "unnest");
         const auto columns = unnests ? call["args"].items() : std::vector<Node>(1);
         outputs.insert(outputs.end(), columns.begin(), columns.end());
     }
@@ -99,13 +98,14 @@ class ParameterTracer {
     }
 
     void collect_comparisons(std::string_view key, Node node) {
-        if (key == "A_Expr" && has_item(node["name"].strings(), "=")) {
+        if (key == "A_Expr" && std::ranges::contains(node["name"].strings(), "=")) {
             compare(node["lexpr"], node["rexpr"]);
         } else if (key == "SubLink" && node["testexpr"]) {
             compare(node["testexpr"], node["subselect"]["targetList"]);
         } else if (key == "JoinExpr") {
             for (const std::string& name : value_names_) {
-                if (node["isNatural"].flag() || has_item(node["usingClause"].strings(), name)) {
+                if (node["isNatural"].flag() ||
+                    std::ranges::contains(node["usingClause"].strings(), name)) {
                     columns_.push_back({"", name});
                 }
             }

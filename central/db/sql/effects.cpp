@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "central/db/sql/parse_tree.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::sql {
 
@@ -117,7 +116,7 @@ StatementInfo EffectResolver::resolve(StatementInfo info) {
     std::set<Name> seen_tables;
     std::vector<Write> seen_writes;
     const auto is_seen = [&seen_writes](const Write& write) {
-        return has_item(seen_writes, write);
+        return std::ranges::contains(seen_writes, write);
     };
     for (int depth = 0; seen_calls != info.calls || seen_tables != info.tables() ||
                         !std::ranges::all_of(info.writes, is_seen);
@@ -182,7 +181,7 @@ void EffectResolver::add_write(const Write& write, StatementInfo& info) {
     for (const pg::Row row : session_.query(
              write_calls_sql, write.table.schema, write.table.name, trigger_event_bits(write.kind)
          )) {
-        if (row.is_null(2) || has_item(write.columns, row.text(2))) {
+        if (row.is_null(2) || std::ranges::contains(write.columns, row.text(2))) {
             info.calls.insert(Name{std::string(row.text(0)), std::string(row.text(1))});
         }
     }

@@ -19,7 +19,6 @@
 #include "central/ingest/settle/core/stored_hash.hpp"
 #include "common/hex.hpp"
 #include "common/log.hpp"
-#include "common/strings.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::fleet {
@@ -135,7 +134,7 @@ std::optional<wire::EpochGrant> granted_before(
     }
     const auto grant = pg::decode<wire::EpochGrant>(found[0]);
     const wire::ChainPoint start{grant.cursor, grant.hash};
-    const bool own = grant.cursor == 0 || has_item(points_of(request), start);
+    const bool own = grant.cursor == 0 || std::ranges::contains(points_of(request), start);
     return own ? std::optional(grant) : std::nullopt;
 }
 

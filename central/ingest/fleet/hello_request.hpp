@@ -1,6 +1,7 @@
 // A hello, with what its connection says about the sender.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -25,7 +26,7 @@ using HeartbeatReplies = std::vector<std::optional<wire::HelloReply>>;
 
 /// The device's doctor asks, so this hello doesn't show that an agent runs there.
 [[nodiscard]] inline bool is_dry_run(const wire::Hello& hello) {
-    return has_item(hello.capabilities, wire::dry_run_capability);
+    return std::ranges::contains(hello.capabilities, wire::dry_run_capability);
 }
 
 [[nodiscard]] inline bool has_usable_clock(const wire::Hello& hello) {

@@ -1,5 +1,6 @@
 #include "central/ingest/fleet/shared_taps.hpp"
 
+#include <algorithm>
 #include <optional>
 
 #include <fmt/format.h>
@@ -11,7 +12,6 @@
 #include "central/ingest/fleet/devices/controllers.hpp"
 #include "central/ingest/fleet/devices/image_tokens.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::fleet {
 
@@ -91,7 +91,7 @@ std::vector<WaitingDevice> waiting_devices(pg::Session& session, std::size_t mos
                 {device.name,
                  device.taps,
                  find_shared_taps(session, device.name, device.taps),
-                 has_item(from_image, device.name)}
+                 std::ranges::contains(from_image, device.name)}
             );
             most -= waiting.back().is_routine() ? 1U : 0U;
         }

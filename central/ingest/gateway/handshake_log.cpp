@@ -1,11 +1,11 @@
 #include "central/ingest/gateway/handshake_log.hpp"
 
+#include <algorithm>
+
 #include <boost/asio/ssl/error.hpp>
 #include <fmt/format.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
-
-#include "common/strings.hpp"
 
 namespace tapline::gateway {
 
@@ -24,7 +24,9 @@ constexpr std::array certificate_alerts{
 HandshakeFault handshake_fault_of(const boost::system::error_code& failure) {
     const bool rejected =
         failure.category() == boost::asio::error::get_ssl_category() &&
-        has_item(certificate_alerts, ERR_GET_REASON(static_cast<unsigned>(failure.value())));
+        std::ranges::contains(
+            certificate_alerts, ERR_GET_REASON(static_cast<unsigned>(failure.value()))
+        );
     return rejected ? HandshakeFault::rejected : HandshakeFault::broken;
 }
 

@@ -219,7 +219,7 @@ Tidied tidy(pg::Session& session) {
         }
     }
     tidied.thawed = thaw(session);
-    if (tidied.open && has_item(tidied.thawed, tidied.open->frozen_role)) {
+    if (tidied.open && std::ranges::contains(tidied.thawed, tidied.open->frozen_role)) {
         tidied.open->frozen_role.clear();
     }
     return tidied;

@@ -1,12 +1,13 @@
 #include "central/ingest/pours/store.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/core/statements.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::pours {
 
@@ -42,8 +43,8 @@ Store::Store(pg::Session& session, const bar::Rules& rules) : session_(&session)
 }
 
 void Store::require_allowed(std::string_view section) const {
-    if (has_item(rules_->denied_operator_sections, section) ||
-        has_item(rules_->denied_sections, section)) {
+    if (std::ranges::contains(rules_->denied_operator_sections, section) ||
+        std::ranges::contains(rules_->denied_sections, section)) {
         throw Error(
             ErrorKind::refused,
             "missing_grants",

@@ -79,11 +79,11 @@ std::string resolve_devices(pg::Session& session, Stage stage) {
     std::set<std::string> devices;
     std::set<std::string> bars;
     for (const JournalState& journal : journals) {
-        const bool in_bar = !journal.bar.empty() && has_item(stage.bars, journal.bar);
+        const bool in_bar = !journal.bar.empty() && std::ranges::contains(stage.bars, journal.bar);
         if (in_bar) {
             bars.insert(journal.bar);
         }
-        if (in_bar || has_item(stage.devices, journal.device)) {
+        if (in_bar || std::ranges::contains(stage.devices, journal.device)) {
             devices.insert(journal.device);
         }
     }

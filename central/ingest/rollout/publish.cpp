@@ -30,7 +30,7 @@ std::optional<bool> is_applied(
 ) {
     const auto& lineage =
         publication.tapline.find(id) != nullptr ? publication.tapline : publication.app;
-    if (has_item(heads, id)) {
+    if (std::ranges::contains(heads, id)) {
         return true;
     }
     const auto is_known = [&](const std::string& other) { return lineage.find(other) != nullptr; };
@@ -117,7 +117,7 @@ bool has_central_revision(
             return published.requires_central == id && published.central_ready;
         });
     return is_applied(publication, heads_beside(session, publication, id), id)
-        .value_or(checked_before || has_item(publication.assume_applied, id));
+        .value_or(checked_before || std::ranges::contains(publication.assume_applied, id));
 }
 
 std::size_t count_unchanged(const Plan& plan, const Publication& publication) {

@@ -5,7 +5,6 @@
 #include <set>
 
 #include "central/ops/health/kinds.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::alerts {
 
@@ -30,7 +29,7 @@ std::int64_t normal_for_s(const health::Problem& problem) {
     const std::string& kind = problem.kind;
     if (kind == "old_root" || kind == "old_issuer" || kind == "old_address" ||
         (kind == "backup" && !problem.since.known()) ||
-        has_item(setup_codes, health::code_of(problem))) {
+        std::ranges::contains(setup_codes, health::code_of(problem))) {
         return health::day_s;
     }
     const bool passes = kind == "hold" || kind == "unread" || kind == "tls_differs" ||
@@ -70,8 +69,8 @@ class Round {
 
     void note_present() {
         for (const auto& [key, problem] : present_) {
-            if (has_item(settings_.ignore, problem->kind) ||
-                has_item(settings_.ignore, health::code_of(*problem))) {
+            if (std::ranges::contains(settings_.ignore, problem->kind) ||
+                std::ranges::contains(settings_.ignore, health::code_of(*problem))) {
                 alerts_.erase(key);
                 continue;
             }
@@ -189,7 +188,7 @@ class Round {
 
     [[nodiscard]] static bool stopped_opening(const Alert& alert) {
         return alert.severity == ProblemSeverity::critical &&
-               has_item(health::opening_kinds, alert.code);
+               std::ranges::contains(health::opening_kinds, alert.code);
     }
 
     /// Whether a problem may last although it isn't listed.

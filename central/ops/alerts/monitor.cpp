@@ -8,7 +8,6 @@
 #include "common/error.hpp"
 #include "common/one_line.hpp"
 #include "common/spdlog.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::alerts {
 
@@ -100,7 +99,7 @@ void Monitor::note_database(const std::optional<Outage>& outage) {
         database_changed_at_ = now;
     }
     if (now - database_changed_at_ >= std::chrono::seconds(settings_.delay_s) &&
-        !(lost && has_item(settings_.ignore, "database"))) {
+        !(lost && std::ranges::contains(settings_.ignore, "database"))) {
         for (Sender& sender : senders_) {
             sender.report(outage);
         }
@@ -108,7 +107,7 @@ void Monitor::note_database(const std::optional<Outage>& outage) {
 }
 
 void Monitor::announce(const Outage& outage) {
-    if (senders_.empty() || has_item(settings_.ignore, outage_kind(outage.cause)) ||
+    if (senders_.empty() || std::ranges::contains(settings_.ignore, outage_kind(outage.cause)) ||
         !lock_.try_lock_for_announcing()) {
         return;
     }

@@ -1,5 +1,7 @@
 #include "central/ops/backup/bundle.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -70,8 +72,8 @@ Json bundled_files_json(const Bundle& bundle, bool secret) {
 
 bool stays_inside(const std::string& name) {
     const auto parts = split_at(name, '/');
-    return !has_item(parts, "") && !has_item(parts, ".") && !has_item(parts, "..") &&
-           name.find('\0') == std::string::npos;
+    return !std::ranges::contains(parts, "") && !std::ranges::contains(parts, ".") &&
+           !std::ranges::contains(parts, "..") && name.find('\0') == std::string::npos;
 }
 
 void add_bundled_files(Bundle& bundle, const Json& list, bool secret, const std::string& source) {

@@ -1,5 +1,6 @@
 #include "central/ops/backup/collect.hpp"
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <map>
@@ -12,7 +13,6 @@
 #include "common/config_filter.hpp"
 #include "common/error.hpp"
 #include "common/net/pki.hpp"
-#include "common/strings.hpp"
 #include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 
@@ -90,7 +90,8 @@ void collect_roles(pg::Session& session, Bundle& bundle) {
     bundle.has_passwords = reads_passwords || std::ranges::all_of(roles, [&own](const auto& entry) {
                                const BundledRole& role = entry.second;
                                return !role.login || role.superuser ||
-                                      role.name == continuous_copy_role || has_item(own, role.name);
+                                      role.name == continuous_copy_role ||
+                                      std::ranges::contains(own, role.name);
                            });
     if (!bundle.has_passwords) {
         bundle.missing.emplace_back(missing_passwords_line);

@@ -107,7 +107,7 @@ std::set<int> find_skipped_entries(
     // to.
     for (const std::string& line :
          split_at(read_dump(programs, dump, {"--list", "--verbose"}), '\n')) {
-        if (entry_id(line) != 0 && has_item(line, ';')) {
+        if (entry_id(line) != 0 && std::ranges::contains(line, ';')) {
             id = entry_id(line);
             const std::string rest = line.substr(line.find(';'));
             if (std::ranges::any_of(prefixes, [&rest](const auto& p) {

@@ -112,7 +112,7 @@ bool can_leave_out(const std::vector<DumpStatement>& script, const std::string& 
     const auto is_member = [&extension](const revision::Token& token) {
         return token.kind == revision::TokenKind::word && token.text.starts_with(extension);
     };
-    return has_item(monitoring_extensions, extension) &&
+    return std::ranges::contains(monitoring_extensions, extension) &&
            std::ranges::none_of(script, [&](const DumpStatement& statement) {
                return statement.extension != extension &&
                       std::ranges::any_of(sql_tokens(statement.sql), is_member);
@@ -127,7 +127,7 @@ std::string list_without(std::string_view list, const std::vector<std::string>& 
         const bool is_extension = words.size() == 6 && words[3] == "EXTENSION";
         const bool is_comment =
             words.size() == 7 && words[3] == "COMMENT" && words[5] == "EXTENSION";
-        return (is_extension || is_comment) && has_item(extensions, words.back());
+        return (is_extension || is_comment) && std::ranges::contains(extensions, words.back());
     });
     return joined(lines, "\n");
 }

@@ -317,7 +317,7 @@ class NeedFinder {
             const std::string reason = split_at(failure->what(), '\n').front();
             if (!statement.extension.empty()) {
                 add_extension(statement.extension, true);
-            } else if (!has_item(refused, reason)) {
+            } else if (!std::ranges::contains(refused, reason)) {
                 refused.push_back(reason);
             }
         }

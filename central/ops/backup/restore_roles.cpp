@@ -9,7 +9,6 @@
 #include "central/db/sql/text.hpp"
 #include "central/ops/backup/properties.hpp"
 #include "common/one_line.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::backup {
 
@@ -81,18 +80,20 @@ CreatedRoles create_roles(pg::Session& session, const std::vector<BundledRole>& 
     const auto existing = pg::first_column(session.run("SELECT rolname FROM pg_roles"));
     CreatedRoles result;
     for (const BundledRole& role : roles) {
-        if (!has_item(existing, role.name)) {
+        if (!std::ranges::contains(existing, role.name)) {
             create_bundled_role(session, role, result);
         }
     }
     const pg::Result me = session.run("SELECT current_user, current_setting('is_superuser')::bool");
     for (const BundledRole& role : roles) {
         for (const std::string& group : role.member_of) {
-            if (!has_item(result.names, role.name) && !has_item(result.names, group)) {
+            if (!std::ranges::contains(result.names, role.name) &&
+                !std::ranges::contains(result.names, group)) {
                 continue;
             }
             // A role's creator administers it already, and can't grant that to itself.
-            const bool is_admin = has_item(role.admin_of, group) && role.name != me[0].text(0);
+            const bool is_admin =
+                std::ranges::contains(role.admin_of, group) && role.name != me[0].text(0);
             const std::string grant =
                 fmt::format("GRANT {} TO {}", sql::quote(group), sql::quote(role.name));
             run_or_report(session, is_admin ? grant + " WITH ADMIN OPTION" : grant, result);

@@ -127,7 +127,7 @@ class Summing {
     Summing(pg::Session& session, const std::vector<std::string>& skipped)
         : session_(session), sums_(std::async(std::launch::async, [&session, &skipped] {
               return read_sums(session, [&](const std::string& table) {
-                  return !has_item(skipped, table);
+                  return !std::ranges::contains(skipped, table);
               });
           })) {}
 

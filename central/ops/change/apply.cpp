@@ -186,7 +186,9 @@ class ApplySequence {
 
     [[nodiscard]] std::vector<Gate> failed_except(const std::vector<std::string>& names) const {
         std::vector<Gate> gates = failed_;
-        std::erase_if(gates, [&names](const Gate& gate) { return has_item(names, gate.name); });
+        std::erase_if(gates, [&names](const Gate& gate) {
+            return std::ranges::contains(names, gate.name);
+        });
         return gates;
     }
 

@@ -88,7 +88,7 @@ void inherit_approvals(Record& record, const Change& whole) {
     const Change change = fold(record);
     const Plan& plan = change.planned();
     const auto is_approved = [&whole](const PlannedStep& step) {
-        return has_item(whole.planned().steps, step);
+        return std::ranges::contains(whole.planned().steps, step);
     };
     if (change.state >= State::running || change.missing_roles().empty() ||
         whole.state != State::split || plan.settings != whole.planned().settings ||

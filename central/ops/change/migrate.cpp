@@ -32,7 +32,6 @@
 #include "central/schema/revision/own_tables.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -157,7 +156,7 @@ class Migration final : private revision::Company {
         pg::Session session(run_.connect);
         const auto left = steps_to_do(change_.planned(), set_, heads_now(set_, run_.connect));
         return !left || left->size() < pausing_steps_.size() ||
-               has_item(pausing_steps_, half_done_step(session));
+               std::ranges::contains(pausing_steps_, half_done_step(session));
     }
 
     void wait_for_server() const {
@@ -263,7 +262,7 @@ class Migration final : private revision::Company {
             return !rules_.has_one_hold();
         }
         end_piece();
-        needs_pause_ = needs_pause_ || has_item(pausing_steps_, step);
+        needs_pause_ = needs_pause_ || std::ranges::contains(pausing_steps_, step);
         const HoldNeed need = rules_.for_piece(step, statement, needs_pause_);
         if (need == HoldNeed::none && !is_at_the_start()) {
             give_grants(change_.planned(), run_.connect);
@@ -523,7 +522,7 @@ class Migration final : private revision::Company {
             drift_lines(drift_of(set_, change_.planned(), run_.connect, *context_.work.catalogs));
         auto asked = settings_.smoke;
         std::erase_if(asked, [this](const std::string& statement) {
-            return has_item(options_.despite, statement);
+            return std::ranges::contains(options_.despite, statement);
         });
         const auto smoke = smoke_failures(asked, run_.connect);
         const Verdict health = watch_.inspect();

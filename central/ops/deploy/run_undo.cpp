@@ -15,7 +15,6 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
-#include "common/strings.hpp"
 #include "common/system/shell.hpp"
 
 namespace tapline::deploy {
@@ -84,7 +83,7 @@ void assign_changes(
                std::ranges::any_of(
                    changes.back().planned().steps,
                    [&](const change::PlannedStep& each) {
-                       return has_item(step.revisions, each.id);
+                       return std::ranges::contains(step.revisions, each.id);
                    }
                );
     };
@@ -140,7 +139,7 @@ std::string undo_losses_text(const Deployment& deployment, const std::vector<Los
 void require_accepted(const Request& options, const std::vector<Loss>& losses) {
     std::string flags;
     for (const Loss& loss : losses) {
-        if (loss.rows > 0 && !has_item(options.lose, loss.name)) {
+        if (loss.rows > 0 && !std::ranges::contains(options.lose, loss.name)) {
             flags += " --lose " + in_shell_quotes(loss.name);
         }
     }

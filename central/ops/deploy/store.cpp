@@ -271,7 +271,7 @@ bool is_undo_unfinished(pg::Session& session) {
                const auto first = plan.ordinal_of(step.revisions.front());
                return step.kind == StepKind::journals
                           ? first && !rollout::devices_above(session, plan, *first - 1).empty()
-                          : has_item(heads, step.target) &&
+                          : std::ranges::contains(heads, step.target) &&
                                 session.query(applied_since_undo_sql, step.target).empty();
            });
 }

@@ -62,7 +62,9 @@ void refuse_newer_files(
 ) {
     for (const Step& step : plan_steps(files, state)) {
         for (const std::string& id : step.revisions) {
-            const auto has_it = [&id](const Step& each) { return has_item(each.revisions, id); };
+            const auto has_it = [&id](const Step& each) {
+                return std::ranges::contains(each.revisions, id);
+            };
             if (!step.is_left_over && files.tapline.find(id) == nullptr &&
                 std::ranges::none_of(deployed, has_it)) {
                 throw Error(

@@ -244,7 +244,8 @@ class StateChecks {
     [[nodiscard]] bool is_measured_here(const health::Problem& problem) const {
         constexpr std::array<std::string_view, 4> only_by_serve{
             "settings", "units", "ping", "wal_archive"};
-        return problem.kind == "server_check" && !has_item(only_by_serve, problem.subject) &&
+        return problem.kind == "server_check" &&
+               !std::ranges::contains(only_by_serve, problem.subject) &&
                std::ranges::none_of(*state_.checks, [&problem](const health::CheckResult& result) {
                    return result.check.code == problem.code &&
                           !health::is_on_this_host(result.source);

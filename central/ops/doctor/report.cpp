@@ -1,9 +1,9 @@
 #include "central/ops/doctor/report.hpp"
 
+#include <algorithm>
 #include <filesystem>
 
 #include "common/one_line.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::central_doctor {
 
@@ -18,7 +18,7 @@ Verdict verdict_of(ProblemSeverity severity) {
 }  // namespace
 
 void Report::accept(Check& check, const std::string& name) const {
-    if (check.verdict == Verdict::warn && has_item(ignored_, name)) {
+    if (check.verdict == Verdict::warn && std::ranges::contains(ignored_, name)) {
         check.verdict = Verdict::skip;
         check.measured += " (in alerts.ignore)";
         check.what_to_do.clear();

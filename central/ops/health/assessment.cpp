@@ -46,9 +46,9 @@ std::vector<std::string> remove_accepted(
 ) {
     std::set<std::string> codes;
     std::erase_if(problems, [&](const Problem& problem) {
-        const bool is_accepted =
-            severity_of(problem) != ProblemSeverity::critical &&
-            (has_item(accepted, problem.kind) || has_item(accepted, code_of(problem)));
+        const bool is_accepted = severity_of(problem) != ProblemSeverity::critical &&
+                                 (std::ranges::contains(accepted, problem.kind) ||
+                                  std::ranges::contains(accepted, code_of(problem)));
         if (is_accepted) {
             codes.emplace(code_of(problem));
         }

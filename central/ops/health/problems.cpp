@@ -97,7 +97,7 @@ void advise_backup_unit(std::vector<Problem>& problems) {
     constexpr std::array<std::string_view, 4> codes{
         "backup", "backup_copy", "backup_missing", "backup_incomplete"};
     for (Problem& problem : problems) {
-        if (has_item(codes, code_of(problem))) {
+        if (std::ranges::contains(codes, code_of(problem))) {
             problem.command = start_backup_unit;
             problem.advice = problem.advice.empty() ? "" : catalogue_remedy(problem);
         }
@@ -419,7 +419,7 @@ bool is_settling_blocked(const State& state) {
 
 bool stops_opening(const Problem& problem) {
     return severity_of(problem) == ProblemSeverity::critical &&
-           has_item(opening_kinds, problem.kind) && code_of(problem) != "quarantined";
+           std::ranges::contains(opening_kinds, problem.kind) && code_of(problem) != "quarantined";
 }
 
 std::vector<Problem> find_problems(const State& state) {
@@ -461,7 +461,7 @@ std::vector<Problem> find_problems(const State& state) {
 bool was_checked(const State& state, std::string_view kind) {
     const Kind* found = find_kind(kind);
     return found != nullptr && !state.unread.contains(std::string(found->part)) &&
-           !(has_item(device_kinds, kind) && state.unread.contains("devices"));
+           !(std::ranges::contains(device_kinds, kind) && state.unread.contains("devices"));
 }
 
 std::string_view code_of(const Problem& problem) {

@@ -1,5 +1,6 @@
 #include "central/ops/health/read.hpp"
 
+#include <algorithm>
 #include <array>
 
 #include "central/db/compat/blockers.hpp"
@@ -17,7 +18,6 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::health {
 
@@ -156,7 +156,7 @@ const char* unread_code(const Error& error) {
     // PostgreSQL's data_corrupted, index_corrupted and io_error.
     constexpr std::array<std::string_view, 3> damage{"XX001", "XX002", "58030"};
     const std::string& code = error.code();
-    if (has_item(damage, error.sqlstate())) {
+    if (std::ranges::contains(damage, error.sqlstate())) {
         return "database_damaged";
     }
     if (code == "lock_timeout" || code == "canceled") {

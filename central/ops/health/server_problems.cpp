@@ -38,7 +38,7 @@ SynchronousSet parse_synchronous_set(const std::string& setting) {
         if (c == '"') {
             quoted = !quoted;
             word += quoted && previous == '"' ? "\"" : "";
-        } else if (quoted || !has_item(std::string_view(" \t\r\n,()"), c)) {
+        } else if (quoted || !std::ranges::contains(std::string_view(" \t\r\n,()"), c)) {
             word += c;
         } else if (!word.empty()) {
             set.names.push_back(word);
@@ -168,7 +168,8 @@ std::vector<Central> running_centrals(const State& state) {
 bool lacks_synchronous_standby(const Replication& replication) {
     const SynchronousSet set = parse_synchronous_set(replication.synchronous_standby_names);
     const auto is_listed = [&set](const Standby& standby) {
-        return has_item(set.names, "*") || has_item(set.names, lower_case(standby.name));
+        return std::ranges::contains(set.names, "*") ||
+               std::ranges::contains(set.names, lower_case(standby.name));
     };
     return !set.names.empty() &&
            std::ranges::count_if(replication.standbys, is_listed) < set.needed;

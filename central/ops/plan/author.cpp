@@ -1,5 +1,7 @@
 #include "central/ops/plan/author.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/ops/plan/change.hpp"
@@ -14,7 +16,8 @@ namespace tapline::change {
 std::string named_by_job(const std::string& account, std::string actor, const Settings& settings) {
     constexpr std::size_t max_actor_length = 64;
     constexpr const char* login_characters = "abcdefghijklmnopqrstuvwxyz0123456789._-[]";
-    if (const std::string user = person_of(account); !has_item(settings.ci_users, user)) {
+    if (const std::string user = person_of(account);
+        !std::ranges::contains(settings.ci_users, user)) {
         throw Error(
             ErrorKind::refused,
             "not_a_ci_user",

@@ -61,8 +61,8 @@ bool was_reported_as_new(const std::vector<Event>& events, const std::string& ob
             return false;
         }
         const auto lines = event.data.value("health", std::vector<std::string>());
-        return has_item(lines, fmt::format("index {} isn't valid", object)) ||
-               has_item(lines, fmt::format("constraint {} isn't validated", object));
+        return std::ranges::contains(lines, fmt::format("index {} isn't valid", object)) ||
+               std::ranges::contains(lines, fmt::format("constraint {} isn't validated", object));
     });
 }
 

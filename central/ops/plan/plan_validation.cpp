@@ -252,7 +252,7 @@ bool has_alembic_moved(pg::Session& session, const Plan& plan) {
     }
     std::vector<std::string> planned = split_at(plan.heads_text, ' ');
     std::erase_if(planned, [&plan](const std::string& id) {
-        return has_item(plan.rows_before.at(0), id);
+        return std::ranges::contains(plan.rows_before.at(0), id);
     });
     return revision::Ledger(session).heads(revision::LineageName::app) != planned;
 }
@@ -273,7 +273,7 @@ std::optional<std::vector<PartStep>> steps_to_do(
     const auto& all = plan.steps;
     if (newer == NewerFiles::left_out) {
         std::erase_if(steps, [&](const PartStep& step) {
-            return !has_item(all, step_keys(set, {step}).front());
+            return !std::ranges::contains(all, step_keys(set, {step}).front());
         });
     }
     const auto left = step_keys(set, steps);

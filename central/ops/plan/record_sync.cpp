@@ -328,7 +328,7 @@ bool is_report(const Event& event) {
         EventKind::sql_notices,
         EventKind::ahead,
         EventKind::soon};
-    return has_item(reports, event.kind());
+    return std::ranges::contains(reports, event.kind());
 }
 
 SyncResult sync_locked_records(RecordDatabase& database, const fs::path& directory, Keep keep) {

@@ -40,7 +40,7 @@ bool is_unused_snapshot(const Plan& plan, const fs::path& file) {
     const auto is_passed = [&plan](const std::string& id) {
         return std::ranges::count(plan.steps, id, &PlannedStep::id) > 0 ||
                std::ranges::any_of(plan.begins_at, [&id](const auto& heads) {
-                   return has_item(heads, id);
+                   return std::ranges::contains(heads, id);
                });
     };
     return file.extension() == ".json" &&
@@ -198,7 +198,7 @@ bool is_unpacked_copy(const fs::path& directory) {
     }
     const fs::path root = directory.parent_path().parent_path();
     const bool is_deployed = directory.filename() == deployed_name;
-    if (!is_deployed && !has_item(list_changes(root), directory.filename().string())) {
+    if (!is_deployed && !std::ranges::contains(list_changes(root), directory.filename().string())) {
         return false;
     }
     const fs::path recorded =

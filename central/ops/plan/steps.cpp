@@ -80,7 +80,7 @@ bool is_added_enum_value(const catalog::Finding& finding) {
     const auto found = split_at(" " + finding.found.at("values"), ',');
     return std::ranges::all_of(
         split_at(" " + finding.expected.at("values"), ','),
-        [&found](const std::string& value) { return has_item(found, value); }
+        [&found](const std::string& value) { return std::ranges::contains(found, value); }
     );
 }
 
@@ -93,8 +93,8 @@ void require_reverted_schema(
     std::vector<catalog::Acceptance> staying;
     std::erase_if(drift, [&](const catalog::Finding& finding) {
         const bool stays =
-            is_added_enum_value(finding) ||
-            (finding.change == catalog::Change::added && has_item(leftovers, finding.object));
+            is_added_enum_value(finding) || (finding.change == catalog::Change::added &&
+                                             std::ranges::contains(leftovers, finding.object));
         if (stays) {
             staying.push_back({finding, "an undo left it"});
             report_lines(

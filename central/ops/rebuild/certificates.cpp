@@ -76,7 +76,7 @@ std::vector<std::string> check_certificates(
         const auto served =
             pki::Certificate::all_from_pem(plan.content(paths.certificate).value_or(""));
         std::erase_if(names, [&](const std::string& name) {
-            return served.empty() || has_item(served.front().names(), name);
+            return served.empty() || std::ranges::contains(served.front().names(), name);
         });
         if (!names.empty()) {
             setup::add_problem(

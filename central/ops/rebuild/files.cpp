@@ -1,5 +1,7 @@
 #include "central/ops/rebuild/files.hpp"
 
+#include <algorithm>
+
 #include <grp.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -69,19 +71,19 @@ class FilePlanner {
                         move_login(file.content) + "\n", Readers::owner, Existing::keep};
                 } else if (name == backup::public_key_name) {
                     plan_.files[beside] = {file.content, Readers::everybody};
-                } else if (has_item(copy_credentials, name)) {
+                } else if (std::ranges::contains(copy_credentials, name)) {
                     plan_.files[beside] = {file.content, Readers::owner, Existing::keep};
                 } else if (name != "central.toml") {
                     plan_.notes.push_back("an unknown file was left out: " + printable(name));
                 }
                 break;
             case FileKind::tls:
-                if (has_item(tls_file_names, name)) {
+                if (std::ranges::contains(tls_file_names, name)) {
                     plan_.files[layout_.tls / name] = {file.content};
                 }
                 break;
             case FileKind::named:
-                if (has_item(file_settings, name) && !names_server_certificate(name)) {
+                if (std::ranges::contains(file_settings, name) && !names_server_certificate(name)) {
                     plan_.files[beside] = {file.content, Readers::service};
                 }
                 break;

@@ -62,7 +62,7 @@ void end_lost_changes(
         const bool is_at_start = std::ranges::all_of(open.planned().steps, [&](const auto& step) {
             const auto heads =
                 revision::Ledger(restored).heads(revision::parse_lineage_name(step.lineage));
-            return has_item(open.planned().begins_at, heads);
+            return std::ranges::contains(open.planned().begins_at, heads);
         });
         if (is_at_start) {
             change::Record(directory, open.id, author)

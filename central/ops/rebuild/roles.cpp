@@ -1,10 +1,11 @@
 #include "central/ops/rebuild/roles.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/db/pg/password.hpp"
 #include "common/log.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::rebuild {
 
@@ -53,7 +54,7 @@ RestoredRoles restore_roles(
     }
     for (const backup::BundledRole& role : roles) {
         if (!bundle.has_passwords && role.login && role.password_hash.empty() &&
-            has_item(created.names, role.name)) {
+            std::ranges::contains(created.names, role.name)) {
             restored.notes.push_back(fmt::format(
                 "the role {0} has no password yet; set it in psql with \\password {0}",
                 printable(role.name)

@@ -117,7 +117,7 @@ bool has_other_numbers(
     for (const std::string& column : is_written ? table.numbers : table.remade) {
         if (!is_settled(table.name, column)) {
             values.push_back(fmt::format("trim_scale(t.{}::numeric)", column));
-        } else if (has_item(table.remade, column)) {
+        } else if (std::ranges::contains(table.remade, column)) {
             return true;
         }
     }
@@ -223,7 +223,7 @@ CarriedSince carried_from(const Json& json) {
 void check_carry(pg::Session& session, const std::vector<std::string>& tables) {
     const std::vector<std::string> usual = Settings().carry;
     for (const std::string& table : tables) {
-        if (has_item(usual, table)) {
+        if (std::ranges::contains(usual, table)) {
             continue;  // not every bar has all of them
         }
         const auto refuse = [&table](std::string_view why, const std::string& hint) {
@@ -301,8 +301,9 @@ void Carrier::carry_edits(pg::Session& failed, pg::Session& copy, const std::str
     const auto rewritten = by_table(copy, effects_.writes)[name].updated;
     std::vector<std::string> columns = table.columns;
     std::erase_if(columns, [&](const std::string& column) {
-        return has_item(table.key, column) || has_item(table.converted, column) ||
-               has_item(rewritten, column);
+        return std::ranges::contains(table.key, column) ||
+               std::ranges::contains(table.converted, column) ||
+               std::ranges::contains(rewritten, column);
     });
     if (columns.empty() || table.key.empty() || effects_.may_write_anything) {
         return;
@@ -333,7 +334,7 @@ settle::Carried Carrier::carry_standard_tables(pg::Session& failed, pg::Session&
     FlowDeduction flows(copy);
     for (const std::string& name : in_order(copy, tables_)) {
         // Edits come first, because only one shift may be open.
-        if (has_item(edited_tables, name)) {
+        if (std::ranges::contains(edited_tables, name)) {
             carry_edits(failed, copy, name);
         }
         const std::vector<std::string> added = carry_new_rows(failed, copy, name);

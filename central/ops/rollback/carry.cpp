@@ -100,13 +100,13 @@ bool is_booked(std::string_view column) {
         "duration_ms",
         "authorized_at",
         "synced_at"};
-    return has_item(booked, column);
+    return std::ranges::contains(booked, column);
 }
 
 bool has_account(const Columns& columns, const Account& account) {
     const auto table = columns.find(std::string(account.table));
-    return table != columns.end() && has_item(table->second, account.key) &&
-           has_item(table->second, account.column);
+    return table != columns.end() && std::ranges::contains(table->second, account.key) &&
+           std::ranges::contains(table->second, account.column);
 }
 
 constexpr std::string_view not_ours =
@@ -134,8 +134,10 @@ std::optional<std::string> prices_of(pg::Session& session) {
 std::string others_rows(
     const std::string& table, const std::vector<std::string>& columns, bool receipts
 ) {
-    return table == "public.pours" && receipts && has_item(columns, "pour_id")
-               ? fmt::format("{}{}", not_ours, has_item(columns, "sync_status") ? not_open : "")
+    return table == "public.pours" && receipts && std::ranges::contains(columns, "pour_id")
+               ? fmt::format(
+                     "{}{}", not_ours, std::ranges::contains(columns, "sync_status") ? not_open : ""
+                 )
                : "";
 }
 
@@ -210,7 +212,7 @@ Split split(
     Split parts;
     for (const std::string& column : columns) {
         if (!is_settled(table, column)) {
-            (has_item(base, column) ? parts.old : parts.added).push_back(column);
+            (std::ranges::contains(base, column) ? parts.old : parts.added).push_back(column);
         }
     }
     // In one order, whatever order a restored table has them in.
@@ -288,7 +290,7 @@ std::optional<Subject> subject_of(
         }
         const std::string column =
             name.starts_with(table + ".") ? name.substr(table.size() + 1) : "";
-        if (!has_item(columns, column)) {
+        if (!std::ranges::contains(columns, column)) {
             continue;
         }
         for (const Account& account : accounts) {
@@ -325,7 +327,7 @@ Columns common(const Columns& base, const Columns& now) {
     for (const auto& [table, columns] : base) {
         const auto found = now.find(table);
         for (const std::string& column : columns) {
-            if (found == now.end() || has_item(found->second, column)) {
+            if (found == now.end() || std::ranges::contains(found->second, column)) {
                 both[table].push_back(column);
             }
         }

@@ -1,12 +1,12 @@
 #include "central/ops/rollback/carry_access.hpp"
 
+#include <algorithm>
 #include <string>
 
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/pg/texts.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -44,12 +44,12 @@ void carry_access(pg::Session& live, pg::Session& copy) {
     copy.run("ALTER TABLE tapline.maintainer ENABLE TRIGGER USER");
     const auto now = listed_maintainers(copy);
     for (const std::string& role : now) {
-        if (!has_item(before, role)) {
+        if (!std::ranges::contains(before, role)) {
             copy.query(maintainer_rights_sql, role, "true");
         }
     }
     for (const std::string& role : before) {
-        if (!has_item(now, role)) {
+        if (!std::ranges::contains(now, role)) {
             copy.query(maintainer_rights_sql, role, "false");
         }
     }
@@ -75,7 +75,9 @@ std::vector<std::string> find_revoked_roles(pg::Session& live, pg::Session& copy
         "SELECT format('%I as %s', role, kind) FROM tapline.granted_role ORDER BY role";
     const auto now = pg::first_column(live.run(granted_sql));
     auto roles = pg::first_column(copy.run(granted_sql));
-    std::erase_if(roles, [&now](const std::string& role) { return has_item(now, role); });
+    std::erase_if(roles, [&now](const std::string& role) {
+        return std::ranges::contains(now, role);
+    });
     return roles;
 }
 

@@ -1,7 +1,8 @@
 #include "central/ops/rollback/carry_flows.hpp"
 
+#include <algorithm>
+
 #include "central/db/pg/row_copy.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -22,7 +23,8 @@ WHERE keg_id::text = $1
 std::map<std::string, std::int64_t> flows_by_keg_ml(pg::Session& copy) {
     std::map<std::string, std::int64_t> flows_ml;
     const auto columns = pg::shared_table(copy, copy, flows_table).columns;
-    if (has_item(columns, "keg_id") && has_item(columns, "accounted_volume_ml")) {
+    if (std::ranges::contains(columns, "keg_id") &&
+        std::ranges::contains(columns, "accounted_volume_ml")) {
         for (const pg::Row row : copy.run(flows_sql)) {
             flows_ml.emplace(row.text(0), row.integer(1));
         }
@@ -38,9 +40,9 @@ void FlowDeduction::deduct(
     pg::Session& failed, pg::Session& copy, const std::set<std::string>& whole_kegs
 ) {
     const pg::SharedTable kegs = pg::shared_table(failed, copy, "public.kegs");
-    const bool is_comparable = has_item(kegs.columns, "keg_id") &&
-                               has_item(kegs.columns, "current_volume_ml") &&
-                               !has_item(kegs.converted, "current_volume_ml");
+    const bool is_comparable = std::ranges::contains(kegs.columns, "keg_id") &&
+                               std::ranges::contains(kegs.columns, "current_volume_ml") &&
+                               !std::ranges::contains(kegs.converted, "current_volume_ml");
     for (const auto& [keg, now_ml] : flows_by_keg_ml(copy)) {
         const std::int64_t added_ml = now_ml - before_ml_[keg];
         if (added_ml != 0 && !whole_kegs.contains(keg)) {

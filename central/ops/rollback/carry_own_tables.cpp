@@ -14,7 +14,6 @@
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/rollback/carry.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -105,22 +104,23 @@ OwnTable describe_own_table(
     }
     const auto identities = pg::first_column(copy.query(identities_sql, name));
     for (const std::string& column : shared.columns) {
-        const bool is_rewritten =
-            has_item(by_change.updated, column) || has_item(shared.converted, column);
-        if (is_rewritten && has_item(shared.numbers, column)) {
+        const bool is_rewritten = std::ranges::contains(by_change.updated, column) ||
+                                  std::ranges::contains(shared.converted, column);
+        if (is_rewritten && std::ranges::contains(shared.numbers, column)) {
             refuse_to_carry(fmt::format("the change rewrote {}.{}", name, column));
         }
-        if (!is_rewritten && !has_item(shared.key, column) && !has_item(identities, column)) {
+        if (!is_rewritten && !std::ranges::contains(shared.key, column) &&
+            !std::ranges::contains(identities, column)) {
             table.synced.push_back(column);
         }
     }
     for (const std::string& column : by_rules->inserted) {
-        if (!has_item(shared.columns, column)) {
+        if (!std::ranges::contains(shared.columns, column)) {
             refuse_to_carry(fmt::format("the change dropped {}.{}", name, column));
         }
     }
     for (const std::string& column : by_rules->updated) {
-        if (!has_item(table.synced, column)) {
+        if (!std::ranges::contains(table.synced, column)) {
             refuse_to_carry(fmt::format("the change rewrote or dropped {}.{}", name, column));
         }
     }
@@ -146,7 +146,7 @@ std::vector<OwnTable> parents_first(
         OwnTable& table = ordered.emplace_back(std::move(next.mapped()));
         for (const Reference& reference : references) {
             if (reference.table == next.key() && reference.is_nullable &&
-                has_item(table.synced, reference.column)) {
+                std::ranges::contains(table.synced, reference.column)) {
                 table.postponed.push_back(reference.column);
             }
         }

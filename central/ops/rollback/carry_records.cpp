@@ -1,5 +1,6 @@
 #include "central/ops/rollback/carry_records.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -27,7 +28,9 @@ void update_shared_columns(
     pg::Session& live, pg::Session& copy, const pg::SharedTable& table, std::string_view names
 ) {
     std::vector<std::string> columns = names.empty() ? table.columns : split_at(names, ' ');
-    std::erase_if(columns, [&](const std::string& name) { return !has_item(table.columns, name); });
+    std::erase_if(columns, [&](const std::string& name) {
+        return !std::ranges::contains(table.columns, name);
+    });
     pg::sync_columns(live, copy, table, columns, std::nullopt);
 }
 

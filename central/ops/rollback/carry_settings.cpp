@@ -11,7 +11,6 @@
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/schema/revision/legacy_settings.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -44,7 +43,9 @@ void enter_conversion_zone(pg::Session& failed, pg::Session& copy) {
     std::int64_t failed_utc_votes = 0;
     std::int64_t copy_utc_votes = 0;
     for (const auto& column : pg::decode_all<TimeColumn>(copy.run(time_columns_sql))) {
-        if (!has_item(after, TimeColumn{column.table, column.name, !column.has_zone})) {
+        if (!std::ranges::contains(
+                after, TimeColumn{column.table, column.name, !column.has_zone}
+            )) {
             continue;
         }
         const pg::SharedTable table = pg::shared_table(failed, copy, column.table);

@@ -65,7 +65,8 @@ void add_rename(ChangeEffects& effects, const sql::Name& table, sql::Node statem
 bool only_casts(sql::Node statement, const sql::Write& write) {
     return std::ranges::any_of(statement["cmds"].items(), [&write](sql::Node command) {
         const sql::Node value = command["def"]["raw_default"];
-        return value.is("TypeCast") && has_item(write.columns, command["name"].text()) &&
+        return value.is("TypeCast") &&
+               std::ranges::contains(write.columns, command["name"].text()) &&
                value["arg"]["fields"].strings() == write.columns;
     });
 }

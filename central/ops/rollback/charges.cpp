@@ -84,8 +84,9 @@ bool rewrites_balances(pg::Session& session, const Record& record, const bar::Ru
     const auto charge = sql::EffectResolver(session).resolve(bar::analysis_of(rules.charge));
     for (const auto& [table, by_rules] : by_table(session, charge.writes)) {
         for (const std::string& column : pg::shared_table(session, session, table).numbers) {
-            if (has_item(by_change[table].updated, column) &&
-                (has_item(by_rules.updated, column) || has_item(by_rules.inserted, column))) {
+            if (std::ranges::contains(by_change[table].updated, column) &&
+                (std::ranges::contains(by_rules.updated, column) ||
+                 std::ranges::contains(by_rules.inserted, column))) {
                 return true;
             }
         }

@@ -24,9 +24,10 @@ std::string checksum_sql(pg::Session& failed, pg::Session& copy, const Columns& 
     }
     pg::SharedTable table = pg::shared_table(failed, copy, pours_table);
     std::erase_if(table.columns, [&](const std::string& column) {
-        return !has_item(old->second, column) || has_item(table.retyped, column);
+        return !std::ranges::contains(old->second, column) ||
+               std::ranges::contains(table.retyped, column);
     });
-    if (!has_item(table.columns, "pour_id")) {
+    if (!std::ranges::contains(table.columns, "pour_id")) {
         return {};
     }
     return fmt::format("hashtextextended(ROW(t.{})::text, 0)", joined(table.columns, ", t."));

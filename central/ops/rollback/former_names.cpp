@@ -8,7 +8,6 @@
 #include "central/db/pg/quote.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/ops/plan/plan_validation.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -54,9 +53,11 @@ FormerNames::FormerNames(pg::Session& failed, pg::Session& copy, const ChangeEff
         Column column{
             table, pg::quote_name(copy, rename.column), pg::quote_name(copy, rename.new_name)};
         const auto now = columns_in(failed, present);
-        const bool is_renamed = has_item(before, column.former) && !has_item(now, column.former) &&
-                                has_item(now, column.present) && !has_item(before, column.present);
-        if (is_renamed && !has_item(written.updated, column.former)) {
+        const bool is_renamed = std::ranges::contains(before, column.former) &&
+                                !std::ranges::contains(now, column.former) &&
+                                std::ranges::contains(now, column.present) &&
+                                !std::ranges::contains(before, column.present);
+        if (is_renamed && !std::ranges::contains(written.updated, column.former)) {
             tables_.push_back(present);
             columns_.push_back(std::move(column));
         }
@@ -72,7 +73,9 @@ void FormerNames::apply(pg::Session& failed, pg::Session& copy) const {
         failed.run(fmt::format(
             "ALTER TABLE {} RENAME {} TO {}", column.table, column.present, column.former
         ));
-        if (!has_item(pg::shared_table(failed, copy, column.table).converted, column.former)) {
+        if (!std::ranges::contains(
+                pg::shared_table(failed, copy, column.table).converted, column.former
+            )) {
             attempt.release();
         }
     }

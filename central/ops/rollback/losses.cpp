@@ -58,7 +58,7 @@ std::map<std::string, bool> find_renamed(
         if (rename.column.empty()) {
             const std::string name = schema + sql::quote(rename.new_name);
             renamed[name] = keeps_values && now.contains(name) && now.at(name) == table->second;
-        } else if (has_item(table->second, sql::quote(rename.column))) {
+        } else if (std::ranges::contains(table->second, sql::quote(rename.column))) {
             renamed[table->first + "." + sql::quote(rename.new_name)] = keeps_values;
         }
     }
@@ -321,7 +321,9 @@ void Losses::check_restored(
     auto edited = edited_pours(failed, copy, base, others_since(pours_table), most_lost_rows + 1);
     for (const LostDecisions& kind : decisions) {
         // Saved SQL would rewrite the row of a corrected pour without moving its money.
-        std::erase_if(edited, [&kind](const auto& id) { return has_item(kind.pour_ids, id); });
+        std::erase_if(edited, [&kind](const auto& id) {
+            return std::ranges::contains(kind.pour_ids, id);
+        });
     }
     if (!edited.empty()) {
         lost.insert(pours_table);
@@ -494,7 +496,7 @@ std::string Losses::flag_to_accept(const Loss& loss, const std::string& token) c
         if (event.kind() == EventKind::left_behind && event.data.value("name", "") == loss.name) {
             const std::string listed = event.data.value("listed", "");
             earlier.insert(listed);
-            stale = has_item(signed_off_, listed) ? listed : stale;
+            stale = std::ranges::contains(signed_off_, listed) ? listed : stale;
         }
     }
     earlier.erase(token);
@@ -516,7 +518,7 @@ void Losses::collect(const Loss& loss, bool is_accepted) {
     if (!loss.remark.empty()) {
         report_lines(fmt::format("  {}: {}\n", loss.name, printable_message(loss.remark)));
     }
-    if (!is_accepted && !has_item(unaccepted_, loss.name)) {
+    if (!is_accepted && !std::ranges::contains(unaccepted_, loss.name)) {
         unaccepted_.push_back(loss.name);
     }
 }
@@ -527,8 +529,8 @@ void Losses::refuse(const std::vector<Loss>& lost) {
     for (const Loss& loss : lost) {
         show(loss);
         const std::string word = loss.rows ? confirmation_token(*loss.rows) : "";
-        const bool signed_off =
-            has_item(signed_off_, loss.name) || (!word.empty() && has_item(signed_off_, word));
+        const bool signed_off = std::ranges::contains(signed_off_, loss.name) ||
+                                (!word.empty() && std::ranges::contains(signed_off_, word));
         if (mode_ == Mode::preview) {
             collect(loss, signed_off);
             continue;
@@ -577,7 +579,7 @@ void Losses::refuse(const std::vector<Loss>& lost) {
 void Losses::check_excluded(const std::set<std::string>& names) const {
     std::string flags;
     for (const std::string& name : names) {
-        flags += has_item(signed_off_, name) ? "" : " --lose " + in_shell_quotes(name);
+        flags += std::ranges::contains(signed_off_, name) ? "" : " --lose " + in_shell_quotes(name);
     }
     if (!flags.empty()) {
         throw Error(

@@ -115,7 +115,9 @@ void RowsAtRisk::describe(pg::Session& session, pg::Session& other) {
     sequences_sql_ = other.query(advance_sequences_sql, table_.name)[0].text(0);
     if (subject_.kind == Subject::Kind::table) {
         const auto& old = base_.at(subject_.table);
-        std::erase_if(table_.columns, [&](const auto& column) { return !has_item(old, column); });
+        std::erase_if(table_.columns, [&](const auto& column) {
+            return !std::ranges::contains(old, column);
+        });
     } else if (!subject_.column.empty()) {
         table_.columns = {subject_.column};
     }
@@ -327,7 +329,7 @@ LostRows RowsAtRisk::compare(const Rows& now, const Rows& then) const {
 LostRows RowsAtRisk::unmatched(pg::Session& session, pg::Session& copy) {
     std::vector<std::string> values;
     for (const std::string& column : table_.columns) {
-        if (!has_item(table_.converted, column)) {
+        if (!std::ranges::contains(table_.converted, column)) {
             values.push_back("t." + column);
         }
     }

@@ -1,5 +1,6 @@
 #include "central/ops/setup/baseline.hpp"
 
+#include <algorithm>
 #include <map>
 
 #include <sys/mman.h>
@@ -131,7 +132,7 @@ std::vector<std::string> baseline_sql(const pg::ConnectOptions& connect) {
             continue;
         }
         if (node.is("VariableSetStmt") && node["name"].text() != "session_authorization") {
-            if (has_item(kept_settings, node["name"].text())) {
+            if (std::ranges::contains(kept_settings, node["name"].text())) {
                 parts.set(node["name"].text(), text.substr(text.find(' ') + 1));
             }
             continue;

@@ -1,5 +1,7 @@
 #include "central/ops/setup/local_files.hpp"
 
+#include <algorithm>
+
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -36,7 +38,7 @@ void merge_certificate_names(const LocalFiles& files, Answers& answers, Problems
         answers.names = certificate.names();
     }
     for (const std::string& name : answers.names) {
-        if (!has_item(certificate.names(), name)) {
+        if (!std::ranges::contains(certificate.names(), name)) {
             add_problem(
                 problems,
                 "tls_name",
@@ -171,7 +173,7 @@ void merge_stored_answers(const LocalFiles& files, Answers& answers, Problems& p
     merge(
         "alerts.ignore",
         answers.accepts_no_copy,
-        has_item(config.texts("alerts.ignore"), no_copy_problem)
+        std::ranges::contains(config.texts("alerts.ignore"), no_copy_problem)
     );
     answers.page_listen = config.text("page.listen").value_or("");
     collect(problems, [&] { merge_certificate_names(files, answers, problems); });

@@ -1,5 +1,6 @@
 #include "central/ops/webhook/receiver.hpp"
 
+#include <algorithm>
 #include <cctype>
 #include <charconv>
 
@@ -44,7 +45,7 @@ UrlParts split_url(const std::string& url) {
 /// An unescaped /, ? or # in a password ends the authority early, so the password looks like a
 /// host.
 bool may_have_cut_password(const UrlParts& url) {
-    return has_item(url.authority, ':') && has_item(url.rest, '@');
+    return std::ranges::contains(url.authority, ':') && std::ranges::contains(url.rest, '@');
 }
 
 bool has_cut_password(const Receiver& receiver) {
@@ -141,7 +142,7 @@ std::vector<Receiver> read_receivers(ConfigFile& file, const std::string& table)
         file.load({setting_key(table, format), meaning}, urls);
         for (const std::string& url : urls) {
             Receiver receiver{format, std::string(trimmed(url))};
-            if (!has_item(receivers, receiver)) {
+            if (!std::ranges::contains(receivers, receiver)) {
                 receivers.push_back(std::move(receiver));
             }
         }

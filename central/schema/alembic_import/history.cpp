@@ -109,7 +109,7 @@ std::size_t find_revision(const std::vector<AlembicRevision>& revisions, const s
         if (revisions[i].id == name) {
             return i;
         }
-        if (has_item(revisions[i].labels, name)) {
+        if (std::ranges::contains(revisions[i].labels, name)) {
             labelled.push_back(i);
         }
         if (revisions[i].id.starts_with(name)) {
@@ -146,7 +146,7 @@ std::vector<AlembicRevision> in_order(std::vector<AlembicRevision> revisions) {
         for (std::string& name : revisions[i].depends_on) {
             const std::size_t at = find_revision(revisions, name);
             needs[i].push_back(at);
-            if (!has_item(revisions[at].labels, name)) {
+            if (!std::ranges::contains(revisions[at].labels, name)) {
                 name = revisions[at].id;
             }
         }

@@ -6,7 +6,6 @@
 #include "central/schema/alembic_import/databases.hpp"
 #include "central/schema/alembic_import/destination.hpp"
 #include "central/schema/alembic_import/steps.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::alembic {
 
@@ -70,7 +69,7 @@ lint::Report lint_new(const revision::Lineage& lineage, const std::vector<Import
     lint::Report report;
     for (const revision::Revision& file : lineage.revisions()) {
         const bool is_new = std::ranges::any_of(added, [&](const ImportedFiles& imported) {
-            return has_item(imported.files, file.file);
+            return std::ranges::contains(imported.files, file.file);
         });
         if (is_new) {
             report.append(lint::lint_revision(catalog, file));

@@ -13,7 +13,6 @@
 #include "common/log.hpp"
 #include "common/revision/split.hpp"
 #include "common/revision/tokens.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::alembic {
 
@@ -122,7 +121,8 @@ bool drops_version_table(Node statement) {
 
 void judge_version_table(Parsed& parsed, Node statement, const revision::IdSet& ids) {
     constexpr std::array<std::string_view, 3> writes = {"InsertStmt", "UpdateStmt", "DeleteStmt"};
-    if (has_item(writes, statement.type()) && is_version_table(statement["relation"])) {
+    if (std::ranges::contains(writes, statement.type()) &&
+        is_version_table(statement["relation"])) {
         parsed.bookkeeping = names_only(statement, ids);
         parsed.touches_version = !parsed.bookkeeping;
     } else if (statement.is("CreateStmt") || statement.is("AlterTableStmt")) {
@@ -150,7 +150,7 @@ bool refuses_transaction(Node statement) {
         "DropTableSpaceStmt",
         "CreateSubscriptionStmt",
         "VacuumStmt"};
-    if (has_item(always, type)) {
+    if (std::ranges::contains(always, type)) {
         return type != "VacuumStmt" || statement["is_vacuumcmd"].flag();
     }
     if (type == "IndexStmt" || type == "DropStmt") {

@@ -8,7 +8,6 @@
 #include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/catalog/compare.hpp"
 #include "central/schema/catalog/normalise.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::draft {
 
@@ -199,7 +198,7 @@ void Changes::remove(const Node& node) {
         if (!new_graph.contains(dependent)) {
             continue;
         }
-        if (!has_item(altered_first, dependent.kind) ||
+        if (!std::ranges::contains(altered_first, dependent.kind) ||
             from.at(dependent.object).attributes == to.at(dependent.object).attributes) {
             displace(dependent, node);
         }

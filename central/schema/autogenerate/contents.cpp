@@ -210,7 +210,8 @@ std::string moved_field_problem(const Changes& changes, const Node& type) {
     const std::vector<std::string> wanted = row_fields(changes.to, type.object);
     // PostgreSQL itself rejects a value with another number of fields.
     for (std::size_t i = 0; old.size() == wanted.size() && i < old.size(); ++i) {
-        if (old[i] != wanted[i] && has_item(wanted, old[i]) && has_stored_values(changes, type)) {
+        if (old[i] != wanted[i] && std::ranges::contains(wanted, old[i]) &&
+            has_stored_values(changes, type)) {
             return fmt::format(
                 "{} changes its position, so stored values would end up in the wrong fields: "
                 "convert the columns of this type by hand",

@@ -31,7 +31,7 @@ bool adds_no_meaning(std::string_view longer, const std::string& name, const std
         return prefix == "is" || prefix == "has" || prefix == table || is_plural_of(table, prefix);
     }
     return is_plural_of(std::string(longer), name) ||
-           (take_prefix(longer, name + "_") && has_item(suffixes, longer));
+           (take_prefix(longer, name + "_") && std::ranges::contains(suffixes, longer));
 }
 
 bool has_word_of(const std::string& name, const std::string& other) {
@@ -74,7 +74,7 @@ bool are_similar_types(const std::string& left, const std::string& right) {
 
 int shared_percent(const std::vector<std::string>& left, const std::vector<std::string>& right) {
     const auto shared = std::ranges::count_if(left, [&right](const std::string& item) {
-        return has_item(right, item);
+        return std::ranges::contains(right, item);
     });
     return shared == 0 ? 0
                        : static_cast<int>(200 * shared / (std::ssize(left) + std::ssize(right)));

@@ -10,7 +10,6 @@
 #include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/autogenerate/model/options.hpp"
 #include "common/revision/file.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::draft {
 
@@ -273,7 +272,7 @@ class Planner {
         const auto last = std::find_if(steps_.rbegin(), steps_.rend(), [](const Step& step) {
             constexpr Kind storage[] = {
                 Kind::sequence, Kind::table, Kind::column, Kind::identity, Kind::table_link};
-            return step.action != Action::drop && has_item(storage, step.kind);
+            return step.action != Action::drop && std::ranges::contains(storage, step.kind);
         });
         steps_.insert(last.base(), restores.begin(), restores.end());
         steps_.insert(steps_.begin(), saves.begin(), saves.end());

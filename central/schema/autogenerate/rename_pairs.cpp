@@ -88,7 +88,7 @@ std::vector<Renamable> renamables(const Schema& schema, const Schema& other) {
         }
         const std::vector<std::string> kept = split_list(other.value(name, "values"));
         for (const std::string& value : split_list(schema.value(name, "values"))) {
-            if (!has_item(kept, value)) {
+            if (!std::ranges::contains(kept, value)) {
                 all.push_back({node, whole, std::string(trimmed(value, "'")), value});
             }
         }

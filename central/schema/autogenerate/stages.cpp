@@ -7,7 +7,6 @@
 #include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/autogenerate/model/options.hpp"
 #include "central/schema/catalog/compare.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::draft {
 
@@ -21,7 +20,9 @@ Schema with_added_values(Schema schema, const Schema& head, const Schema& wanted
         }
         const std::vector<std::string> old = split_list(head.value(name, "values"));
         std::vector<std::string> kept = split_list(wanted.value(name, "values"));
-        std::erase_if(kept, [&](const std::string& value) { return !has_item(old, value); });
+        std::erase_if(kept, [&](const std::string& value) {
+            return !std::ranges::contains(old, value);
+        });
         if (kept == old) {
             object.attributes["values"] = wanted.value(name, "values");
         }

@@ -5,7 +5,6 @@
 
 #include "central/schema/catalog/normalise.hpp"
 #include "common/row_hash.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::catalog {
 
@@ -27,7 +26,7 @@ bool is_sql_attribute(std::string_view attribute) noexcept {
     if (attribute.ends_with(" comment")) {
         return false;
     }
-    return has_item(names, attribute) || attribute.starts_with("constraint ") ||
+    return std::ranges::contains(names, attribute) || attribute.starts_with("constraint ") ||
            attribute.starts_with("where of ") ||
            (attribute.starts_with("column ") && attribute.ends_with(" default"));
 }

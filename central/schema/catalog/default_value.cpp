@@ -5,7 +5,6 @@
 #include <string>
 
 #include "central/schema/catalog/normalise.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::catalog {
 
@@ -17,7 +16,7 @@ constexpr std::string_view texts[] = {"text", "character varying"};
 /// "numeric(10,2)" and "character varying(50)" are of their kind, too.
 template <std::size_t Size>
 bool has_base_type(std::string_view type, const std::string_view (&kinds)[Size]) {
-    return has_item(kinds, type.substr(0, type.find('(')));
+    return std::ranges::contains(kinds, type.substr(0, type.find('(')));
 }
 
 struct Literal {
@@ -84,7 +83,7 @@ std::optional<std::string> evaluate_default(std::string_view type, std::string_v
     }
     if (has_base_type(type, texts)) {
         // A cast with a length would truncate the text.
-        const bool whole = has_item(texts, literal->cast);
+        const bool whole = std::ranges::contains(texts, literal->cast);
         return literal->quoted && whole ? std::optional(literal->value) : std::nullopt;
     }
     const bool numeric = type.substr(0, type.find('(')) == "numeric";

@@ -31,7 +31,7 @@ constexpr std::array<std::string_view, 13> newer_keywords{
 
 /// Unreserved key words are names everywhere; the grammar itself says which these are.
 bool is_free_word(const std::string& word) {
-    if (has_item(newer_keywords, word)) {
+    if (std::ranges::contains(newer_keywords, word)) {
         return false;
     }
     thread_local std::unordered_map<std::string, bool> known;  // schemas repeat their names a lot

@@ -94,7 +94,7 @@ void ObjectId::Parts::parse() {
         take_qualified(remaining);
         return;
     }
-    if (has_item(without_schema, kind)) {
+    if (std::ranges::contains(without_schema, kind)) {
         name = take_identifier(remaining);
         return;
     }

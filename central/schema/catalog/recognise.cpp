@@ -14,7 +14,6 @@
 #include "central/schema/catalog/snapshot_file.hpp"
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::catalog {
 
@@ -164,7 +163,7 @@ std::vector<Likeness> likenesses(
     }
     const bool known = revision::heads_with_files(lineage, options.rows) == options.rows;
     const Ids rows = known ? lineage.heads_of(lineage.with_ancestors(options.rows)) : Ids{};
-    if (rows.size() > 1 && !has_item(states, rows)) {
+    if (rows.size() > 1 && !std::ranges::contains(states, rows)) {
         states.push_back(rows);
     }
     Walk walk(set, index, options.connect);

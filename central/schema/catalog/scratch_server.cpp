@@ -1,5 +1,6 @@
 #include "central/schema/catalog/scratch_server.hpp"
 
+#include <algorithm>
 #include <cstdlib>
 #include <map>
 
@@ -12,7 +13,6 @@
 #include "central/schema/catalog/scratch.hpp"
 #include "common/error.hpp"
 #include "common/one_line.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::catalog {
 
@@ -127,7 +127,7 @@ void copy_roles(pg::Session& home, pg::Session& server) {
     const std::vector<std::string> known = pg::first_column(server.run(names_sql));
     const bool superuser = server.run(is_superuser_sql)[0].boolean(0);
     for (const pg::Row role : home.run(roles_sql)) {
-        if (!has_item(known, role.text(0))) {
+        if (!std::ranges::contains(known, role.text(0))) {
             server.run(role.text(superuser ? 1 : 2));
         }
     }
@@ -135,7 +135,7 @@ void copy_roles(pg::Session& home, pg::Session& server) {
         return;
     }
     for (const pg::Row member : home.run(members_sql)) {
-        if (!has_item(known, member.text(0))) {
+        if (!std::ranges::contains(known, member.text(0))) {
             server.run(member.text(1));
         }
     }

@@ -7,7 +7,6 @@
 
 #include "central/schema/lint/dependents.hpp"
 #include "central/schema/lint/statement.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -216,7 +215,7 @@ Lock lock_of(Node command) {
     constexpr std::array<std::string_view, 4> exclusive_options{
         "user_catalog_table", "security_barrier", "security_invoker", "check_option"};
     for (const Node option : command["def"]["items"].items()) {
-        if (has_item(exclusive_options, option["defname"].text())) {
+        if (std::ranges::contains(exclusive_options, option["defname"].text())) {
             return access_exclusive;
         }
     }

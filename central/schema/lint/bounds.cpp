@@ -4,7 +4,6 @@
 #include <array>
 
 #include "central/schema/lint/expression.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -104,7 +103,7 @@ void note_condition(Node condition, Fixed& fixed) {
 bool usual_key(const std::string& table, const std::string& column) {
     constexpr std::array<std::string_view, 9> keys = {
         "id", "uuid", "key", "name", "code", "slug", "email", "ctid", "version_num"};
-    if (has_item(keys, column)) {
+    if (std::ranges::contains(keys, column)) {
         return true;
     }
     const std::string bare = table.substr(table.rfind('.') + 1);
@@ -160,7 +159,7 @@ bool is_aggregate(Node select) {
     const auto targets = select["targetList"].items();
     return !select["groupClause"] && !targets.empty() &&
            std::all_of(targets.begin(), targets.end(), [&](Node each) {
-               return has_item(names, function_of(each["val"]));
+               return std::ranges::contains(names, function_of(each["val"]));
            });
 }
 

@@ -30,7 +30,7 @@ class Cascade {
         for (const std::string& other : catalog_.relations.maybe_linked("key " + table)) {
             for (const Constraint& key : catalog_.relations.at(other).constraints) {
                 const auto is_target = [&](const std::string& column) {
-                    return has_item(referenced_columns(key), column);
+                    return std::ranges::contains(referenced_columns(key), column);
                 };
                 if (key.references == table && !columns.empty() &&
                     std::ranges::all_of(columns, is_target)) {
@@ -54,7 +54,8 @@ class Cascade {
     void follow_schema(const std::string& name) {
         const auto add_members = [&, prefix = name + "."](const auto& objects, Kind kind) {
             for (const auto& [member, object] : objects) {
-                if (member.starts_with(prefix) || (name == "public" && !has_item(member, '.'))) {
+                if (member.starts_with(prefix) ||
+                    (name == "public" && !std::ranges::contains(member, '.'))) {
                     add({{kind, member}});
                 }
             }

@@ -104,7 +104,7 @@ Constraint* Relation::constraint(std::string_view name) noexcept {
 void Relation::drop_column(std::string_view name) {
     std::erase_if(columns, [&](const Column& each) { return each.name == name; });
     std::erase_if(constraints, [&](const Constraint& each) {
-        return has_item(each.columns, name);
+        return std::ranges::contains(each.columns, name);
     });
 }
 
@@ -236,17 +236,20 @@ std::set<std::string> Catalog::tables_linked_by(const std::string& table, const 
     const Relation* const own = relation(table);
     const bool in_primary_key =
         own != nullptr && std::ranges::any_of(own->constraints, [&](const Constraint& key) {
-            return key.kind == ConstraintKind::primary_key && has_item(key.columns, column);
+            return key.kind == ConstraintKind::primary_key &&
+                   std::ranges::contains(key.columns, column);
         });
     std::set<std::string> result;
     for (const std::string& name : with_neighbours(*this, table)) {
         for (const Constraint& key : relations.at(name).constraints) {
-            if (name == table && !key.references.empty() && has_item(key.columns, column)) {
+            if (name == table && !key.references.empty() &&
+                std::ranges::contains(key.columns, column)) {
                 result.insert(key.references);
             }
             if (key.references == table &&
-                (key.referenced_columns.empty() ? in_primary_key
-                                                : has_item(key.referenced_columns, column))) {
+                (key.referenced_columns.empty()
+                     ? in_primary_key
+                     : std::ranges::contains(key.referenced_columns, column))) {
                 result.insert(name);
             }
         }
@@ -291,7 +294,7 @@ std::vector<std::string> Catalog::domain_chain(const Type& type) const {
                        next->name.ends_with("." + entry.first);
             });
         }
-        if (domain == domains.end() || has_item(chain, domain->first)) {
+        if (domain == domains.end() || std::ranges::contains(chain, domain->first)) {
             break;
         }
         chain.push_back(domain->first);

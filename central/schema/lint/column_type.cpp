@@ -5,7 +5,6 @@
 
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -62,7 +61,7 @@ bool is_rechecked(const Relation& relation, const Column& column) {
     return (column.is_virtual && column.not_null) ||
            std::ranges::any_of(relation.constraints, [&](const Constraint& check) {
                return check.kind == ConstraintKind::check && check.valid && !check.is_not_null &&
-                      has_item(check.columns, column.name);
+                      std::ranges::contains(check.columns, column.name);
            });
 }
 
@@ -85,7 +84,7 @@ bool rebuilds_an_index(
                                  catalog.derived_types.at(before.base.name).is_composite);
     const bool is_partitioned = !catalog.relation(table)->partition_key.empty();
     return std::ranges::any_of(catalog.indexes_of(table), [&](const Index* index) {
-        const bool is_key = has_item(index->columns, column.name);
+        const bool is_key = std::ranges::contains(index->columns, column.name);
         if (index->computed || is_partitioned) {
             return is_key || index->also_reads.contains(column.name);
         }

@@ -6,7 +6,6 @@
 #include "central/schema/lint/dependents.hpp"
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -197,7 +196,7 @@ void drop_column(Statement& s, const std::string& table, const std::string& name
     for (const std::string& candidate : s.catalog.indexes.maybe_linked(table)) {
         const Index& index = s.catalog.indexes.at(candidate);
         if (index.table == table &&
-            (has_item(index.columns, name) || index.also_reads.contains(name))) {
+            (std::ranges::contains(index.columns, name) || index.also_reads.contains(name))) {
             s.catalog.indexes.erase(candidate);
         }
     }
@@ -308,7 +307,7 @@ void judge_column_change(Statement& s, const std::string& table, Node command) {
         if (column != nullptr) {
             column->not_null = false;
             std::erase_if(s.catalog.relation(table)->constraints, [&](const Constraint& check) {
-                return check.is_not_null && has_item(check.columns, name);
+                return check.is_not_null && std::ranges::contains(check.columns, name);
             });
         }
     } else if (kind == "AT_AddIdentity" || kind == "AT_SetIdentity") {

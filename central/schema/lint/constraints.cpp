@@ -380,9 +380,9 @@ void judge_drop_constraint(Statement& s, const std::string& table, const std::st
     if (relation != nullptr) {
         for (Column& column : relation->columns) {
             // From PostgreSQL 18 on, every NOT NULL is a constraint with a name.
-            if (constraint != nullptr
-                    ? constraint->is_not_null && has_item(constraint->columns, column.name)
-                    : name.ends_with("_" + column.name + "_not_null")) {
+            if (constraint != nullptr ? constraint->is_not_null &&
+                                            std::ranges::contains(constraint->columns, column.name)
+                                      : name.ends_with("_" + column.name + "_not_null")) {
                 column.not_null = false;
             }
         }

@@ -1,5 +1,7 @@
 #include "central/schema/lint/dependents.hpp"
 
+#include <algorithm>
+
 #include "central/schema/lint/expression.hpp"
 #include "common/strings.hpp"
 
@@ -49,7 +51,7 @@ Uses uses_in(Node definition) {
         } else if (key == "A_Star") {
             uses.insert("column *");
         }
-        const auto arguments = has_item(node["funcname"].strings(), "nextval")
+        const auto arguments = std::ranges::contains(node["funcname"].strings(), "nextval")
                                    ? node["args"].items()
                                    : std::vector<Node>();
         for (const Node sequence : arguments) {

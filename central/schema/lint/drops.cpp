@@ -171,7 +171,7 @@ void drop_other(Statement& s, const std::string& name, const std::string& word, 
     }
     s.find(Hazard::breaks_clients, object, "SQL that uses it fails from now on");
     constexpr std::array<std::string_view, 4> holders = {"type", "domain", "schema", "extension"};
-    if (cascade && has_item(holders, word)) {
+    if (cascade && std::ranges::contains(holders, word)) {
         s.find(Hazard::data_loss, object, "CASCADE drops the tables and columns that use it");
     }
 }
@@ -213,7 +213,7 @@ std::vector<std::string> emptied_by_cascade(const Catalog& catalog, Node relatio
     const auto named = std::ssize(tables);
     for (std::size_t i = 0; i < tables.size(); ++i) {
         for (const std::string& linked : catalog.linked_tables(tables[i])) {
-            if (refers_to(catalog, linked, tables[i]) && !has_item(tables, linked)) {
+            if (refers_to(catalog, linked, tables[i]) && !std::ranges::contains(tables, linked)) {
                 tables.push_back(linked);
             }
         }

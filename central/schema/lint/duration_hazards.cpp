@@ -7,7 +7,6 @@
 #include "central/db/sql/parse_tree.hpp"
 #include "central/schema/lint/catalog.hpp"
 #include "central/schema/lint/expression.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -84,9 +83,9 @@ DurationHazards::DurationHazards(const revision::Section& section)
       overwriting_lines_(is_one_transaction_ ? overwriting_lines(section) : std::set<int>()) {}
 
 bool DurationHazards::contains(Hazard hazard, int line) const {
-    return is_one_transaction_ &&
-           (has_item(lock_hazards, hazard) ||
-            (has_item(row_writing_hazards, hazard) && !overwriting_lines_.contains(line)));
+    return is_one_transaction_ && (std::ranges::contains(lock_hazards, hazard) ||
+                                   (std::ranges::contains(row_writing_hazards, hazard) &&
+                                    !overwriting_lines_.contains(line)));
 }
 
 }  // namespace tapline::lint

@@ -1,5 +1,6 @@
 #include "central/schema/lint/expression.hpp"
 
+#include <algorithm>
 #include <array>
 #include <string_view>
 
@@ -189,10 +190,10 @@ bool is_volatile(Node expression, const Catalog& catalog) {
             const auto names = node["funcname"].strings();
             const std::string name = names.empty() ? "" : names.back();
             const auto known = catalog.functions.find(dotted(names));
-            const bool steady =
-                known != catalog.functions.end()
-                    ? !known->second.is_volatile
-                    : has_item(steady_functions, name) || has_item(more_steady_functions, name);
+            const bool steady = known != catalog.functions.end()
+                                    ? !known->second.is_volatile
+                                    : std::ranges::contains(steady_functions, name) ||
+                                          std::ranges::contains(more_steady_functions, name);
             found = found || !steady;
         }
         return true;

@@ -29,7 +29,7 @@ std::string function_using(const Catalog& catalog, const Part& trigger, const st
     }
     for (std::string_view use : trigger.uses) {
         const std::string function(take_prefix(use, "function ") ? use : "");
-        if (!function.empty() && (has_item(trigger.arguments, column) ||
+        if (!function.empty() && (std::ranges::contains(trigger.arguments, column) ||
                                   body_mentions(catalog, function, {"new", column}) ||
                                   body_mentions(catalog, function, {"old", column}))) {
             return std::string(use);

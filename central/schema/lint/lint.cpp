@@ -136,7 +136,8 @@ void SectionLint::report(std::size_t index, Statement& statement) {
         }
         auto& finding = merged[draft.hazard];
         const bool empties_another =
-            !draft.emptied_table.empty() && !has_item(finding.emptied_tables, draft.emptied_table);
+            !draft.emptied_table.empty() &&
+            !std::ranges::contains(finding.emptied_tables, draft.emptied_table);
         if (empties_another) {
             finding.emptied_tables.push_back(draft.emptied_table);
         }

@@ -5,7 +5,6 @@
 
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -22,7 +21,7 @@ Condition bound_of(const Relation* parent, Node bound) {
 /// The table and the partitioned tables above it, as far as they are known.
 std::vector<std::string> with_ancestors(const Catalog& catalog, std::string table) {
     std::vector<std::string> tables;
-    while (catalog.relation(table) != nullptr && !has_item(tables, table)) {
+    while (catalog.relation(table) != nullptr && !std::ranges::contains(tables, table)) {
         tables.push_back(table);
         table = catalog.relation(table)->parent;
     }

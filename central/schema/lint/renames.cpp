@@ -6,7 +6,6 @@
 
 #include "central/schema/lint/dependents.hpp"
 #include "central/schema/lint/statement.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -23,13 +22,13 @@ bool is_internal(std::string_view type) {
         "OBJECT_RULE",
         "OBJECT_STATISTIC_EXT",
         "OBJECT_EVENT_TRIGGER"};
-    return has_item(types, type);
+    return std::ranges::contains(types, type);
 }
 
 bool is_relation(std::string_view type) {
     constexpr std::array<std::string_view, 5> types = {
         "OBJECT_TABLE", "OBJECT_VIEW", "OBJECT_MATVIEW", "OBJECT_FOREIGN_TABLE", "OBJECT_SEQUENCE"};
-    return has_item(types, type);
+    return std::ranges::contains(types, type);
 }
 
 void follow_rename(

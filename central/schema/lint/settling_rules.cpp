@@ -124,7 +124,7 @@ void check_book(
         }
     }
     for (const Column& column : table->columns) {
-        const bool filled = has_item(target.columns, column.name);
+        const bool filled = std::ranges::contains(target.columns, column.name);
         if (column.not_null && !column.has_default && !filled) {
             problems.push_back(fmt::format(
                 "`book` leaves out {}.{}, which is NOT NULL without a default",
@@ -200,8 +200,9 @@ std::vector<std::string> columns_left_unfilled(
     for (const auto& [name, expression] : previous.added_columns) {
         const std::string column = pours.table.text() + "." + name;
         const bool remains = table != nullptr && table->column(name) != nullptr;
-        const bool filled = next.added_columns.contains(name) || has_item(pours.columns, name);
-        if (remains && !filled && !has_item(next.no_longer_needs, column)) {
+        const bool filled =
+            next.added_columns.contains(name) || std::ranges::contains(pours.columns, name);
+        if (remains && !filled && !std::ranges::contains(next.no_longer_needs, column)) {
             columns.push_back(column);
         }
     }

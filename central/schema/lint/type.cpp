@@ -186,7 +186,7 @@ std::string to_string(const Type& type) {
 bool is_serial(const Type& type) noexcept {
     constexpr std::array<std::string_view, 6> names = {
         "serial", "bigserial", "smallserial", "serial2", "serial4", "serial8"};
-    return has_item(names, type.name);
+    return std::ranges::contains(names, type.name);
 }
 
 Conversion convert(const Type& from, const Type& to) {

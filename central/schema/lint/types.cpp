@@ -1,4 +1,5 @@
 // Enums, domains, functions, triggers and rules.
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -23,8 +24,8 @@ DomainUse use_of(const Catalog& catalog, const std::string& domain) {
     use.known = catalog.domains.contains(domain);
     for (const auto& each : catalog.relations) {
         for (const Column& column : each.second.columns) {
-            if ((column.type.name == domain || has_item(catalog.domain_chain(column.type), domain)
-                ) &&
+            if ((column.type.name == domain ||
+                 std::ranges::contains(catalog.domain_chain(column.type), domain)) &&
                 catalog.existing(each.first) && each.second.has_storage()) {
                 use.tables.insert(each.first);
             }

@@ -35,7 +35,7 @@ constexpr std::string_view delete_rules_sql =
 void check_column_name(const std::string& name) {
     constexpr std::string_view system_columns[] = {
         "xmin", "xmax", "cmin", "cmax", "ctid", "tableoid"};
-    if (!revision::is_plain_name(name) || has_item(system_columns, name) ||
+    if (!revision::is_plain_name(name) || std::ranges::contains(system_columns, name) ||
         name.size() > max_column_name_bytes || sql::quote(name) != name) {
         refuse_column(
             fmt::format("'{}' can't be the column's name", printable(name)),
@@ -112,15 +112,15 @@ std::string alembic_type(const revision::Lineage& journal, const std::string& ad
         }
     }
     const auto words = statement_words({addition}, revision::Dialect::sqlite);
-    if (has_item(words, "integer")) {
+    if (std::ranges::contains(words, "integer")) {
         return "bigint";
     }
-    return has_item(words, "real") ? "double precision" : "text";
+    return std::ranges::contains(words, "real") ? "double precision" : "text";
 }
 
 /// Such a column gets a value in every pour for as long as it exists.
 bool has_default(const std::string& addition) {
-    return has_item(statement_words({addition}, revision::Dialect::sqlite), "default");
+    return std::ranges::contains(statement_words({addition}, revision::Dialect::sqlite), "default");
 }
 
 std::string insert_rules_sql(const bar::StoredRules& rules) {

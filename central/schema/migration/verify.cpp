@@ -13,7 +13,6 @@
 #include "central/schema/revision/rules_table.hpp"
 #include "central/schema/revision/scratch_run.hpp"
 #include "central/schema/revision/step.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::migration {
 
@@ -39,7 +38,7 @@ class RoundTripRunner {
             undone_ = undone_ || is_undone;
             if ((is_undone || notice.severity == "SKIPPED" ||
                  notice.severity == revision::failed_write_severity) &&
-                !has_item(skipped_, to_string(notice))) {
+                !std::ranges::contains(skipped_, to_string(notice))) {
                 skipped_.push_back(to_string(notice));
             }
         };

@@ -218,7 +218,7 @@ bool suggests_wrong_version(const Error& error) {
     // duplicate and undefined: table, column, object
     constexpr std::array<std::string_view, 6> states{
         "42P07", "42701", "42710", "42P01", "42703", "42704"};
-    return has_item(states, error.sqlstate());
+    return std::ranges::contains(states, error.sqlstate());
 }
 
 std::optional<std::string> owner_hint(const Scope& scope) {
@@ -482,7 +482,7 @@ std::string repair_command(const std::vector<Recognition>& all, const Scope& sco
 bool has_files_elsewhere(const std::vector<Recognition>& all) {
     return std::ranges::any_of(all, [](const Recognition& one) {
         return std::ranges::any_of(one.unknown, [](const std::string& id) {
-            return !has_item(deleted_revision_ids, id);
+            return !std::ranges::contains(deleted_revision_ids, id);
         });
     });
 }

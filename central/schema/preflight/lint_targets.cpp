@@ -16,7 +16,6 @@
 #include "common/revision/directory.hpp"
 #include "common/revision/range.hpp"
 #include "common/revision/resolve.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::preflight {
 
@@ -82,7 +81,9 @@ revision::IdSet revisions_in_range(const revision::LineageSet& set, const revisi
     const std::string to = range.to.empty() ? "heads" : range.to;
     const auto upper_parts = revision::lineages_in_range(set, to);
     auto parts = revision::lineages_in_range(set, from);
-    std::erase_if(parts, [&](std::size_t part) { return !has_item(upper_parts, part); });
+    std::erase_if(parts, [&](std::size_t part) {
+        return !std::ranges::contains(upper_parts, part);
+    });
     bool is_ordered = !parts.empty();
     revision::IdSet ids;
     for (const std::size_t part : parts) {

@@ -1,5 +1,7 @@
 #include "central/schema/rekey/in_place.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/schema/autogenerate/model/dependencies.hpp"
@@ -129,7 +131,7 @@ std::string_view in_place_allowance(const lint::Finding& finding, bool allow_loc
     if (finding.hazard == Hazard::access_change) {
         return "the recreated object gets its former privileges";
     }
-    if (!has_item(locks, finding.hazard)) {
+    if (!std::ranges::contains(locks, finding.hazard)) {
         return {};
     }
     if (finding.direction == revision::Direction::downgrade) {

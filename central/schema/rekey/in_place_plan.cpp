@@ -25,10 +25,14 @@ ObjectId column_object(const std::string& table, const std::string& column) {
 /// A sequence keeps a bound that isn't the limit of a narrower type, because somebody chose it.
 catalog::Attributes as_bigint(catalog::Attributes attributes) {
     attributes["type"] = "bigint";
-    if (has_item(Names{"32767", "2147483647"}, catalog::value_of(attributes, "maximum"))) {
+    if (std::ranges::contains(
+            Names{"32767", "2147483647"}, catalog::value_of(attributes, "maximum")
+        )) {
         attributes["maximum"] = "9223372036854775807";
     }
-    if (has_item(Names{"-32768", "-2147483648"}, catalog::value_of(attributes, "minimum"))) {
+    if (std::ranges::contains(
+            Names{"-32768", "-2147483648"}, catalog::value_of(attributes, "minimum")
+        )) {
         attributes["minimum"] = "-9223372036854775808";
     }
     return attributes;
@@ -67,7 +71,7 @@ class InPlacePlanner {
 
     InPlacePlan make(const Names& wanted) {
         for (const auto& [name, table] : schema_.tables) {
-            if (wanted.empty() ? !is_framework_table(name) : has_item(wanted, name)) {
+            if (wanted.empty() ? !is_framework_table(name) : std::ranges::contains(wanted, name)) {
                 add_key(name);
             }
         }
@@ -75,7 +79,8 @@ class InPlacePlanner {
         for (const auto& [name, table] : schema_.tables) {
             const bool is_rewritten = add_member(name);
             plan_.bytes += is_rewritten ? table.bytes : 0;
-            if (has_item(wanted, name) && !is_rewritten && !has_item(plan_.keys, name) &&
+            if (std::ranges::contains(wanted, name) && !is_rewritten &&
+                !std::ranges::contains(plan_.keys, name) &&
                 std::ranges::count(plan_.refused, name, &Remark::table) == 0) {
                 plan_.refused.push_back(
                     {"no_integer_key",
@@ -106,7 +111,9 @@ class InPlacePlanner {
 
     /// Adds the columns that hold the same values, and their sequences.
     [[nodiscard]] std::vector<ObjectId> with_followers(std::vector<ObjectId> objects) const {
-        const auto is_new = [&](const ObjectId& object) { return !has_item(objects, object); };
+        const auto is_new = [&](const ObjectId& object) {
+            return !std::ranges::contains(objects, object);
+        };
         for (std::size_t i = 0; i < objects.size(); ++i) {
             for (const draft::Dependencies* links : {&followers_, &sequences_}) {
                 if (const auto linked = links->find(objects[i]); linked != links->end()) {

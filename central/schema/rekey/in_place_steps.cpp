@@ -23,7 +23,7 @@ bool is_adapted_by_server(const draft::Schema& schema, const draft::Step& step) 
     using draft::Kind;
     constexpr Kind kinds[] = {
         Kind::default_link, Kind::check, Kind::foreign_key, Kind::index, Kind::index_link};
-    return has_item(kinds, step.kind) && schema.at(step.object).of.kind() == "table";
+    return std::ranges::contains(kinds, step.kind) && schema.at(step.object).of.kind() == "table";
 }
 
 bool is_column_alteration(const draft::Step& step) {

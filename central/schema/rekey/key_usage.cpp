@@ -103,7 +103,7 @@ class KeyUsageScanner {
             usage_.uses_row_by_position |= expands_row(node["larg"]) != expands_row(node["rarg"]);
         } else if (key == "TypeCast" && node["arg"].is("RowExpr")) {
             usage_.uses_row_by_position |=
-                has_item(node["typeName"]["names"].strings(), table_.name.name);
+                std::ranges::contains(node["typeName"]["names"].strings(), table_.name.name);
         } else if (key == "SortBy") {
             usage_.orders_by_key |= is_key(node["node"]);
         } else if (key == "A_Expr") {
@@ -136,7 +136,8 @@ class KeyUsageScanner {
 
     [[nodiscard]] bool is_table(sql::Node range) const {
         const sql::Name name = sql::table_name(range);
-        return name.may_be(table_.name) || has_item(table_.transition_tables, name.text());
+        return name.may_be(table_.name) ||
+               std::ranges::contains(table_.transition_tables, name.text());
     }
 
     /// An unknown qualifier is a variable or a subquery, which may hold a row of the table.
@@ -149,7 +150,7 @@ class KeyUsageScanner {
 
     [[nodiscard]] bool is_key(sql::Node expression) const {
         const auto parts = expression["fields"].strings();
-        if (parts.empty() || !has_item(table_.keys, parts.back())) {
+        if (parts.empty() || !std::ranges::contains(table_.keys, parts.back())) {
             return false;
         }
         return parts.size() == 1 ? !own_aliases_.empty() : may_be_row(parts[parts.size() - 2]);
@@ -182,7 +183,7 @@ class KeyUsageScanner {
             }
             // Each query is visited once, so a recursive WITH ends too.
             for (const sql::Node next : inner) {
-                if (next && !has_item(queries, next)) {
+                if (next && !std::ranges::contains(queries, next)) {
                     queries.push_back(next);
                 }
             }

@@ -314,7 +314,7 @@ std::string under_lock(
     }
     Names once;
     for (const std::string& table : tables) {
-        if (!has_item(once, table)) {
+        if (!std::ranges::contains(once, table)) {
             once.push_back(table);
         }
     }

@@ -69,7 +69,7 @@ class Planner {
 
     Plan make(const Names& wanted) {
         for (const auto& [name, table] : schema_.tables) {
-            if (wanted.empty() || has_item(wanted, name)) {
+            if (wanted.empty() || std::ranges::contains(wanted, name)) {
                 take_key(name, !wanted.empty());
             }
         }
@@ -155,7 +155,7 @@ class Planner {
         std::vector<ColumnId> places{key};
         for (std::size_t i = 0; i < places.size(); ++i) {
             for (const Link& link : links_) {
-                if (link.parent == places[i] && !has_item(places, link.child)) {
+                if (link.parent == places[i] && !std::ranges::contains(places, link.child)) {
                     places.push_back(link.child);
                 }
             }
@@ -198,7 +198,7 @@ class Planner {
             return "needs a new column, but that column's name is taken or too long";
         }
         for (const Link& link : links_) {
-            if (link.child == place && !has_item(all, link.parent)) {
+            if (link.child == place && !std::ranges::contains(all, link.parent)) {
                 return "also refers to " + link.parent.first;
             }
         }
@@ -209,7 +209,7 @@ class Planner {
         Names above{table};
         for (std::size_t i = 0; i < above.size(); ++i) {
             for (const std::string& parent : parents_.at(above[i])) {
-                if (!has_item(above, parent)) {
+                if (!std::ranges::contains(above, parent)) {
                     above.push_back(parent);
                 }
             }
@@ -366,7 +366,7 @@ class Planner {
         Names before, after;
         for (const Column& column : schema_.tables.at(member.name).columns) {
             before.push_back(column.name);
-            if (!has_item(member.old_columns(), column.name)) {
+            if (!std::ranges::contains(member.old_columns(), column.name)) {
                 after.push_back(column.name);
             }
         }
@@ -395,7 +395,7 @@ class Planner {
             const Table& table = schema_.tables.at(member.name);
             const auto pair = std::ranges::find_if(member.pairs, [&](const Pair& each) {
                 return table.primary() != nullptr &&
-                       has_item(names_in(table.primary()->body), each.old_column);
+                       std::ranges::contains(names_in(table.primary()->body), each.old_column);
             });
             if (pair != member.pairs.end()) {
                 member.group = pair->key;
@@ -425,7 +425,7 @@ class Planner {
 
 bool is_framework_table(const std::string& name) {
     const std::string table = bare(name);
-    return has_item(framework_names, table) ||
+    return std::ranges::contains(framework_names, table) ||
            std::ranges::any_of(framework_prefixes, [&table](std::string_view prefix) {
                return table.starts_with(prefix);
            });

@@ -1,5 +1,7 @@
 #include "central/schema/rekey/settling.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/db/pg/texts.hpp"
@@ -142,8 +144,8 @@ std::string old_columns_in_rules(pg::Session& session, const Conversion& convers
     Names old;
     for (const Member& member : conversion.members) {
         for (const std::string& column : member.old_columns()) {
-            if (has_item(used, member.name + "." + column) ||
-                has_item(used, bare(member.name) + "." + bare(column))) {
+            if (std::ranges::contains(used, member.name + "." + column) ||
+                std::ranges::contains(used, bare(member.name) + "." + bare(column))) {
                 old.push_back(member.name + "." + column);
             }
         }

@@ -104,7 +104,7 @@ bool suits_any_type(std::string_view body, const Renames& columns) {
     walk(tree.statement(), [&](std::string_view key, sql::Node node) {
         if (key == "ColumnRef") {
             suits = suits && std::ranges::none_of(columns, [node](const auto& rename) {
-                        return has_item(node["fields"].strings(), bare(rename.first));
+                        return std::ranges::contains(node["fields"].strings(), bare(rename.first));
                     });
         }
         return key != "NullTest" || !node["arg"].is("ColumnRef");

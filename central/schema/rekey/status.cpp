@@ -65,8 +65,9 @@ Conversion read_conversion(pg::Session& session, const std::string& name) {
         }
         return joined(parts, ".");
     };
-    conversion.type =
-        has_item(pg::first_column(rows("type", "conversion")), "bigint") ? "bigint" : "uuid";
+    conversion.type = std::ranges::contains(pg::first_column(rows("type", "conversion")), "bigint")
+                          ? "bigint"
+                          : "uuid";
     // Format 1 has no such column.
     const std::string format =
         joined(pg::first_column(rows("coalesce(to_jsonb(c) ->> 'format', '1')", "conversion c")));
@@ -135,13 +136,14 @@ std::optional<Position> find_position(pg::Session& session) {
         const Names steps = position.conversion.steps();
         Names applied = pg::first_column(session.query(applied_sql, name));
         for (const auto& half : revision::HalfDoneLedger(session).all(revision::LineageName::app)) {
-            if (has_item(steps, half.id)) {
+            if (std::ranges::contains(steps, half.id)) {
                 position.half = half;
                 std::erase(applied, half.id);
             }
         }
         position.whole = 1;
-        while (position.whole < steps.size() && has_item(applied, steps[position.whole])) {
+        while (position.whole < steps.size() &&
+               std::ranges::contains(applied, steps[position.whole])) {
             ++position.whole;
         }
         position.running = revision::is_migration_running(session);
@@ -165,7 +167,7 @@ Position position_of(pg::Session& session) {
 Parts parts_of(pg::Session& session, const Conversion& conversion, const Member& member) {
     const Names sound = pg::first_column(session.query(sound_parts_sql, member.name));
     const auto expect = [&](const char* kind, const std::string& name, Names& missing) {
-        if (!has_item(sound, kind + name)) {
+        if (!std::ranges::contains(sound, kind + name)) {
             missing.push_back(name);
         }
     };
@@ -175,7 +177,7 @@ Parts parts_of(pg::Session& session, const Conversion& conversion, const Member&
     for (const Pair& pair : member.pairs) {
         expect("column ", pair.old_column, missing_columns);
         expect("column ", pair.new_column, missing_columns);
-        if (has_item(sound, "required " + pair.old_column)) {
+        if (std::ranges::contains(sound, "required " + pair.old_column)) {
             expect("required ", pair.new_column, parts.nullable);
         }
     }

@@ -39,7 +39,7 @@ bool is_declared(const Table& table, const Column& column) {
     return (table.primary() != nullptr && table.primary()->columns == Names{column.name} &&
             column.has_default) ||
            std::ranges::any_of(table.references, [&](const ForeignKey& key) {
-               return has_item(key.columns, column.name);
+               return std::ranges::contains(key.columns, column.name);
            });
 }
 
@@ -152,7 +152,7 @@ std::optional<Remark> reference_by_name(
         found = {"id_without_key", table, column.name + " has no foreign key"};
     }
     for (const Member& member : conversion.members) {
-        if (member.name == table && has_item(member.old_columns(), column.name)) {
+        if (member.name == table && std::ranges::contains(member.old_columns(), column.name)) {
             return std::nullopt;
         }
         if (!member.has_key) {
@@ -188,7 +188,7 @@ std::vector<Remark> soft_references(
             if (const auto named = reference_by_name(conversion, name, column)) {
                 found.push_back(*named);
             }
-            if (!conversion.is_uuid() || !has_item(text_types, column.type)) {
+            if (!conversion.is_uuid() || !std::ranges::contains(text_types, column.type)) {
                 continue;
             }
             if (readable && ++sampled <= max_sampled_columns) {

@@ -228,7 +228,7 @@ Verified verify(pg::Session& session, const Position& position) {
 }
 
 bool is_repairable(const Remark& finding) {
-    return has_item(Names{"unfilled", "map_differs", "receipts"}, finding.code);
+    return std::ranges::contains(Names{"unfilled", "map_differs", "receipts"}, finding.code);
 }
 
 void repair_maps(pg::Session& session, const Conversion& conversion) {

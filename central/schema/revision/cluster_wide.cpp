@@ -10,7 +10,6 @@
 #include "central/db/sql/parse_tree.hpp"
 #include "common/error.hpp"
 #include "common/revision/tokens.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::revision {
 
@@ -42,12 +41,14 @@ constexpr std::array<std::string_view, 3> privilege_statements{
 bool names_shared_object(sql::Node node) {
     return std::ranges::any_of(
         std::array{"objtype", "objectType", "renameType"},
-        [node](const char* field) { return has_item(shared_objects, node[field].text()); }
+        [node](const char* field) {
+            return std::ranges::contains(shared_objects, node[field].text());
+        }
     );
 }
 
 bool is_cluster_wide(sql::Node statement) {
-    return has_item(always, statement.type()) || names_shared_object(statement);
+    return std::ranges::contains(always, statement.type()) || names_shared_object(statement);
 }
 
 /// Returns the role of a SET ROLE or SET SESSION AUTHORIZATION, or "".
@@ -170,7 +171,7 @@ std::string replace_missing_roles(
     // A dropped role has lost its objects and policies before, so any role can hold them until
     // then.
     std::string if_dropped = "CURRENT_USER";
-    if (has_item(privilege_statements, statement.type())) {
+    if (std::ranges::contains(privilege_statements, statement.type())) {
         const sql::Node grant = statement["action"] ? statement["action"] : statement;
         if_dropped = surviving_role(grant["roles"] ? grant["roles"] : grant["grantees"], missing);
     }
@@ -212,7 +213,7 @@ std::string local_statement(const std::string& text, const RoleHistory& missing)
 
 Reach reach_of(const std::string& sql) {
     const sql::Tree tree = sql::Tree::parse(sql);
-    if (tree.problem() || has_item(unknown_reach, tree.statement().type())) {
+    if (tree.problem() || std::ranges::contains(unknown_reach, tree.statement().type())) {
         return Reach::unknown;
     }
     return is_cluster_wide(tree.statement()) ? Reach::server : Reach::database;

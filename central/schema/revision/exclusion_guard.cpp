@@ -1,5 +1,7 @@
 #include "central/schema/revision/exclusion_guard.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/db/pg/texts.hpp"
@@ -49,7 +51,7 @@ void ExclusionGuard::check(const std::string& step, bool is_live) {
         std::vector<std::string> created = pg::read_exclusions(session_).names;
         // CREATE EXTENSION IF NOT EXISTS does nothing in the live database.
         std::erase_if(created, [this](const std::string& name) {
-            return has_item(before_.names, name) || name.starts_with("extension ");
+            return std::ranges::contains(before_.names, name) || name.starts_with("extension ");
         });
         refuse_if_touched(step, created);
     } else if (!before_.names.empty()) {

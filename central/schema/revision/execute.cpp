@@ -16,7 +16,6 @@
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
 #include "common/revision/errors.hpp"
-#include "common/strings.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::revision {
@@ -426,11 +425,13 @@ void Runner::stamp_one(std::size_t index, const std::vector<std::string>& after)
         entry.id = id;
         entry.digest = digest(revision);
         entry.downgrade_sql = revision.downgrade.raw;
-        if (has_item(after, id) || before == known.end() || before->second != entry.digest) {
+        if (std::ranges::contains(after, id) || before == known.end() ||
+            before->second != entry.digest) {
             ledger_.write(entry);
         }
         // Alembic and psql run with the database's settings.
-        if (before == known.end() && !has_item(legacy, id) && !is_built_in(one.name, revision)) {
+        if (before == known.end() && !std::ranges::contains(legacy, id) &&
+            !is_built_in(one.name, revision)) {
             session_.run(mark_revision_sql(id, who()));
         }
     }

@@ -156,7 +156,7 @@ class AppliedWalk {
             return name;
         }
         const auto carrier = std::ranges::find_if(revisions, [&name](const Revision& revision) {
-            return has_item(revision.branch_labels, name);
+            return std::ranges::contains(revision.branch_labels, name);
         });
         if (carrier != revisions.end()) {
             return carrier->id;

@@ -1,5 +1,7 @@
 #include "central/schema/revision/legacy_settings.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/db/pg/quote.hpp"
@@ -106,7 +108,7 @@ SqlSettings settings_of_step(
     pg::Session& session, LineageName lineage, const Revision& revision, Direction direction
 ) {
     if (is_built_in(lineage, revision) ||
-        has_item(split_at(session.variable(inherited_variable), ','), revision.id)) {
+        std::ranges::contains(split_at(session.variable(inherited_variable), ','), revision.id)) {
         return SqlSettings::fixed;
     }
     std::vector<std::string> legacy;
@@ -115,7 +117,7 @@ SqlSettings settings_of_step(
     } else if (!revision.upgrade.transaction || !revision.upgrade.batches.empty()) {
         legacy = unmarked_begun(session);
     }
-    return has_item(legacy, revision.id) ? SqlSettings::fixed : SqlSettings::database;
+    return std::ranges::contains(legacy, revision.id) ? SqlSettings::fixed : SqlSettings::database;
 }
 
 std::string mark_revision_sql(const std::string& id, const std::string& author) {

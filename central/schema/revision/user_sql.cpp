@@ -6,7 +6,6 @@
 
 #include "central/db/pg/settings.hpp"
 #include "central/db/sql/parse_tree.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::revision {
 
@@ -20,8 +19,8 @@ SELECT FROM pg_catalog.set_config('search_path', CASE WHEN current_user = 'tapli
 
 bool calls_session_set_config(sql::Node target) {
     const std::vector<sql::Node> arguments = target["val"]["args"].items();
-    return has_item(target["val"]["funcname"].strings(), "set_config") && arguments.size() == 3 &&
-           !arguments[2]["boolval"]["boolval"].flag();
+    return std::ranges::contains(target["val"]["funcname"].strings(), "set_config") &&
+           arguments.size() == 3 && !arguments[2]["boolval"]["boolval"].flag();
 }
 
 bool changes_only_session(sql::Node statement) {

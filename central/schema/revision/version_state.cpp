@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "central/schema/revision/lineages/known_heads.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::revision {
 
@@ -61,7 +60,7 @@ VersionState judge_version(
     const std::vector<StateHeads>& equal
 ) {
     if (rows.empty()) {
-        if (has_item(equal, StateHeads{})) {
+        if (std::ranges::contains(equal, StateHeads{})) {
             return VersionState::fresh;
         }
         return has_table ? VersionState::empty : VersionState::missing;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "common/natural_order.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::page {
 
@@ -69,7 +68,7 @@ void keep_gravest(std::vector<Problem> all, std::size_t per_kind, Findings& find
 
 /// Only the first kegs of a large chain are read, but all are counted.
 void count_unlisted(const std::string& kind, std::int64_t all, Findings& findings) {
-    if (all > 0 && !has_item(findings.accepted, kind)) {
+    if (all > 0 && !std::ranges::contains(findings.accepted, kind)) {
         const std::int64_t unlisted = std::max<std::int64_t>(0, all - findings.counts[kind]);
         findings.counts[kind] += unlisted;
         findings.severities[problem_severity(kind)] += unlisted;

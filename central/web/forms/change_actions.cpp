@@ -1,9 +1,10 @@
 // The forms that approve and reject a production change. Blocking.
+#include <algorithm>
+
 #include "central/ops/change/approve.hpp"
 #include "central/ops/plan/shared_lock.hpp"
 #include "central/web/data/changes.hpp"
 #include "central/web/forms/handlers.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::page {
 
@@ -45,7 +46,7 @@ change::Record open_reviewed_record(const Action& action) {
 http::Response approve_change(Action& action) {
     const change::Settings& settings = action.context.options.change;
     const std::string role = action.fields.text("as");
-    if (role == "author" || !has_item(change::roles, role)) {
+    if (role == "author" || !std::ranges::contains(change::roles, role)) {
         refuse("not_found");
     }
     change::LockRequest request = lock_request(action, "approve");

@@ -1,5 +1,6 @@
 #include "central/web/text/search_input.hpp"
 
+#include <algorithm>
 #include <vector>
 
 #include <fmt/format.h>
@@ -17,7 +18,9 @@ namespace {
 bool has_meaning(const std::string& word, std::string_view meaning) {
     const std::string key = fmt::format("day.{}", meaning);
     for (const Translations& language : all_languages()) {
-        if (has_item(split_at(fold_case(std::string(language.texts().at(key))), ' '), word)) {
+        if (std::ranges::contains(
+                split_at(fold_case(std::string(language.texts().at(key))), ' '), word
+            )) {
             return true;
         }
     }

@@ -197,7 +197,7 @@ Html section(const View& view, const std::string& name, const Html& body) {
 }
 
 bool is_disclosed(const View& view, const std::string& id) {
-    return has_item(split_at(view.query.text("open"), '.'), id);
+    return std::ranges::contains(split_at(view.query.text("open"), '.'), id);
 }
 
 Html disclosure(const View& view, const std::string& id, const Html& summary, const Html& body) {

@@ -45,7 +45,7 @@ Html troubles_of(const View& view, const DashboardData& dashboard, const BarStat
         const auto alerts = health::DeviceRules(dashboard).open_problems_of(device);
         Html line = device_link(device.name) + ": " + troubles_in_short(view, alerts);
         // Beside a certificate's last day alone, the card's time would look like the deadline.
-        if (has_item(kinds_with_keep_time, alerts.front().kind) &&
+        if (std::ranges::contains(kinds_with_keep_time, alerts.front().kind) &&
             dashboard.keeps.contains(device.name)) {
             line += "; " +
                     view.translate("bars.keeps", {keep_time(view, dashboard.keeps, device.name)});

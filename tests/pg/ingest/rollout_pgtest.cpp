@@ -1,4 +1,5 @@
 // Rollouts as devices see them in their hellos, and as operators see them in the overview.
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <string>
@@ -427,7 +428,7 @@ TEST_CASE("Requires Central is checked at the start and before each order", "[ro
     }
     stamp("rev4");
     CHECK(taps.order(1));
-    CHECK(has_item(taps.reply(1).user_revisions.value().app_revisions, "rev2"));
+    CHECK(std::ranges::contains(taps.reply(1).user_revisions.value().app_revisions, "rev2"));
 }
 
 TEST_CASE("A fault in the rollout's tables doesn't fail the hello", "[rollout]") {

@@ -114,11 +114,11 @@ std::int64_t lost_with_wal(Database& whole, const fs::path& alone) {
     std::string same;
     for (const auto column : fixed_columns) {
         const std::string name(column);
-        if (has_item(names, name) && together->columns.contains(name)) {
+        if (std::ranges::contains(names, name) && together->columns.contains(name)) {
             same += fmt::format(" AND m.{0} IS a.{0}", name);
         }
     }
-    const bool pruned = together->columns.contains("seq") && has_item(names, "seq");
+    const bool pruned = together->columns.contains("seq") && std::ranges::contains(names, "seq");
     const auto kept =
         pruned ? fmt::format(" AND a.seq > {}", whole.integer(sql_look_prunable)) : std::string{};
     const auto lost = whole.integer(fmt::format(

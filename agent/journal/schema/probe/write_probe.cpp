@@ -1,5 +1,6 @@
 #include "agent/journal/schema/probe/write_probe.hpp"
 
+#include <algorithm>
 #include <functional>
 #include <utility>
 #include <variant>
@@ -112,7 +113,7 @@ ProbeFailure Prober::failure_of(const std::function<ProbeFailure()>& work) {
 PourValues Prober::new_pour(PourValues values) {
     ++variant_;
     for (auto& [column, value] : values) {
-        if (!has_item(unique_, column)) {
+        if (!std::ranges::contains(unique_, column)) {
             continue;
         }
         vary(value, variant_);
@@ -209,7 +210,7 @@ ProbeFailure Prober::run_statement(const WriterStatement& statement, ProbeResult
     const auto values = new_pour(input_.bound);
     const bool inserts = statement.kind == WriterStatement::Kind::insert;
     const bool updates_one = statement.kind == WriterStatement::Kind::update &&
-                             has_item(statement.columns, "client_tx_id");
+                             std::ranges::contains(statement.columns, "client_tx_id");
     const bool runs = inserts || updates_one || input_.is_exhaustive;
     if (runs && !inserts) {
         add_pour_to_find(values);

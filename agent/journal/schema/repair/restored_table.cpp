@@ -124,9 +124,10 @@ std::string RestoredTable::create_sql() const {
     const auto spelled = column_names(database_, "pours");
     for (const auto& column : columns_of_create(sql)) {
         const std::string upper = upper_case(column.name);
-        const bool restored = !has_column(column.name) || has_item(spelled, upper);
+        const bool restored = !has_column(column.name) || std::ranges::contains(spelled, upper);
         const auto at = sql.find(" " + column.name + " ");
-        if (restored && at != std::string::npos && !has_item(always_lower_case, column.name)) {
+        if (restored && at != std::string::npos &&
+            !std::ranges::contains(always_lower_case, column.name)) {
             sql.replace(at + 1, upper.size(), upper);
         }
     }

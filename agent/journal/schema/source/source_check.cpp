@@ -72,7 +72,7 @@ std::string fault_of_query(Database& database, const std::string& table, const s
         return action.code == SQLITE_SELECT ||
                (action.code == SQLITE_READ && lower_case(action.first) == lower_case(table)) ||
                (action.code == SQLITE_FUNCTION &&
-                has_item(safe_functions, lower_case(action.second)));
+                std::ranges::contains(safe_functions, lower_case(action.second)));
     };
     const Fence fence(database, allows, 1);
     try {
@@ -125,7 +125,7 @@ void check_value_names(Database& database, const Source& source) {
     };
     const auto built_in = expected_pours(std::string(revision::user_base_revision)).columns;
     for (const auto& [column, expression] : source.values) {
-        if (has_item(reserved_columns, column) ||
+        if (std::ranges::contains(reserved_columns, column) ||
             !(built_in.contains(column) || has_any_column(database, "pours", column))) {
             refuse(fmt::format("pours has no column {} to fill", printable(column)));
         }

@@ -214,7 +214,8 @@ class TriggerWatch {
             found.emplace(lower_case(trigger), "deletes pours");
         }
         const auto changed = lower_case(action == SQLITE_UPDATE && column != nullptr ? column : "");
-        if (changed == "seq" || changed == "rowid" || has_item(hashed_columns(), changed)) {
+        if (changed == "seq" || changed == "rowid" ||
+            std::ranges::contains(hashed_columns(), changed)) {
             found.emplace(lower_case(trigger), fmt::format("changes {} of pours", changed));
         }
         return SQLITE_OK;

@@ -1,10 +1,11 @@
 #include "central/ingest/settle/booking/bookings.hpp"
 
+#include <algorithm>
+
 #include "central/db/pg/array.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/booking/charge.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 #include "common/system/clock.hpp"
 
 namespace tapline::settle {
@@ -102,7 +103,7 @@ void correct_booking(
             "the booked volume with `quarantine resolve --volume ML`"
         );
     }
-    if (has_item(rules.denied_operator_sections, "tell amendment")) {
+    if (std::ranges::contains(rules.denied_operator_sections, "tell amendment")) {
         throw Error(
             ErrorKind::refused,
             "missing_grants",

@@ -1,5 +1,6 @@
 #include "central/ingest/settle/booking/column_value.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <cmath>
 #include <cstdint>
@@ -60,10 +61,11 @@ std::optional<std::string> boolean_json(const Value& value) {
     const auto* text = std::get_if<Text>(&value);
     const std::string word = text == nullptr ? "" : lower_case(trimmed(text->bytes));
     const auto number = read_number(value);
-    if (number == 1.0 || has_item(yes, word)) {
+    if (number == 1.0 || std::ranges::contains(yes, word)) {
         return "true";
     }
-    return number == 0.0 || has_item(no, word) ? std::optional<std::string>("false") : std::nullopt;
+    return number == 0.0 || std::ranges::contains(no, word) ? std::optional<std::string>("false")
+                                                            : std::nullopt;
 }
 
 std::optional<std::string> time_json(const Value& value) {

@@ -7,7 +7,6 @@
 #include "central/ingest/settle/booking/column_value.hpp"
 #include "central/ingest/settle/core/ladder.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 #include "common/wire/wire_value.hpp"
 
 namespace tapline::settle {
@@ -80,7 +79,7 @@ class ValueCopier {
                 spans.emplace_back((first + end) / 2, end);
                 spans.emplace_back(first, (first + end) / 2);
             } else if (auto& misfits = result_.misfits[column];
-                       !has_item(misfits, pours_[first].pour_id)) {
+                       !std::ranges::contains(misfits, pours_[first].pour_id)) {
                 misfits.push_back(pours_[first].pour_id);
             }
         }

@@ -1,8 +1,7 @@
 #include "central/ingest/settle/core/ladder.hpp"
 
+#include <algorithm>
 #include <array>
-
-#include "common/strings.hpp"
 
 namespace tapline::settle {
 
@@ -15,12 +14,12 @@ Fault classify(std::string_view sqlstate) noexcept {
         return Fault::session;
     }
     const auto state_class = sqlstate.substr(0, 2);
-    if (has_item(row_classes, state_class)) {
+    if (std::ranges::contains(row_classes, state_class)) {
         return Fault::row;
     }
     // 57P01–57P05: the server is going away. 57014, a cancelled statement, only waits.
     const bool going_away = sqlstate.substr(0, 3) == "57P";
-    if (going_away || has_item(session_classes, state_class)) {
+    if (going_away || std::ranges::contains(session_classes, state_class)) {
         return Fault::session;
     }
     return Fault::wait;

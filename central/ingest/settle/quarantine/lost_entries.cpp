@@ -14,7 +14,6 @@
 #include "central/ingest/settle/quarantine/stand_in_card.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
-#include "common/strings.hpp"
 #include "common/wire/wire.hpp"
 
 namespace tapline::settle {
@@ -164,7 +163,7 @@ std::vector<LostEntry> find_lost_entries(pg::Session& session) {
 
 LostEntry find_replaced_entry(pg::Session& session, const Replacement& replacement) {
     for (LostEntry& entry : find_lost_entries(session)) {
-        if (entry.kind == replacement.kind && has_item(entry.ids, replacement.id)) {
+        if (entry.kind == replacement.kind && std::ranges::contains(entry.ids, replacement.id)) {
             return std::move(entry);
         }
     }

@@ -1,5 +1,6 @@
 #include "central/ingest/settle/quarantine/quarantine.hpp"
 
+#include <algorithm>
 #include <array>
 
 #include <fmt/format.h>
@@ -19,7 +20,6 @@
 #include "common/log.hpp"
 #include "common/one_line.hpp"
 #include "common/row_hash.hpp"
-#include "common/strings.hpp"
 #include "common/test_pour.hpp"
 
 namespace tapline::settle {
@@ -375,7 +375,7 @@ std::optional<MoveResult> try_preview(
         interrupted_volume_differs_code,
         booking_ambiguous_code,
         booking_volume_differs_code};
-    if (item.state != "waiting" || !has_item(codes, item.code)) {
+    if (item.state != "waiting" || !std::ranges::contains(codes, item.code)) {
         return std::nullopt;
     }
     try {

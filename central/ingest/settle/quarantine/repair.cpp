@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "common/salvage_note.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::settle {
 
@@ -36,7 +35,7 @@ bool storable(const Value& value) {
 template <typename Bad>
 bool drop(RawPour& row, std::initializer_list<std::string_view> names, Bad bad) {
     const auto is_dropped = [&](const Column& column) {
-        return has_item(names, column.name) && bad(column.value);
+        return std::ranges::contains(names, column.name) && bad(column.value);
     };
     return std::erase_if(row.columns, is_dropped) > 0;
 }

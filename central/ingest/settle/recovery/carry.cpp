@@ -105,7 +105,7 @@ void keep_known(
 /// None of them fits then, and all are sent again.
 std::string insert_sql(pg::Session& from, pg::Session& to) {
     const pg::SharedTable pours = pg::shared_table(from, to, "public.pours");
-    if (!has_item(pours.columns, "pour_id")) {
+    if (!std::ranges::contains(pours.columns, "pour_id")) {
         return {};
     }
     return fmt::format(
@@ -123,7 +123,8 @@ std::string insert_receipt_sql(pg::Session& from, pg::Session& to) {
     const pg::SharedTable pours = pg::shared_table(from, to, "public.pours");
     for (const std::string_view column :
          {"pour_id", "client_tx_id", "volume_ml", "amount_charged"}) {
-        if (!has_item(pours.columns, column) || has_item(pours.retyped, column)) {
+        if (!std::ranges::contains(pours.columns, column) ||
+            std::ranges::contains(pours.retyped, column)) {
             return {};
         }
     }
@@ -203,8 +204,8 @@ class Carrying {
         bool comparable = true;
         for (const std::string_view column :
              {"pour_id", "guest_id", "keg_id", "volume_ml", "amount_charged"}) {
-            comparable =
-                comparable && has_item(pours.columns, column) && !has_item(pours.retyped, column);
+            comparable = comparable && std::ranges::contains(pours.columns, column) &&
+                         !std::ranges::contains(pours.retyped, column);
         }
         const pg::Result journals = from_.exec_params(booked_by_bar_sql, cursors);
         const auto count = [](pg::Session& session) {
@@ -376,7 +377,8 @@ std::int64_t carry_states(
     const pg::SharedTable shared = pg::shared_table(from, to, table);
     // A column that the change has made another type may have other words in it.
     const auto is_same = [&shared](std::string_view column) {
-        return has_item(shared.columns, column) && !has_item(shared.retyped, column);
+        return std::ranges::contains(shared.columns, column) &&
+               !std::ranges::contains(shared.retyped, column);
     };
     std::vector<std::string> set, where;
     for (const std::string_view column : columns.at(table)) {

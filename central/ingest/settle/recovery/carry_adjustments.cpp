@@ -1,5 +1,6 @@
 #include "central/ingest/settle/recovery/carry_adjustments.hpp"
 
+#include <algorithm>
 #include <string_view>
 
 #include <fmt/format.h>
@@ -83,13 +84,14 @@ std::string make_copy_corrections_sql(pg::Session& from, pg::Session& to) {
     const pg::SharedTable pours = pg::shared_table(from, to, "public.pours");
     std::vector<std::string> assignments;
     for (const std::string& column : columns) {
-        if (!has_item(pours.columns, column) || has_item(pours.remade, column)) {
+        if (!std::ranges::contains(pours.columns, column) ||
+            std::ranges::contains(pours.remade, column)) {
             return {};
         }
         assignments.push_back(fmt::format("{0} = r.{0}", column));
     }
-    if (assignments.empty() || !has_item(pours.columns, "pour_id") ||
-        has_item(pours.retyped, "pour_id")) {
+    if (assignments.empty() || !std::ranges::contains(pours.columns, "pour_id") ||
+        std::ranges::contains(pours.retyped, "pour_id")) {
         return {};
     }
     const std::string insert = pg::insert_sql(
@@ -188,7 +190,7 @@ void carry_write_offs(
             continue;
         }
         const bool is_whole = whole_kegs.contains(row.keg_id);
-        if (has_table && !has_item(resending, row.journal_id)) {
+        if (has_table && !std::ranges::contains(resending, row.journal_id)) {
             const bool is_drawn =
                 is_whole || (!row.keg_id.empty() && try_draw(to, row.keg_id, row.draw));
             to.query(insert, is_drawn ? row.json : row.json_without_keg);

@@ -307,8 +307,8 @@ void expect_resends(pg::Session& failed, pg::Session& restored, bool charge_agai
         return;
     }
     // After a key conversion, evidence names keys that the restored database doesn't have.
-    const bool rekeyed =
-        has_item(receipts.retyped, "guest_id") || has_item(receipts.retyped, "keg_id");
+    const bool rekeyed = std::ranges::contains(receipts.retyped, "guest_id") ||
+                         std::ranges::contains(receipts.retyped, "keg_id");
     restored.query(
         expect_resends_sql,
         table_as_json(failed, "tapline.cursor"),

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "central/schema/catalog/compare.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -15,7 +14,7 @@ std::string relation_of(const catalog::Objects& objects, catalog::ObjectId name)
         name = objects.at(name).of;
     }
     constexpr std::string_view relations[] = {"table", "view", "materialized view", "sequence"};
-    return has_item(relations, name.kind()) ? name.rest() : "";
+    return std::ranges::contains(relations, name.kind()) ? name.rest() : "";
 }
 
 /// PostgreSQL prints every operator, function call and predicate with parentheses.

@@ -7,7 +7,6 @@
 #include "central/db/sql/effects.hpp"
 #include "central/db/sql/text.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -70,7 +69,7 @@ SettlingFootprint read_footprint(pg::Session& session, sql::EffectResolver& reso
 
 bool rewrites_pours(const sql::StatementInfo& statement, const sql::Write& pours) {
     const auto is_settled = [&pours](const auto& column) {
-        return has_item(pours.columns, column);
+        return std::ranges::contains(pours.columns, column);
     };
     return std::ranges::any_of(statement.writes, [&](const sql::Write& write) {
         if (write.kind == sql::Write::Kind::insert) {

@@ -9,7 +9,6 @@
 #include "central/schema/rekey/rollback.hpp"
 #include "central/schema/rekey/status.hpp"
 #include "common/counted.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -70,7 +69,9 @@ class KeyConversion final : public ChangeKind {
     ) const override {
         pg::Session session(context.connect);
         auto names = preview_conversion(session, request.change.planned());
-        std::erase_if(names, [&](const auto& name) { return has_item(request.lose, name); });
+        std::erase_if(names, [&](const auto& name) {
+            return std::ranges::contains(request.lose, name);
+        });
         return names;
     }
 

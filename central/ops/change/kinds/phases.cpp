@@ -12,7 +12,6 @@
 #include "central/schema/rekey/files.hpp"
 #include "central/schema/rekey/rollback.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -211,7 +210,7 @@ void roll_back_conversion(
     pg::Session session(context.connect);
     const rekey::Conversion conversion = rekey::position_of(session).conversion;
     if (const std::string maps = conversion.steps().front();
-        has_step(plan, maps) && !has_item(lose, conversion.schema())) {
+        has_step(plan, maps) && !std::ranges::contains(lose, conversion.schema())) {
         refuse_to_lose_keys(session, conversion);
         downgrade_phases_to(context, plan, maps);
         refuse_to_lose_keys(session, conversion);  // only now can no program add one

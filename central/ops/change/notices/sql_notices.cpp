@@ -1,5 +1,6 @@
 #include "central/ops/change/notices/sql_notices.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -8,7 +9,6 @@
 
 #include "central/schema/revision/notices.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -20,7 +20,7 @@ class CollectedNotices {
         auto& lines = notice.severity == "WARNING" ? warnings_ : others_;
         std::string line = revision::to_string(notice);
         // A rehearsal runs each upgrade twice.
-        if (has_item(lines, line)) {
+        if (std::ranges::contains(lines, line)) {
             return;
         }
         if (lines.size() < max_recorded_notices) {

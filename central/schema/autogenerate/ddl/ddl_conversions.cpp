@@ -16,7 +16,7 @@ struct DataType {
     bool is_array = false;
 
     [[nodiscard]] bool is(std::initializer_list<std::string_view> names) const {
-        return has_item(names, name);
+        return std::ranges::contains(names, name);
     }
 
     [[nodiscard]] bool is_string() const {

@@ -66,8 +66,8 @@ bool Diff::changed(const std::string& name) const {
 bool Diff::changed_except(std::initializer_list<std::string_view> names) const {
     const auto all = catalog::attribute_names(before, after);
     return std::any_of(all.begin(), all.end(), [&](const std::string& name) {
-        return changed(name) && !has_item(names, name) && name != "owner" && name != "privileges" &&
-               name != "comment";
+        return changed(name) && !std::ranges::contains(names, name) && name != "owner" &&
+               name != "privileges" && name != "comment";
     });
 }
 

@@ -26,7 +26,7 @@ std::string set_clause(const std::string& setting) {
     const std::string name = setting.substr(0, equals);
     const std::string value = setting.substr(equals + 1);
     std::vector<std::string> items;
-    if (has_item(list_settings, name)) {
+    if (std::ranges::contains(list_settings, name)) {
         items = split_list(value);
     }
     for (std::string& item : items) {

@@ -126,7 +126,7 @@ std::string foreign_options(const Diff& diff, const std::string& attribute) {
         }
     }
     for (const Option& option : after) {
-        if (!has_item(before, option)) {
+        if (!std::ranges::contains(before, option)) {
             const char* action = has_option(before, option.name) ? "SET " : "";
             actions.push_back(action + identifier(option.name) + " " + literal(option.value));
         }

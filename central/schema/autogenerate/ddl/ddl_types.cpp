@@ -14,7 +14,9 @@ namespace {
 using List = std::vector<std::string>;
 
 List missing_from(const List& list, List items) {
-    std::erase_if(items, [&](const std::string& item) { return has_item(list, item); });
+    std::erase_if(items, [&](const std::string& item) {
+        return std::ranges::contains(list, item);
+    });
     return items;
 }
 
@@ -82,7 +84,7 @@ Alteration alter_composite(const Diff& type) {
     auto next = fields.begin();
     std::string sql;
     for (const std::string& field : split_list(type.old_value("attributes"))) {
-        if (!has_item(names, field_name(field))) {
+        if (!std::ranges::contains(names, field_name(field))) {
             sql += statement("ALTER {} DROP ATTRIBUTE {}", type.reference(), field_name(field));
         } else if (next != fields.end() && field == *next) {
             ++next;

@@ -62,7 +62,7 @@ bool bounds_may_overlap(const std::string& left, const std::string& right) {
     if (both_are("FOR VALUES IN")) {
         const BoundValues values = bound_values(left);
         return std::ranges::any_of(bound_values(right), [&](const std::string& value) {
-            return has_item(values, value);
+            return std::ranges::contains(values, value);
         });
     }
     return !both_are("FOR VALUES FROM") ||

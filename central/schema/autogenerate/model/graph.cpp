@@ -212,7 +212,7 @@ std::string claimed_name(const Node& node) {
     constexpr Kind shared_namespace[] = {
         Kind::type, Kind::sequence, Kind::identity, Kind::table, Kind::index, Kind::view};
     const ObjectId& word = node.object;
-    if (has_item(shared_namespace, node.kind)) {
+    if (std::ranges::contains(shared_namespace, node.kind)) {
         return catalog::qualified(word.schema(), word.part().empty() ? word.name() : word.part());
     }
     return node.kind == Kind::routine

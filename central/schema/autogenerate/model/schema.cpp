@@ -5,7 +5,6 @@
 
 #include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/autogenerate/model/options.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::draft {
 
@@ -101,8 +100,10 @@ void drop_own_objects(catalog::Objects& objects) {
     std::erase_if(objects, [&](const auto& each) {
         // A sequence is a part of a column, which is a part of its table.
         const ObjectId& container = each.second.of;
-        return has_item(own_objects, each.first) || has_item(own_objects, each.second.of) ||
-               (container.part_kind() == "column" && has_item(own_objects, container.whole()));
+        return std::ranges::contains(own_objects, each.first.text()) ||
+               std::ranges::contains(own_objects, container.text()) ||
+               (container.part_kind() == "column" &&
+                std::ranges::contains(own_objects, container.whole().text()));
     });
 }
 

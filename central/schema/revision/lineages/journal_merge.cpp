@@ -91,21 +91,21 @@ std::vector<Revision> chain_journal_branches(
     std::vector<std::string> chain;
     for (const std::string& head : heads) {
         for (const std::string& id : branched.in_order(branched.with_ancestors({head}))) {
-            if (has_item(chain, id)) {
+            if (std::ranges::contains(chain, id)) {
                 continue;
             }
-            if (!chain.empty() && !has_item(branched.at(id).revises, chain.back())) {
+            if (!chain.empty() && !std::ranges::contains(branched.at(id).revises, chain.back())) {
                 moved.push_back(branched.at(id));
                 moved.back().revises = {chain.back()};
             }
             chain.push_back(id);
         }
     }
-    if (published.is_dev && !moved.empty() && has_item(order, "heads")) {
+    if (published.is_dev && !moved.empty() && std::ranges::contains(order, "heads")) {
         refuse_to_guess(branched, heads, published.ids);
     }
     for (const Revision& file : moved) {
-        if (!published.is_dev && has_item(published.ids, file.id)) {
+        if (!published.is_dev && std::ranges::contains(published.ids, file.id)) {
             throw Error(
                 ErrorKind::refused,
                 "revision_in_use",

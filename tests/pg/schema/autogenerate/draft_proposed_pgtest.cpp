@@ -1,4 +1,5 @@
 // Drafts that change or remove objects, their open decisions, and the command's refusals.
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 
@@ -9,7 +10,6 @@
 #include <nlohmann/json.hpp>
 
 #include "common/json_text.hpp"
-#include "common/strings.hpp"
 #include "tests/pg/schema/autogenerate/lab.hpp"
 #include "tests/support/pg_cluster.hpp"
 
@@ -217,7 +217,7 @@ TEST_CASE("Draft.ChangesRunBothWaysAndOnlyRenamesAndDataLossNeedADecision") {
             INFO(all_text(drafted));
             CHECK(
                 (each.decision == nullptr ? drafted.accepted.empty()
-                                          : has_item(drafted.accepted, each.decision))
+                                          : std::ranges::contains(drafted.accepted, each.decision))
             );
             CHECK(all_text(drafted).find(each.sql) != std::string::npos);
         }

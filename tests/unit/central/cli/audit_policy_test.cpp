@@ -1,5 +1,7 @@
 #include "central/cli/audit_policy.hpp"
 
+#include <algorithm>
+
 #include <catch2/catch.hpp>
 
 #include "central/cli/support/context.hpp"
@@ -22,7 +24,7 @@ void collect_runnable(const Command& parent, std::map<std::string, const Command
 
 bool has_option(const Command& command, const std::string& name) {
     return std::ranges::any_of(command.options(), [&name](const Option& option) {
-        return has_item(option.info().names, name);
+        return std::ranges::contains(option.info().names, name);
     });
 }
 

@@ -1,4 +1,5 @@
 // TAPLINE_TEST_SEED repeats a run.
+#include <algorithm>
 #include <cstdlib>
 
 #include <catch2/catch.hpp>
@@ -45,7 +46,7 @@ void check_same_analysis(const Rules& original, const Rules& respelled) {
     CHECK(pour_insert(respelled).conflict_column == "client_tx_id");
     const auto tap_columns = sql::columns_compared_with(respelled.facts.sql, 3);
     CHECK(tap_columns == sql::columns_compared_with(original.facts.sql, 3));
-    CHECK(has_item(tap_columns, sql::ColumnPattern{"taps", "tap_id"}));
+    CHECK(std::ranges::contains(tap_columns, sql::ColumnPattern{"taps", "tap_id"}));
 }
 
 }  // namespace

@@ -1,4 +1,5 @@
 // Changes of central's certificates and address, in its files and on a device.
+#include <algorithm>
 #include <filesystem>
 
 #include <boost/asio/co_spawn.hpp>
@@ -8,7 +9,6 @@
 #include "agent/identity/renewer.hpp"
 #include "central/ingest/trust/address.hpp"
 #include "central/ingest/trust/files.hpp"
-#include "common/strings.hpp"
 #include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 #include "tests/support/fake_clock.hpp"
@@ -66,7 +66,7 @@ struct Device : TlsDirectory {
 
     boost::asio::awaitable<void> probe(std::string url) {
         ++probes;
-        if (!has_item(working, url)) {
+        if (!std::ranges::contains(working, url)) {
             throw Error(ErrorKind::unreachable, "central_unreachable", "no answer");
         }
         co_return;
