@@ -69,7 +69,7 @@ class RunningChild {
         setup.out = out_.writer.get();
         setup.err = err_.writer.get();
         setup.death_signal = SIGKILL;
-        pid_ = start_child(arguments, setup);
+        pid_ = start_child(arguments, std::move(setup));
         out_.writer.reset();
         err_.writer.reset();
     }
@@ -159,29 +159,32 @@ class RunningChild {
 
 }  // namespace
 
-pid_t start_child(std::vector<std::string> arguments, const ChildSetup& setup) {
+pid_t start_child(std::vector<std::string> arguments, ChildSetup setup) {
     const std::vector<char*> argv = pointers(arguments);
+    const auto envp = setup.environment.transform(pointers);
     const pid_t parent = getpid();
-    const pid_t pid = fork();
+    const pid_t pid = fork_child([&] {
+        // Only calls that are safe between fork and exec in a program with threads.
+        if (const int input = open(setup.input, O_RDONLY); input > STDIN_FILENO) {
+            dup2(input, STDIN_FILENO);
+            close(input);
+        }
+        dup2(setup.out, STDOUT_FILENO);
+        dup2(setup.err, STDERR_FILENO);
+        if (!setup.prepare()) {
+            return exec_failed;
+        }
+        // After prepare: the kernel forgets the death signal when the user changes.
+        prctl(PR_SET_PDEATHSIG, setup.death_signal);
+        if (setup.death_signal == 0 || getppid() == parent) {
+            execve(argv[0], argv.data(), envp ? envp->data() : environ);
+        }
+        return exec_failed;
+    });
     if (pid < 0) {
         fail_spawn(arguments.front());
     }
-    if (pid > 0) {
-        return pid;
-    }
-    // From here on only calls that are safe between fork and exec in a program with threads.
-    dup2(open("/dev/null", O_RDONLY), STDIN_FILENO);
-    dup2(setup.out, STDOUT_FILENO);
-    dup2(setup.err, STDERR_FILENO);
-    if (!setup.prepare()) {
-        _exit(exec_failed);
-    }
-    // After prepare: the kernel forgets the death signal when the user changes.
-    prctl(PR_SET_PDEATHSIG, setup.death_signal);
-    if (setup.death_signal == 0 || getppid() == parent) {
-        execve(argv[0], argv.data(), setup.environment == nullptr ? environ : setup.environment);
-    }
-    _exit(exec_failed);
+    return pid;
 }
 
 pid_t fork_child(const std::function<int()>& body) noexcept {
@@ -210,21 +213,18 @@ int wait_for_child(pid_t child) noexcept {
 }
 
 ChildEnd run_child(const Child& child, const ChildLimits& limits) {
-    std::vector<std::string> variables;
-    variables.reserve(child.environment.size());
+    ChildSetup setup;
+    std::vector<std::string>& variables = setup.environment.emplace();
     for (const auto& [name, value] : child.environment) {
         variables.push_back(fmt::format("{}={}", name, value));
     }
-    const std::vector<char*> envp = pointers(variables);
-    ChildSetup setup;
-    setup.environment = envp.data();
     setup.prepare = [&child] {
         // Asio's sockets survive exec, so a connection that we close would stay open in the child.
         closefrom(STDERR_FILENO + 1);
         umask(S_IRWXG | S_IRWXO);
         return chdir(child.directory.c_str()) == 0;
     };
-    RunningChild running(child.arguments, setup, limits);
+    RunningChild running(child.arguments, std::move(setup), limits);
     do {
         if (limits.stop != nullptr && *limits.stop) {
             throw Error(

@@ -1,4 +1,4 @@
-// Runs other programs, without a shell and with limits. Their stdin is empty.
+// Starts all our child processes. Programs run without a shell, and by default with an empty stdin.
 #pragma once
 
 #include <atomic>
@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -49,17 +50,18 @@ struct ChildEnd {
 );
 
 struct ChildSetup {
-    int out = -1;  ///< the descriptor that becomes its stdout
+    const char* input = "/dev/null";  ///< the file that becomes its stdin
+    int out = -1;                     ///< the descriptor that becomes its stdout
     int err = -1;
     int death_signal = 0;  ///< it gets this when the starting thread ends; with 0 it lives on
     /// Runs between fork and exec, so it may only make calls that are safe there. When it returns
     /// false the child exits with 127.
     std::function<bool()> prepare;
-    char* const* environment = nullptr;  ///< nullptr: ours
+    std::optional<std::vector<std::string>> environment;  ///< NAME=value; nullopt: ours
 };
 
 /// Starts a program and doesn't wait for it. Throws Error{storage, "spawn"}.
-[[nodiscard]] pid_t start_child(std::vector<std::string> arguments, const ChildSetup& setup);
+[[nodiscard]] pid_t start_child(std::vector<std::string> arguments, ChildSetup setup);
 
 /// Runs `body` in a copy of this process, which exits with its result, or with
 /// `forked_child_threw`. The child never returns, so that no destructor of the parent's runs twice.

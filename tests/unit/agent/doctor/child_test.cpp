@@ -75,4 +75,13 @@ TEST_CASE("A child has nothing to read") {
     CHECK(shell("cat; echo done").out == "done\n");
 }
 
+TEST_CASE("A started child has the input and the environment that it is given") {
+    ChildSetup setup;
+    setup.input = "/dev/zero";
+    setup.prepare = [] { return true; };
+    setup.environment = std::vector<std::string>{"PATH=/usr/bin:/bin", "CODE=7"};
+    const std::string script = R"([ $(head -c 3 | wc -c) = 3 ] && [ -z "$HOME" ] && exit $CODE)";
+    CHECK(wait_for_child(start_child({"/bin/sh", "-c", script}, setup)) == 7);
+}
+
 }  // namespace tapline::test
