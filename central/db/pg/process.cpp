@@ -39,8 +39,9 @@ bool become(const Account& account) noexcept {
            setresuid(account.uid, account.uid, account.uid) == 0;
 }
 
-pid_t fork_or_throw() {
-    const pid_t child = fork();
+/// Evaluates `condition` in a copy of this process, where it may change the user.
+bool holds_in_child(const std::function<bool()>& condition) {
+    const pid_t child = fork_child([&] { return condition() ? 0 : 1; });
     if (child < 0) {
         throw Error(
             ErrorKind::storage,
@@ -49,7 +50,7 @@ pid_t fork_or_throw() {
             "free memory or raise the limit of processes"
         );
     }
-    return child;
+    return wait_for_child(child) == 0;
 }
 
 int major_of(const fs::path& directory) noexcept {
@@ -133,12 +134,7 @@ int run(const Spawn& what, const Account& account) {
 }
 
 bool can_enter(const fs::path& directory, const Account& account) {
-    const std::string path = directory.string();
-    const pid_t child = fork_or_throw();
-    if (child == 0) {
-        _exit(become(account) && access(path.c_str(), X_OK) == 0 ? 0 : 1);
-    }
-    return wait_for_child(child) == 0;
+    return holds_in_child([&] { return become(account) && access(directory.c_str(), X_OK) == 0; });
 }
 
 bool works_in(pid_t pid, const fs::path& directory) {
@@ -156,14 +152,12 @@ bool works_in(pid_t pid, const fs::path& directory) {
         return false;
     }
     std::string buffer(directory.native().size() + 1, '\0');
-    const pid_t child = fork_or_throw();
-    if (child == 0) {
+    return holds_in_child([&] {
         setfsgid(owner.st_gid);
         setfsuid(owner.st_uid);
         const ssize_t length = readlink(link.c_str(), buffer.data(), buffer.size());
-        _exit(length == std::ssize(buffer) - 1 && buffer.starts_with(directory.native()) ? 0 : 1);
-    }
-    return wait_for_child(child) == 0;
+        return length == std::ssize(buffer) - 1 && buffer.starts_with(directory.native());
+    });
 }
 
 std::vector<pid_t> processes_in(const fs::path& directory) {
