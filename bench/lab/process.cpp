@@ -6,7 +6,6 @@
 #include <csignal>
 #include <cstddef>
 #include <cstdlib>
-#include <cstring>
 #include <random>
 #include <thread>
 
@@ -26,7 +25,9 @@
 #include <netinet/in.h>
 
 #include "common/error.hpp"
+#include "common/system/child.hpp"
 #include "common/system/files.hpp"
+#include "common/system/pipe.hpp"
 
 namespace tapline::bench {
 
@@ -70,25 +71,10 @@ std::vector<std::string> environment_for(const Command& command) {
     return result;
 }
 
-std::vector<char*> pointers(std::vector<std::string>& texts) {
-    std::vector<char*> result;
-    result.reserve(texts.size() + 1);
-    for (std::string& text : texts) {
-        result.push_back(text.data());
-    }
-    result.push_back(nullptr);
-    return result;
-}
-
-int open_for_child(const fs::path& file, int flags) {
+FileDescriptor open_for_child(const fs::path& file, int flags) {
     const fs::path target = file.empty() ? fs::path("/dev/null") : file;
-    return open(target.c_str(), flags | O_CREAT | O_CLOEXEC, 0644);
+    return FileDescriptor(open(target.c_str(), flags | O_CREAT | O_CLOEXEC, 0644));
 }
-
-struct Descriptors {
-    int output;
-    int log;
-};
 
 /// As on a machine whose users have used up their inotify instances. The agent needs no switch for
 /// this, and nothing outside this process changes.
@@ -104,15 +90,9 @@ bool refuse_inotify() noexcept {
            prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) == 0;
 }
 
-/// Between fork and exec: only calls that are safe there.
-[[noreturn]] void become(
-    const Command& command, char** arguments, char** environment, Descriptors to, pid_t parent
-) {
+/// Sets the child up between fork and exec, with only calls that are safe there.
+bool prepare_child(const Command& command) noexcept {
     setsid();
-    const int input_fd = open(command.input.c_str(), O_RDONLY | O_CLOEXEC);
-    dup2(input_fd, STDIN_FILENO);
-    dup2(to.output, STDOUT_FILENO);
-    dup2(to.log, STDERR_FILENO);
     std::signal(SIGINT, SIG_DFL);
     std::signal(SIGTERM, SIG_DFL);
     std::signal(SIGPIPE, SIG_DFL);
@@ -121,19 +101,10 @@ bool refuse_inotify() noexcept {
         const uid_t uid = command.user->uid;
         if (setgroups(1, &gid) != 0 || setresgid(gid, gid, gid) != 0 ||
             setresuid(uid, uid, uid) != 0) {
-            _exit(exec_failed);
+            return false;
         }
     }
-    // After the change of user: the kernel forgets the death signal there.
-    prctl(PR_SET_PDEATHSIG, command.death_signal);
-    if (getppid() != parent || chdir("/") != 0) {
-        _exit(exec_failed);
-    }
-    if (command.without_inotify && !refuse_inotify()) {
-        _exit(exec_failed);
-    }
-    execve(arguments[0], arguments, environment);
-    _exit(exec_failed);
+    return chdir("/") == 0 && (!command.without_inotify || refuse_inotify());
 }
 
 }  // namespace
@@ -189,37 +160,25 @@ Child::Child(Command command) : command_(std::move(command)) {
             "build the preset release, or name the directory of the programs with --bin"
         );
     }
-    std::array<int, 2> channel{-1, -1};
-    if (command_.pipe_output && pipe2(channel.data(), O_CLOEXEC) != 0) {
+    Pipe output;
+    if (command_.pipe_output && !output.open()) {
         throw Error(ErrorKind::storage, "spawn", "can't make a pipe");
     }
-    const int log = open_for_child(command_.log, O_WRONLY | O_APPEND);
-    int output = channel[1];
-    if (!command_.pipe_output) {
-        output =
-            command_.output.empty() ? log : open_for_child(command_.output, O_WRONLY | O_TRUNC);
+    const FileDescriptor log = open_for_child(command_.log, O_WRONLY | O_APPEND);
+    const bool into_log = !command_.pipe_output && command_.output.empty();
+    if (!command_.pipe_output && !into_log) {
+        output.writer = open_for_child(command_.output, O_WRONLY | O_TRUNC);
     }
-    std::vector<std::string> environment = environment_for(command_);
-    const std::vector<char*> environment_pointers = pointers(environment);
-    const std::vector<char*> argument_pointers = pointers(command_.arguments);
-    const pid_t parent = getpid();
-    pid_ = fork();
-    if (pid_ == 0) {
-        char** const arguments = const_cast<char**>(argument_pointers.data());
-        char** const variables = const_cast<char**>(environment_pointers.data());
-        become(command_, arguments, variables, {output, log}, parent);
-    }
-    const int error = errno;
-    output_fd_ = channel[0];
-    close(log);
-    if (output != log) {
-        close(output);
-    }
-    if (pid_ < 0) {
-        throw Error(
-            ErrorKind::storage, "spawn", fmt::format("can't fork: {}", std::strerror(error))
-        );
-    }
+    pid_ = start_child(
+        command_.arguments,
+        {.input = command_.input.c_str(),
+         .out = into_log ? log.get() : output.writer.get(),
+         .err = log.get(),
+         .death_signal = command_.death_signal,
+         .prepare = [this] { return prepare_child(command_); },
+         .environment = environment_for(command_)}
+    );
+    output_fd_ = output.reader.release();
 }
 
 Child::~Child() {
