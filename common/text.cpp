@@ -1,5 +1,6 @@
-#include <array>
 #include <chrono>
+
+#include <boost/locale/utf.hpp>
 
 #include "common/pour.hpp"
 
@@ -152,40 +153,12 @@ std::optional<std::int64_t> parse_timestamp_us(std::string_view text) noexcept {
 }
 
 bool is_valid_utf8(std::string_view bytes) noexcept {
-    // Smallest code point for a sequence of n continuation bytes: a longer form than needed is
-    // invalid.
-    static constexpr std::array<std::uint32_t, 4> smallest{0, 0x80, 0x800, 0x10000};
-    std::size_t i = 0;
-    while (i < bytes.size()) {
-        const auto lead = static_cast<unsigned char>(bytes[i++]);
-        if (lead < 0x80) {
-            continue;
-        }
-        std::size_t follow = 0;
-        std::uint32_t point = 0;
-        if ((lead & 0xE0U) == 0xC0U) {
-            follow = 1;
-            point = lead & 0x1FU;
-        } else if ((lead & 0xF0U) == 0xE0U) {
-            follow = 2;
-            point = lead & 0x0FU;
-        } else if ((lead & 0xF8U) == 0xF0U) {
-            follow = 3;
-            point = lead & 0x07U;
-        } else {
-            return false;
-        }
-        if (bytes.size() - i < follow) {
-            return false;
-        }
-        for (std::size_t n = 0; n < follow; ++n) {
-            const auto next = static_cast<unsigned char>(bytes[i++]);
-            if ((next & 0xC0U) != 0x80U) {
-                return false;
-            }
-            point = (point << 6U) | (next & 0x3FU);
-        }
-        if (point < smallest[follow] || point > 0x10FFFF || (point >= 0xD800 && point <= 0xDFFF)) {
+    namespace utf = boost::locale::utf;
+    for (auto at = bytes.begin(); at != bytes.end();) {
+        // Nearly all text is ASCII, and builds for size don't inline decode().
+        if (static_cast<unsigned char>(*at) < 0x80) {
+            ++at;
+        } else if (!utf::is_valid_codepoint(utf::utf_traits<char>::decode(at, bytes.end()))) {
             return false;
         }
     }
