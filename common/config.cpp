@@ -195,13 +195,7 @@ std::size_t offset_of(std::string_view text, const toml::source_position& positi
     for (std::size_t line = 1; line < position.line; ++line) {
         offset = std::min(text.find('\n', offset), text.size() - 1) + 1;
     }
-    for (std::size_t column = 1; column < position.column && offset < text.size(); ++column) {
-        do {
-            ++offset;
-        } while (offset < text.size() && (static_cast<unsigned char>(text[offset]) & 0xC0U) == 0x80
-        );
-    }
-    return offset;
+    return offset + utf8_offset(text.substr(offset), position.column);
 }
 
 WrittenSetting locate(std::string_view text, const Found& found) {

@@ -7,6 +7,7 @@
 
 #include "common/pour.hpp"
 #include "common/spdlog.hpp"
+#include "common/strings.hpp"
 #include "common/system/output.hpp"
 
 // Declared in common/format.hpp.
@@ -58,7 +59,7 @@ std::string printable(const std::string& text, std::size_t limit) {
     for (const char c : text) {
         const auto byte = static_cast<unsigned char>(c);
         // Never inside a character: what is cut stays UTF-8.
-        if (out.size() >= limit && (!utf8 || (byte & 0xC0U) != 0x80U)) {
+        if (out.size() >= limit && (!utf8 || !continues_character(c))) {
             out += "…";
             break;
         }

@@ -38,10 +38,18 @@ std::string upper_case(std::string_view text) {
     return result;
 }
 
+std::size_t utf8_offset(std::string_view text, std::int64_t character) noexcept {
+    std::size_t offset = 0;
+    while (character > 1 && offset < text.size()) {
+        ++offset;
+        character -= offset < text.size() && continues_character(text[offset]) ? 0 : 1;
+    }
+    return offset;
+}
+
 std::string utf8_prefix(std::string_view text, std::size_t max_bytes) {
     std::size_t end = std::min(max_bytes, text.size());
-    while (end > 0 && end < text.size() && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U
-    ) {
+    while (end > 0 && end < text.size() && continues_character(text[end])) {
         --end;
     }
     return std::string(text.substr(0, end));

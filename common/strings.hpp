@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -29,6 +30,14 @@ bool take_prefix(std::string_view& text, std::string_view prefix) noexcept;
 [[nodiscard]] std::string known_spelling(
     std::string_view name, const std::vector<std::string>& known
 );
+
+/// Whether the byte belongs to a UTF-8 character and isn't its first.
+[[nodiscard]] constexpr bool continues_character(char byte) noexcept {
+    return (static_cast<unsigned char>(byte) & 0xC0U) == 0x80U;
+}
+
+/// Returns the offset of a UTF-8 character, counted from 1, or the size if the text ends before it.
+[[nodiscard]] std::size_t utf8_offset(std::string_view text, std::int64_t character) noexcept;
 
 /// Returns the longest beginning of at most `max_bytes` that doesn't end inside a UTF-8 character.
 [[nodiscard]] std::string utf8_prefix(std::string_view text, std::size_t max_bytes);

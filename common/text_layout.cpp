@@ -29,10 +29,6 @@ bool is_command(std::string_view text) {
            });
 }
 
-bool continues_character(char byte) {
-    return (static_cast<unsigned char>(byte) & 0xC0U) == 0x80U;
-}
-
 /// Returns the first word, or the whole command that begins with it.
 std::string_view first_unit(std::string_view text, bool follows_colon) {
     if (follows_colon && is_command(text)) {

@@ -78,17 +78,6 @@ std::optional<SyntaxProblem> too_deep(const std::string& sql) {
     return std::nullopt;
 }
 
-/// libpg_query counts characters from 1; we count bytes from 0.
-std::size_t byte_offset(const std::string& sql, int cursor) {
-    std::size_t offset = 0;
-    for (int character = 1; character < cursor && offset < sql.size(); ++character) {
-        do {
-            ++offset;
-        } while (offset < sql.size() && (static_cast<unsigned char>(sql[offset]) & 0xC0U) == 0x80U);
-    }
-    return offset;
-}
-
 /// Unlike the server, libpg_query refuses a comment inside WITH ORDINALITY, NOT IN, NULLS FIRST
 /// and similar pairs. Offsets and line numbers stay the same.
 std::string blank_comments(const std::string& sql) {
@@ -309,7 +298,7 @@ Tree Tree::run_parser(const std::string& sql, int mode) {
     const PgQueryParseResult result = pg_query_parse_opts(sql.c_str(), mode);
     if (result.error != nullptr) {
         tree.problem_ =
-            SyntaxProblem{result.error->message, byte_offset(sql, result.error->cursorpos)};
+            SyntaxProblem{result.error->message, utf8_offset(sql, result.error->cursorpos)};
     } else {
         *tree.json_ = try_parse_json(result.parse_tree);
         convert_newer_tree(*tree.json_);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 
 #include <sodium.h>
 
@@ -129,7 +130,7 @@ void require_page_tables(pg::Session& session) {
 }
 
 std::string hash_password(const std::string& password) {
-    const auto chars = std::ranges::count_if(password, [](char c) { return (c & 0xC0) != 0x80; });
+    const auto chars = std::ranges::count_if(password, std::not_fn(continues_character));
     if (static_cast<std::size_t>(chars) < min_password_chars ||
         password.size() > max_password_bytes || printable(password) != password) {
         throw Error(

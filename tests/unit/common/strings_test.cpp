@@ -56,3 +56,11 @@ TEST_CASE("A text is never cut inside a character") {
     CHECK(utf8_prefix("aяя", 5) == "aяя");
     CHECK(utf8_prefix("я", 1).empty());
 }
+
+TEST_CASE("A character's number becomes an offset in bytes") {
+    CHECK(utf8_offset("aяb", 0) == 0);
+    CHECK(utf8_offset("aяb", 1) == 0);
+    CHECK(utf8_offset("aяb", 3) == 3);
+    CHECK(utf8_offset("aяb", 9) == 4);
+    CHECK(utf8_offset("", 2) == 0);
+}
