@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 
 #include "common/log.hpp"
+#include "common/net/url.hpp"
 #include "common/parse_integer.hpp"
 #include "common/strings.hpp"
 
@@ -198,20 +199,13 @@ std::optional<ServerAddress> server_address(const std::string& url) {
     if (!tls && !url.starts_with("http://")) {
         return std::nullopt;
     }
-    auto rest = url.substr(url.find("//") + 2);
-    rest = rest.substr(0, rest.find_first_of("/?#"));
-    if (const auto at = rest.rfind('@'); at != std::string::npos) {
-        rest.erase(0, at + 1);
-    }
-    const auto bracket = rest.starts_with('[') ? rest.find(']') : std::string::npos;
-    const auto colon = rest.find(':', bracket == std::string::npos ? 0 : bracket);
-    ServerAddress address;
-    address.host =
-        bracket == std::string::npos ? rest.substr(0, colon) : rest.substr(1, bracket - 1);
-    address.port = colon == std::string::npos ? (tls ? "443" : "80") : rest.substr(colon + 1);
+    const UrlParts parts = split_url(url);
+    ServerAddress address{parts.host, parts.port.value_or(tls ? "443" : "80")};
+    const bool lacks_brackets =
+        parts.host.contains(':') && !parts.server.starts_with('[' + parts.host + ']');
     const bool digits = !address.port.empty() && address.port.size() <= 5 &&
                         address.port.find_first_not_of("0123456789") == std::string::npos;
-    if (address.host.empty() || !digits) {
+    if (address.host.empty() || lacks_brackets || !digits) {
         return std::nullopt;
     }
     return address;

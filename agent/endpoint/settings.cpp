@@ -24,10 +24,8 @@ namespace {
 }
 
 void set_listen_address(Settings& settings, const std::string& listen) {
-    const auto parsed = sync::parse_origin("http://" + listen);
-    const auto* address = std::get_if<sync::CentralAddress>(&parsed);
-    if (address == nullptr || !sync::is_loopback(address->host) ||
-        !listen.ends_with(":" + address->port)) {
+    const auto address = sync::parse_origin("http://" + listen);
+    if (!address || !sync::is_loopback(address->host) || !listen.ends_with(":" + address->port)) {
         throw Error(
             ErrorKind::usage,
             "endpoint_listen",
@@ -96,15 +94,19 @@ BackendUrl parse_backend_url(const std::string& url) {
     }
     const std::size_t host_at = url.find("//") + 2;
     const std::size_t path_at = std::min(url.find('/', host_at), url.size());
-    const auto parsed = sync::parse_origin(url.substr(0, path_at));
-    if (const auto* why = std::get_if<std::string>(&parsed)) {
-        throw_bad_backend(*why);
+    const auto origin = sync::parse_origin(url.substr(0, path_at));
+    if (!origin) {
+        throw_bad_backend(origin.error());
     }
-    const auto& origin = std::get<sync::CentralAddress>(parsed);
     std::string prefix = url.substr(path_at);
     prefix.erase(prefix.find_last_not_of('/') + 1);
     return {
-        url, origin.tls, origin.host, origin.port, url.substr(host_at, path_at - host_at), prefix};
+        url,
+        origin->tls,
+        origin->host,
+        origin->port,
+        url.substr(host_at, path_at - host_at),
+        prefix};
 }
 
 Settings load_settings(const Flags& flags) {

@@ -10,6 +10,7 @@
 #include "bench/lab/postgres.hpp"
 #include "central/db/pg/process.hpp"
 #include "common/error.hpp"
+#include "common/net/url.hpp"
 
 namespace tapline::bench {
 
@@ -19,16 +20,6 @@ namespace fs = std::filesystem;
 
 constexpr int port = 5432;  // names the socket file only
 constexpr std::chrono::seconds cluster_start_limit{60};
-
-std::string percent_encoded(const std::string& path) {
-    std::string result;
-    for (const char c : path) {
-        const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-                           (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
-        result += plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
-    }
-    return result;
-}
 
 }  // namespace
 
@@ -106,7 +97,7 @@ Cluster::~Cluster() {
 }
 
 std::string Cluster::url(const std::string& database) const {
-    const std::string host = percent_encoded(directory_.string());
+    const std::string host = percent_encoded(directory_.string(), "-_.");
     return fmt::format("postgresql://tapline@/{}?host={}&port={}", database, host, port);
 }
 

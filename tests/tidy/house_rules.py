@@ -12,6 +12,7 @@ FOLDERS = ("agent", "central", "common", "bench")
 # Which folders may include a library's headers.
 FENCES = {
     r"<boost/beast": ("agent/sync/link/https_transport", "agent/endpoint/server", "central/ingest/gateway/server", "common/net/http_stream", "common/net/net_impl"),
+    r"<boost/url": ("common/net/url.cpp",),
     r"<libpq-": ("central/db/pg/libpq.cpp", "bench/"),
     r"<pqxx/": ("central/db/pg/",),
     r'"central/db/pg/(connection|libpq).hpp': ("central/db/pg/",),

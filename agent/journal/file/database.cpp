@@ -25,6 +25,7 @@
 #include "agent/journal/file/unparsed_schema.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "common/error.hpp"
+#include "common/net/url.hpp"
 #include "common/problem_catalog.hpp"
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
@@ -52,15 +53,6 @@ constexpr std::string_view sql_journal_mode = "PRAGMA journal_mode";
 constexpr std::string_view connection_pragmas =
     "PRAGMA wal_autocheckpoint=0; PRAGMA mmap_size=0; PRAGMA synchronous=NORMAL; "
     "PRAGMA legacy_alter_table=ON;";
-
-std::string immutable_uri(const std::filesystem::path& name) {
-    std::string uri = "file:";
-    for (const char c : name.string()) {
-        const bool special = c == '%' || c == '?' || c == '#';
-        uri += special ? fmt::format("%{:02X}", static_cast<unsigned char>(c)) : std::string(1, c);
-    }
-    return uri + "?immutable=1";
-}
 
 /// SQLite's own descriptor: opening and closing another one would drop its locks.
 sqlite3_file* main_file(sqlite3* handle) {
@@ -105,7 +97,8 @@ Connection::Connection(const std::filesystem::path& name, int flags, const OpenO
     const auto opening = memory ? std::unique_lock<std::mutex>() : clear_to_open(name);
     try {
         database = std::make_unique<SQLite::Database>(
-            options.immutable ? immutable_uri(name) : name.string(),
+            options.immutable ? "file:" + percent_escaped(name.string(), "?#") + "?immutable=1"
+                              : name.string(),
             options.immutable ? SQLite::OPEN_READONLY | SQLite::OPEN_URI : flags,
             static_cast<int>(options.busy_timeout.count()),
             memory ? std::string() : counting_vfs()

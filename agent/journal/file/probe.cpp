@@ -4,10 +4,10 @@
 #include <string_view>
 
 #include <SQLiteCpp/SQLiteCpp.h>
-#include <fmt/format.h>
 
 #include "agent/journal/file/journal_paths.hpp"
 #include "agent/journal/file/schema_queries.hpp"
+#include "common/net/url.hpp"
 #include "common/system/files.hpp"
 
 namespace tapline::journal {
@@ -19,16 +19,10 @@ constexpr const char* sql_has_table =
 constexpr const char* identity_table = "tapline_journal";
 constexpr std::size_t max_wal_bytes = std::size_t{1024} * 1024;
 
-/// RFC 3986: everything but letters, digits and a few marks as %XX.
 std::string uri_of(const std::filesystem::path& file) {
-    std::string uri = "file:";
-    for (const char c : std::filesystem::absolute(file).string()) {
-        const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-                           (c >= '0' && c <= '9') || c == '/' || c == '.' || c == '_' || c == '-';
-        uri += plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
-    }
+    const std::string path = percent_encoded(std::filesystem::absolute(file).string(), "/._-");
     // immutable: neither locks nor the -wal, so nothing is made beside the file (uri.html 3.3).
-    return uri + "?mode=ro&immutable=1";
+    return "file:" + path + "?mode=ro&immutable=1";
 }
 
 bool file_has_table(const std::filesystem::path& file, const char* name) {

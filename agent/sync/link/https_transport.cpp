@@ -19,6 +19,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/net/http_stream.hpp"
+#include "common/net/url.hpp"
 #include "common/strings.hpp"
 
 namespace asio = boost::asio;
@@ -98,54 +99,40 @@ std::string host_and_port(const std::string& host, const std::string& port) {
     return (std::ranges::contains(host, ':') ? '[' + host + ']' : host) + ':' + port;
 }
 
-std::variant<CentralAddress, std::string> parse_origin(const std::string& url) {
-    CentralAddress address;
-    std::string rest = url;
-    address.tls = rest.starts_with("https://");
-    if (!address.tls && !rest.starts_with("http://")) {
-        return "it must start with https://";
+std::expected<CentralAddress, std::string> parse_origin(const std::string& url) {
+    const bool tls = url.starts_with("https://");
+    if (!tls && !url.starts_with("http://")) {
+        return std::unexpected("it must start with https://");
     }
-    rest.erase(0, rest.find("//") + 2);
-    if (rest.ends_with('/')) {
-        rest.pop_back();
+    const UrlParts parts = split_url(url);
+    if (url.find_first_of("@ ") != std::string::npos ||
+        (!parts.rest.empty() && parts.rest != "/")) {
+        return std::unexpected("only a host and a port are expected");
     }
-    if (rest.find_first_of("/?#@ ") != std::string::npos) {
-        return "only a host and a port are expected";
+    if (parts.server.starts_with('[') && !parts.server.contains(']')) {
+        return std::unexpected("the address has no closing ']'");
     }
-    std::size_t colon = rest.rfind(':');
-    if (rest.starts_with('[')) {
-        const std::size_t bracket = rest.find(']');
-        if (bracket == std::string::npos) {
-            return "the address has no closing ']'";
-        }
-        address.host = rest.substr(1, bracket - 1);
-        colon = rest.find(':', bracket);
-    } else {
-        address.host = rest.substr(0, colon);
-    }
-    const std::string usual = address.tls ? "443" : "80";
-    address.port = colon == std::string::npos ? usual : rest.substr(colon + 1);
+    CentralAddress address{tls, parts.host, parts.port.value_or(tls ? "443" : "80")};
     const bool digits = !address.port.empty() && address.port.size() <= 5 &&
                         address.port.find_first_not_of("0123456789") == std::string::npos;
     if (!digits || std::stoi(address.port) < 1 || std::stoi(address.port) > 65'535) {
-        return "the port must be a number from 1 to 65535";
+        return std::unexpected("the port must be a number from 1 to 65535");
     }
     if (address.host.empty()) {
-        return "the host is missing";
+        return std::unexpected("the host is missing");
     }
     return address;
 }
 
 CentralAddress parse_central_url(const std::string& url) {
-    const auto parsed = parse_origin(url);
-    if (const auto* why = std::get_if<std::string>(&parsed)) {
-        refuse_url(url, *why);
+    const auto address = parse_origin(url);
+    if (!address) {
+        refuse_url(url, address.error());
     }
-    const auto& address = std::get<CentralAddress>(parsed);
-    if (!address.tls && !is_loopback(address.host)) {
+    if (!address->tls && !is_loopback(address->host)) {
         refuse_url(url, "without TLS, only a loopback address such as 127.0.0.1 may be used");
     }
-    return address;
+    return *address;
 }
 
 class HttpsTransport::Connection {

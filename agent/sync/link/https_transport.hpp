@@ -2,9 +2,9 @@
 #pragma once
 
 #include <chrono>
+#include <expected>
 #include <memory>
 #include <string>
-#include <variant>
 
 #include "agent/sync/link/credentials.hpp"
 #include "agent/sync/link/proxy.hpp"
@@ -20,7 +20,7 @@ struct CentralAddress {
 };
 
 /// Splits "http[s]://HOST[:PORT]" of any server, or returns the reason why it can't be used.
-[[nodiscard]] std::variant<CentralAddress, std::string> parse_origin(const std::string& url);
+[[nodiscard]] std::expected<CentralAddress, std::string> parse_origin(const std::string& url);
 
 [[nodiscard]] bool is_loopback(const std::string& host);
 

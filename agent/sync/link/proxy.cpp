@@ -1,14 +1,13 @@
 #include "agent/sync/link/proxy.hpp"
 
 #include <algorithm>
-#include <charconv>
-#include <variant>
 #include <vector>
 
 #include <arpa/inet.h>
 
 #include "agent/sync/link/https_transport.hpp"
 #include "common/error.hpp"
+#include "common/net/url.hpp"
 #include "common/parse_integer.hpp"
 #include "common/strings.hpp"
 #include "common/wire/wire_value.hpp"
@@ -18,20 +17,6 @@ namespace tapline::sync {
 namespace {
 
 constexpr const char* default_proxy_port = "1080";  // As in curl.
-
-std::string percent_decoded(std::string_view text) {
-    std::string decoded;
-    while (!text.empty()) {
-        const std::string_view hex = text.substr(1, 2);
-        const char* const end = hex.data() + hex.size();
-        unsigned byte = 0;
-        const bool escaped = text.front() == '%' && hex.size() == 2 &&
-                             std::from_chars(hex.data(), end, byte, 16).ptr == end;
-        decoded += escaped ? static_cast<char>(byte) : text.front();
-        text.remove_prefix(escaped ? 3 : 1);
-    }
-    return decoded;
-}
 
 bool is_http_proxy(std::string_view url) {
     return url.find("://") == std::string_view::npos || lower_case(url).starts_with("http://");
@@ -63,16 +48,15 @@ Proxy parse_proxy(const ProxySettings& settings, ErrorKind error_kind) {
         rest.remove_prefix(at + 1);
     }
     rest = rest.substr(0, rest.find('/'));
-    const auto parsed = parse_origin("http://" + std::string(rest));
-    if (const auto* why = std::get_if<std::string>(&parsed)) {
-        throw bad_proxy_url(error_kind, settings, *why);
+    const auto address = parse_origin("http://" + std::string(rest));
+    if (!address) {
+        throw bad_proxy_url(error_kind, settings, address.error());
     }
-    const auto& address = std::get<CentralAddress>(parsed);
-    if (!rest.starts_with('[') && std::ranges::contains(address.host, ':')) {
+    if (!rest.starts_with('[') && std::ranges::contains(address->host, ':')) {
         throw bad_proxy_url(error_kind, settings, "its host name contains a colon");
     }
-    proxy.host = address.host;
-    proxy.port = std::ranges::contains(rest, ':') && !rest.ends_with(']') ? address.port
+    proxy.host = address->host;
+    proxy.port = std::ranges::contains(rest, ':') && !rest.ends_with(']') ? address->port
                                                                           : default_proxy_port;
     return proxy;
 }

@@ -20,6 +20,7 @@
 #include "common/command_line.hpp"
 #include "common/config.hpp"
 #include "common/counted.hpp"
+#include "common/net/url.hpp"
 
 namespace tapline::cli {
 
@@ -33,17 +34,6 @@ std::string finding_counts(const lint::Report& report) {
         counted(report.findings.size(), "finding"),
         counted(blocking, "of them blocks", "of them block")
     );
-}
-
-/// Percent-encodes the characters that would end a part of a GitHub workflow command.
-std::string github_escaped(const std::string& text, std::string_view special) {
-    std::string result;
-    for (const char c : text) {
-        result += special.find(c) == std::string_view::npos
-                      ? std::string(1, c)
-                      : fmt::format("%{:02X}", static_cast<int>(c));
-    }
-    return result;
 }
 
 std::string github_annotation(
@@ -60,10 +50,10 @@ std::string github_annotation(
     return fmt::format(
         "::{} file={},line={},title={}::{}\n",
         severity == lint::Severity::block ? "error" : "warning",
-        github_escaped(path.string(), "%\r\n:,"),
+        percent_escaped(path.string(), "\r\n:,"),
         line,
         title,
-        github_escaped(message, "%\r\n")
+        percent_escaped(message, "\r\n")
     );
 }
 

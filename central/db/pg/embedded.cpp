@@ -18,6 +18,7 @@
 #include "central/db/pg/session.hpp"
 #include "central/db/pg/url.hpp"
 #include "common/error.hpp"
+#include "common/net/url.hpp"
 #include "common/spdlog.hpp"
 #include "common/system/files.hpp"
 

@@ -10,6 +10,7 @@
 #include "central/db/pg/libpq.hpp"
 #include "common/error.hpp"
 #include "common/format.hpp"
+#include "common/net/url.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::pg {
@@ -242,20 +243,6 @@ bool agrees(const DatabaseUrl& url, const DatabaseUrl& other, const Variables& v
 }
 
 }  // namespace
-
-std::string percent_encoded(std::string_view text) {
-    static constexpr std::string_view unreserved =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~";
-    std::string encoded;
-    for (const char c : text) {
-        if (unreserved.find(c) != std::string_view::npos) {
-            encoded.push_back(c);
-        } else {
-            fmt::format_to(std::back_inserter(encoded), "%{:02X}", static_cast<unsigned char>(c));
-        }
-    }
-    return encoded;
-}
 
 DatabaseUrl parse_database_url(const std::string& text, const std::string& source) {
     DatabaseUrl url;

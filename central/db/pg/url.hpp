@@ -46,9 +46,6 @@ struct DatabaseUrl {
     const std::string& url, const std::string& host, const std::string& port
 );
 
-/// Encodes one part of a URI.
-[[nodiscard]] std::string percent_encoded(std::string_view text);
-
 struct ProgramUrl {
     std::string conninfo;  ///< "key=value", without secrets
     std::string password;  ///< for PGPASSWORD; empty: none

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 
 #include <boost/algorithm/string/replace.hpp>
 #include <fmt/format.h>
@@ -10,6 +9,7 @@
 #include "common/config.hpp"
 #include "common/hex.hpp"
 #include "common/log.hpp"
+#include "common/net/url.hpp"
 #include "common/row_hash.hpp"
 #include "common/strings.hpp"
 #include "common/wire/wire_value.hpp"
@@ -28,20 +28,6 @@ bool has_http_scheme(const std::string& url) {
     return lower.starts_with("https://") || lower.starts_with("http://");
 }
 
-struct UrlParts {
-    std::string authority;  ///< with user, password and port
-    std::string host;       ///< with its port
-    std::string rest;
-};
-
-UrlParts split_url(const std::string& url) {
-    const std::size_t slashes = url.find("//");
-    const std::size_t start = slashes == std::string::npos ? 0 : slashes + 2;
-    const std::size_t end = std::min(url.find_first_of("/?#", start), url.size());
-    const std::string authority = url.substr(start, end - start);
-    return {authority, authority.substr(authority.rfind('@') + 1), url.substr(end)};
-}
-
 /// An unescaped /, ? or # in a password ends the authority early, so the password looks like a
 /// host.
 bool may_have_cut_password(const UrlParts& url) {
@@ -54,18 +40,7 @@ bool has_cut_password(const Receiver& receiver) {
     const bool has_port = after_colon.find_first_not_of("0123456789]") == std::string::npos;
     // Other services have an @ in their paths.
     return may_have_cut_password(url) &&
-           (receiver.format == Format::ntfy || (!has_port && url.host == url.authority));
-}
-
-std::string percent_decoded(std::string text) {
-    for (std::size_t i = 0; i + 2 < text.size(); ++i) {
-        unsigned char byte = 0;
-        const char* const end = text.data() + i + 3;
-        if (text[i] == '%' && std::from_chars(&text[i + 1], end, byte, 16).ptr == end) {
-            text.replace(i, 3, 1, static_cast<char>(byte));
-        }
-    }
-    return text;
+           (receiver.format == Format::ntfy || (!has_port && url.server == url.authority));
 }
 
 }  // namespace
@@ -73,7 +48,7 @@ std::string percent_decoded(std::string text) {
 std::string without_url_secrets(std::string text, const std::string& url) {
     constexpr std::size_t shortest_secret = 4;
     const UrlParts parts = split_url(url);
-    const std::size_t shown = may_have_cut_password(parts) ? 0 : parts.host.size();
+    const std::size_t shown = may_have_cut_password(parts) ? 0 : parts.server.size();
     if (const std::size_t end = parts.authority.rfind('@'); end != std::string::npos) {
         const std::string login = percent_decoded(parts.authority.substr(0, end));
         boost::replace_all(text, wire::base64_encode(login), "***");
@@ -101,7 +76,7 @@ std::string without_url_secrets(std::string text, const std::string& url) {
 
 std::string Receiver::host() const {
     const UrlParts parts = split_url(url);
-    return may_have_cut_password(parts) ? "(hidden)" : printable(parts.host);
+    return may_have_cut_password(parts) ? "(hidden)" : printable(parts.server);
 }
 
 std::string Receiver::id() const {

@@ -13,6 +13,7 @@
 #include "central/schema/revision/lineages/revision_file.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
+#include "common/net/url.hpp"
 #include "common/revision/embedded.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
@@ -89,14 +90,7 @@ bool is_url_line(std::string_view line) {
 /// A `%` is kept away where it can be: many an env.py hands the URL to a parser that stumbles over
 /// it.
 std::string url_part(const std::string& text) {
-    std::string result;
-    for (const char c : text) {
-        const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-                           (c >= '0' && c <= '9') ||
-                           std::string_view("-_./").find(c) != std::string_view::npos;
-        result += plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
-    }
-    return result;
+    return percent_encoded(text, "-_./");
 }
 
 std::map<std::string, std::string> own_environment() {

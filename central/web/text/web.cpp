@@ -1,13 +1,10 @@
 #include "central/web/text/web.hpp"
 
 #include <algorithm>
-#include <cctype>
-#include <charconv>
 
 #include <fmt/format.h>
 
 #include "common/error.hpp"
-#include "common/hex.hpp"
 #include "common/pour.hpp"
 #include "common/quantity.hpp"
 #include "common/strings.hpp"
@@ -24,26 +21,15 @@ namespace {
 
 constexpr std::string_view form_blanks = " \t\r\n";
 
-std::string url_decoded(std::string_view encoded) {
-    std::string text;
-    for (std::size_t at = 0; at < encoded.size(); ++at) {
-        if (encoded[at] != '%') {
-            text += encoded[at] == '+' ? ' ' : encoded[at];
-            continue;
-        }
-        const char* digits = encoded.data() + at + 1;
-        unsigned char byte = 0;
-        at += 2;
-        if (at >= encoded.size() ||
-            std::from_chars(digits, digits + 2, byte, 16).ptr != digits + 2) {
-            bad_form("a % isn't followed by two hexadecimal digits");
-        }
-        text += static_cast<char>(byte);
+std::string field_text(std::string_view encoded) {
+    const auto text = url_decoded(encoded);
+    if (!text) {
+        bad_form("a % isn't followed by two hexadecimal digits");
     }
-    if (!is_valid_utf8(text) || text.find('\0') != std::string::npos) {
+    if (!is_valid_utf8(*text) || text->find('\0') != std::string::npos) {
         bad_form("a field isn't UTF-8 text");
     }
-    return text;
+    return *text;
 }
 
 }  // namespace
@@ -57,8 +43,8 @@ std::string_view take_until(std::string_view& text, char separator) {
 Fields::Fields(std::string_view encoded) {
     while (!encoded.empty()) {
         std::string_view value = take_until(encoded, '&');
-        const std::string name = url_decoded(take_until(value, '='));
-        if (values_.size() == max_fields || !values_.emplace(name, url_decoded(value)).second) {
+        const std::string name = field_text(take_until(value, '='));
+        if (values_.size() == max_fields || !values_.emplace(name, field_text(value)).second) {
             bad_form("it has too many fields, or one of them twice");
         }
     }
@@ -104,19 +90,6 @@ std::string Fields::query_with(const std::string& name, const std::string& value
         query += (query.empty() ? '?' : '&') + url_encoded(key) + '=' + url_encoded(each);
     }
     return query;
-}
-
-std::string url_encoded(std::string_view text) {
-    std::string encoded;
-    for (const char c : text) {
-        if (std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '-' || c == '_' || c == '.') {
-            encoded += c;
-        } else {
-            encoded += '%';
-            append_hex(encoded, {&c, 1});
-        }
-    }
-    return encoded;
 }
 
 std::string cookie_in(std::string_view header, std::string_view name) {

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "common/net/url.hpp"
+
 namespace tapline::page {
 
 inline constexpr std::size_t max_fields = 16;
@@ -41,8 +43,6 @@ class Fields {
 [[nodiscard]] std::int64_t whole_number(
     std::string_view name, std::string_view digits, std::int64_t least, std::int64_t most
 );
-
-[[nodiscard]] std::string url_encoded(std::string_view text);
 
 /// header: the value of Cookie. Empty if there is no such cookie.
 [[nodiscard]] std::string cookie_in(std::string_view header, std::string_view name);
