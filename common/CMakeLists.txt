@@ -13,9 +13,9 @@ tapline_library(tapline_common
         system/files.cpp text_table.cpp wire/export_file.cpp wire/user_revisions.cpp wire/wire_answer.cpp
         wire/wire_batch.cpp wire/wire_enroll.cpp wire/wire_epoch.cpp wire/wire_findings.cpp wire/wire_hello.cpp
         wire/wire_json.cpp wire/wire_parts.cpp wire/wire_value.cpp wire/batch_parser.cpp plurals.cpp quantity.cpp
-        system/fitted_stream.cpp system/terminal.cpp text_layout.cpp time_value.cpp net/url.cpp
+        system/fitted_stream.cpp system/terminal.cpp text_layout.cpp time_value.cpp net/url.cpp system/time_zone.cpp
     ALONE json_text.cpp net/http_stream.cpp net/net_impl.cpp net/net_tls_impl.cpp row_hash.cpp sha256.cpp
-        wire/batch_parser.cpp net/url.cpp
+        wire/batch_parser.cpp net/url.cpp system/time_zone.cpp
     LINK
         tapline_asio tapline_log tapline_text nlohmann_json::nlohmann_json
         tapline_test_hooks tapline_toml Boost::url OpenSSL::Crypto)

@@ -2,9 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <cstdlib>
 #include <ctime>
-#include <filesystem>
 #include <iostream>
 #include <thread>
 
@@ -24,28 +22,20 @@ namespace tapline {
 
 namespace {
 
-/// Returns nullopt if this machine lacks the zone, for which the C library would silently use UTC.
+/// Returns nullopt for an unknown zone.
 std::optional<std::string> local_minute(std::time_t utc_s) {
-    const std::string& zone = local_style().zone;
-    std::error_code unreadable;
-    if (!zone.empty() && zone != "UTC" &&
-        !std::filesystem::is_regular_file("/usr/share/zoneinfo/" + zone, unreadable)) {
+    const LocalStyle& style = local_style();
+    const std::chrono::sys_seconds time{std::chrono::seconds(utc_s)};
+    std::tm parts{};
+    if (style.zone.empty()) {
+        ::tzset();  // chrono's current_zone() would ignore TZ
+        ::localtime_r(&utc_s, &parts);
+    } else if (const auto offset = style.offset(style.zone, time)) {
+        const std::time_t local_s = utc_s + static_cast<std::time_t>(offset->count());
+        ::gmtime_r(&local_s, &parts);
+    } else {
         return std::nullopt;
     }
-    // NOLINTBEGIN(concurrency-mt-unsafe): only a command's main thread prints times. TZ is put
-    // back, because a server that the command starts would inherit it.
-    const auto former = process_environment()("TZ");
-    if (!zone.empty()) {
-        ::setenv("TZ", zone.c_str(), 1);
-    }
-    ::tzset();
-    std::tm parts{};
-    ::localtime_r(&utc_s, &parts);
-    if (!zone.empty()) {
-        former ? ::setenv("TZ", former->c_str(), 1) : ::unsetenv("TZ");
-        ::tzset();
-    }
-    // NOLINTEND(concurrency-mt-unsafe)
     std::string text(sizeof "2026-11-20 18:03", '\0');
     text.resize(std::strftime(text.data(), text.size(), "%F %R", &parts));
     return text;

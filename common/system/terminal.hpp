@@ -28,12 +28,19 @@ enum class Colour { red = 31, green = 32, yellow = 33 };
 /// Returns nullopt for a file or a pipe, and for a terminal that doesn't tell its size.
 [[nodiscard]] std::optional<std::size_t> terminal_columns(int descriptor = 1);
 
+/// Returns nullopt for an unknown zone. The first zone other than UTC loads the system's tzdata.
+[[nodiscard]] std::optional<std::chrono::seconds> zone_offset(
+    std::string_view zone, std::chrono::sys_seconds at
+);
+
 /// How the people at this program's terminal read times, money and volumes.
 struct LocalStyle {
     std::string zone;  ///< empty: this machine's
     std::string currency;
     Units units = Units::metric;
     bool only_records = false;  ///< the bar charges nobody
+    /// Set it with `zone`. The agent sets neither, and so doesn't link the zone database.
+    decltype(&zone_offset) offset = nullptr;
 };
 
 /// It is set once the settings are read, before any thread starts.

@@ -258,7 +258,7 @@ std::string QuarantinePrinter::outcome_text(const settle::MoveResult& result, bo
 
 std::string QuarantinePrinter::list_text(const std::vector<settle::QuarantineItem>& items) const {
     const auto width = terminal_columns();
-    const auto& [zone, currency, units, only_records] = local_style();
+    const auto& [zone, currency, units, only_records, offset] = local_style();
     TextTable table(
         {{"ID", 8, TextTable::right, 2},
          {.title = "CODE", .width = 26, .drop_order = TextTable::only_in_pipes},

@@ -17,7 +17,8 @@ const Settings& Context::settings() const {
         kept_settings = config_path.empty() ? read_settings(default_config_path, false)
                                             : read_settings(config_path, true);
         const page::Settings& page = kept_settings->page;
-        local_style() = {page.zone, page.currency, page.units, local_style().only_records};
+        local_style() = {
+            page.zone, page.currency, page.units, local_style().only_records, zone_offset};
     }
     return *kept_settings;
 }

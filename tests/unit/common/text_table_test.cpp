@@ -44,6 +44,7 @@ TEST_CASE("Lines are wrapped between words, but never within a command", "[text_
 
 TEST_CASE("Stamps become local times, except in commands and file names", "[text_table]") {
     tapline::local_style().zone = "Asia/Kolkata";
+    tapline::local_style().offset = tapline::zone_offset;
     const auto local = [](const char* text) { return tapline::with_local_times(text, false); };
     CHECK(local("since 2026-11-20T19:03:11.5Z, ok") == "since 2026-11-21 00:33, ok");
     for (const char* kept :
@@ -53,6 +54,9 @@ TEST_CASE("Stamps become local times, except in commands and file names", "[text
           "2026-11-20T19:03:11"}) {
         CHECK(local(kept) == kept);
     }
+    tapline::local_style().zone = "posix/Europe/Berlin";
+    CHECK(local("2026-10-25T00:59:59Z") == "2026-10-25 02:59");
+    CHECK(local("2026-10-25T01:00:00Z") == "2026-10-25 02:00");
     tapline::local_style().zone = "Nowhere/Town";
     CHECK(local("2026-11-20T19:03:11Z") == "2026-11-20T19:03:11Z");
     tapline::local_style() = {};
