@@ -1,6 +1,5 @@
 // rules: by which SQL pours are settled into this database, and trying others.
 #include <memory>
-#include <variant>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -22,11 +21,11 @@ void list_rules(Context& context) {
     pg::Session session(context.connect_options());
     const bar::Situation there = bar::inspect_schema(session);
     const auto fit = bar::usable(there.rules, there.schema);
-    const auto* used = std::get_if<const bar::Rules*>(&fit);
+    const bar::Rules* used = fit.value_or(nullptr);
     Json list = Json::array();
     std::string text;
     for (const bar::Rules* rules : there.rules) {
-        const bool is_used = used != nullptr && *used == rules;
+        const bool is_used = used == rules;
         const bool built_in = !bar::built_in_text(rules->name).empty();
         list.push_back(
             {{"name", rules->name},
@@ -42,26 +41,25 @@ void list_rules(Context& context) {
             built_in ? "" : " (of this database)"
         );
     }
-    const auto* obstacle = std::get_if<std::string>(&fit);
-    text += obstacle == nullptr ? "* marks the rules that settle pours\n"
-                                : fmt::format("pours can't be settled: {}\n", *obstacle);
+    text += fit ? "* marks the rules that settle pours\n"
+                : fmt::format("pours can't be settled: {}\n", fit.error());
     if (used != nullptr) {
-        for (const auto& [name, expression] : (*used)->added_columns) {
+        for (const auto& [name, expression] : used->added_columns) {
             text += fmt::format("they fill the added column {}\n", name);
         }
-        for (const std::string& name : (*used)->missing_columns) {
+        for (const std::string& name : used->missing_columns) {
             text += fmt::format("warning: a column rule fills {}, which doesn't exist\n", name);
         }
     }
-    const auto unfilled = used != nullptr ? (*used)->unfilled_columns : std::vector<std::string>();
+    const auto unfilled = used != nullptr ? used->unfilled_columns : std::vector<std::string>();
     if (!unfilled.empty()) {
         text += bar::partial_fit_text(unfilled) + '\n';
     }
-    context.exit_code = obstacle == nullptr ? 0 : 1;
+    context.exit_code = fit ? 0 : 1;
     print(
         context,
         {{"rules", list},
-         {"obstacle", obstacle == nullptr ? Json(nullptr) : Json(*obstacle)},
+         {"obstacle", fit ? Json(nullptr) : Json(fit.error())},
          {"unfilled_columns", unfilled}},
         text
     );

@@ -45,10 +45,10 @@ Json settling_json(const Context& context) {
         return nullptr;
     }
     const auto fit = bar::usable(there.rules, there.schema);
-    if (const auto* obstacle = std::get_if<std::string>(&fit)) {
-        return {{"rules", nullptr}, {"obstacle", *obstacle}};
+    if (!fit) {
+        return {{"rules", nullptr}, {"obstacle", fit.error()}};
     }
-    const bar::Rules& rules = *std::get<const bar::Rules*>(fit);
+    const bar::Rules& rules = **fit;
     Json json{{"rules", rules.name}, {"obstacle", nullptr}};
     if (!rules.unfilled_columns.empty()) {
         json["unfilled_columns"] = rules.unfilled_columns;

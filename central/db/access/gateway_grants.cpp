@@ -2,7 +2,6 @@
 #include <chrono>
 #include <set>
 #include <span>
-#include <variant>
 
 #include <strings.h>
 
@@ -418,10 +417,10 @@ std::vector<std::string> grant_rights_of_rules(pg::Session& session) {
     }
     const bar::Situation situation = bar::inspect_schema(session);
     const auto fit = bar::usable(situation.rules, situation.schema);
-    if (!std::holds_alternative<const bar::Rules*>(fit)) {
+    if (!fit) {
         return {};
     }
-    const bar::Rules& rules = *std::get<const bar::Rules*>(fit);
+    const bar::Rules& rules = **fit;
     pg::Transaction transaction(session);
     session.set_local_timeouts(std::chrono::seconds(10), std::chrono::seconds(30));
     std::vector<std::string> changed;

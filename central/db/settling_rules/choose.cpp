@@ -430,15 +430,15 @@ Chosen choose_by_mark(
     }
     const Situation situation = inspect_schema(session);
     auto fit = usable(situation.rules, situation.schema);
-    if (const auto* obstacle = std::get_if<std::string>(&fit)) {
+    if (!fit) {
         throw Error(
             ErrorKind::refused,
             "unknown_schema",
-            *obstacle,
+            fit.error(),
             "docs/reference/settling.md lists the schemas that this release supports"
         );
     }
-    const Rules* rules = std::get<const Rules*>(fit);
+    const Rules* rules = *fit;
     refuse_missing_rights(session, *rules);
     refuse_without_unique_id(session, *rules);
     std::string mark = mark_for(session, *rules, bars);

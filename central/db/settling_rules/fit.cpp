@@ -115,7 +115,7 @@ Rules adapted(Rules rules, const Schema& schema) {
     return rules;
 }
 
-std::variant<const Rules*, std::string> usable(
+std::expected<const Rules*, std::string> usable(
     const std::vector<const Rules*>& newest_first, const Schema& schema
 ) {
     const Rules* rules = readable(newest_first, schema);
@@ -144,33 +144,33 @@ const SqlStatement* fitting_proof(
     return nullptr;
 }
 
-std::variant<const Rules*, std::string> fitting(
+std::expected<const Rules*, std::string> fitting(
     const std::vector<const Rules*>& newest_first, const Schema& schema
 ) {
     if (const Rules* rules = readable(newest_first, schema)) {
         if (!rules->charges() && schema.has_charged && !rules->stops_charging) {
-            return fmt::format(
+            return std::unexpected(fmt::format(
                 "this bar has charged its pours, but the rules {} have no section `charge`. Add "
                 "that section, or else the line `-- Stops Charging: WHY`",
                 rules->name
-            );
+            ));
         }
         if (!rules->charges() && rules->payer.empty() && schema.needs_payer) {
-            return fmt::format(
+            return std::unexpected(fmt::format(
                 "the rules {} name no payer, but this database's receipts need one. To only record "
                 "pours, set up an empty database",
                 rules->name
-            );
+            ));
         }
         const auto open = unfilled(*rules, schema);
         if (open.empty()) {
             return rules;
         }
-        return fmt::format(
+        return std::unexpected(fmt::format(
             "no settling rules fill {}, which {} NOT NULL without a default",
             joined(open),
             open.size() == 1 ? "is" : "are"
-        );
+        ));
     }
     std::vector<std::string> nearest;
     for (const Rules* rules : newest_first) {
@@ -179,12 +179,12 @@ std::variant<const Rules*, std::string> fitting(
             nearest = std::move(missing);
         }
     }
-    return fmt::format(
+    return std::unexpected(fmt::format(
         "no settling rules fit the tables of this database: {} {} missing{}",
         joined(nearest),
         nearest.size() == 1 ? "is" : "are",
         elsewhere(nearest, schema)
-    );
+    ));
 }
 
 std::string partial_fit_text(const std::vector<std::string>& unfilled_columns) {

@@ -1,11 +1,11 @@
 // Finds the rules that fit a live schema, and builds the error message if none do. Pure.
 #pragma once
 
+#include <expected>
 #include <map>
 #include <set>
 #include <string>
 #include <string_view>
-#include <variant>
 #include <vector>
 
 #include "central/db/settling_rules/rules.hpp"
@@ -29,13 +29,13 @@ struct Schema {
 /// The newest rules whose needs are met, or a sentence that names what is in the way: columns that
 /// nobody would fill, or that all rules lack. A schema that has grown past its rules is refused:
 /// older rules would book into it and leave out what the bar counts on.
-[[nodiscard]] std::variant<const Rules*, std::string> fitting(
+[[nodiscard]] std::expected<const Rules*, std::string> fitting(
     const std::vector<const Rules*>& newest_first, const Schema& schema
 );
 
 /// As `fitting`, but also accepts rules that can only fill pending rows, because `book` leaves out
 /// a NOT NULL column.
-[[nodiscard]] std::variant<const Rules*, std::string> usable(
+[[nodiscard]] std::expected<const Rules*, std::string> usable(
     const std::vector<const Rules*>& newest_first, const Schema& schema
 );
 

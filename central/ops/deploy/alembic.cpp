@@ -32,8 +32,8 @@ std::set<std::string> read_pour_columns(pg::Session& session) {
     const bar::Situation situation = bar::inspect_schema(session);
     const auto fit = bar::usable(situation.rules, situation.schema);
     std::set<std::string> columns;
-    if (const auto* const* rules = std::get_if<const bar::Rules*>(&fit)) {
-        const std::string prefix = bar::find_pour_insert(**rules).table.text() + ".";
+    if (fit) {
+        const std::string prefix = bar::find_pour_insert(**fit).table.text() + ".";
         for (const auto& [name, type] : situation.schema.types) {
             if (std::string_view column = name; take_prefix(column, prefix)) {
                 columns.emplace(column);

@@ -138,17 +138,16 @@ void read_safety(pg::Session& session, State& state) {
 void read_rules_fit(pg::Session& session, State& state) {
     const bar::Situation situation = bar::inspect_schema(session);
     const auto fit = bar::usable(situation.rules, situation.schema);
-    if (const auto* obstacle = std::get_if<std::string>(&fit)) {
-        state.no_rules = *obstacle;
+    if (!fit) {
+        state.no_rules = fit.error();
     } else {
-        for (const bar::Right& right : std::get<const bar::Rules*>(fit)->rights) {
+        const bar::Rules& rules = **fit;
+        for (const bar::Right& right : rules.rights) {
             state.rule_tables.insert(right.table);
         }
-        state.only_records = !std::get<const bar::Rules*>(fit)->charges();
-        state.stopped_histories =
-            read_stopped_histories(session, *std::get<const bar::Rules*>(fit));
-        state.value_problems =
-            pours::read_value_problems(session, *std::get<const bar::Rules*>(fit));
+        state.only_records = !rules.charges();
+        state.stopped_histories = read_stopped_histories(session, rules);
+        state.value_problems = pours::read_value_problems(session, rules);
     }
 }
 

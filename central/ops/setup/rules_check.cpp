@@ -159,10 +159,10 @@ offline::Trial run_trial(
     }
     const bar::Situation situation = bar::inspect_schema(session);
     const auto fit = bar::usable(situation.rules, situation.schema);
-    if (const auto* obstacle = std::get_if<std::string>(&fit)) {
-        return {"", {}, {*obstacle}};
+    if (!fit) {
+        return {"", {}, {fit.error()}};
     }
-    const bar::Rules& rules = *std::get<const bar::Rules*>(fit);
+    const bar::Rules& rules = **fit;
     if (!rules.unfilled_columns.empty()) {
         return {rules.name, {}, {bar::partial_fit_text(rules.unfilled_columns)}};
     }

@@ -83,8 +83,8 @@ sql::StatementInfo used_by_settling(pg::Session& session) {
     const bar::Situation situation = bar::inspect_schema(session);
     sql::StatementInfo sections;
     const auto fit = bar::usable(situation.rules, situation.schema);
-    if (const auto* rules = std::get_if<const bar::Rules*>(&fit)) {
-        for (const bar::SqlStatement* section : bar::sections_of(**rules)) {
+    if (fit) {
+        for (const bar::SqlStatement* section : bar::sections_of(**fit)) {
             sections.add(bar::analysis_of(*section));
         }
     }

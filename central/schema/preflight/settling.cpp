@@ -1,6 +1,7 @@
 #include "central/schema/preflight/settling.hpp"
 
 #include <algorithm>
+#include <expected>
 
 #include <fmt/format.h>
 
@@ -86,23 +87,23 @@ void refuse_without_rules(
     });
     auto fit = alters_bar ? bar::fitting(there.rules, there.schema)
                           : bar::usable(there.rules, there.schema);
-    if (const auto* rules = std::get_if<const bar::Rules*>(&fit)) {
+    if (fit) {
         // `Needs` names only the columns that tell one schema from another.
-        const sql::Write target = bar::pour_insert(**rules);
+        const sql::Write target = bar::pour_insert(**fit);
         for (const std::string& column : target.columns) {
             const std::string name = target.table.text() + "." + column;
             if (before.contains(name) && !after.contains(name)) {
-                fit = fmt::format(
-                    "the settling rules write to {}, which would no longer exist", name
+                fit = std::unexpected(
+                    fmt::format("the settling rules write to {}, which would no longer exist", name)
                 );
             }
         }
     }
-    if (const auto* obstacle = std::get_if<std::string>(&fit)) {
+    if (!fit) {
         throw Error(
             ErrorKind::refused,
             "no_rules",
-            fmt::format("after this change no pour could be settled: {}", *obstacle),
+            fmt::format("after this change no pour could be settled: {}", fit.error()),
             "nothing was planned; docs/reference/settling.md explains how a revision brings its "
             "own rules"
         );

@@ -630,7 +630,7 @@ TEST_CASE("A bar that has charged stops charging only with rules that say so", "
     CHECK(problem(send_both()).code == "unknown_schema");
     const auto obstacle = [&f] {
         const auto [schema, rules] = bar::inspect_schema(f.session);
-        return std::get<std::string>(bar::usable(rules, schema));
+        return bar::usable(rules, schema).error_or("");
     };
     CHECK(obstacle().starts_with("this bar has charged"));
     f.session.run(

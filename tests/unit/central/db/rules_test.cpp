@@ -39,8 +39,7 @@ std::vector<Rules> newest_first() {
 std::string chosen(const Schema& schema) {
     const auto rules = newest_first();
     const auto fit = fitting({&rules[0], &rules[1]}, schema);
-    const auto* obstacle = std::get_if<std::string>(&fit);
-    return obstacle != nullptr ? *obstacle : std::get<const Rules*>(fit)->name;
+    return fit ? fit.value()->name : fit.error();
 }
 
 std::string trouble_with(const std::string& body) {
