@@ -60,12 +60,12 @@ http::Response void_charge(Action& action) {
 
 http::Response amend_charge(Action& action) {
     const auto guest = choose_guest(action);
-    if (const auto* choice = std::get_if<Page>(&guest)) {
+    if (!guest) {
         action.outcome = "previewed";
-        return answer_with(action.context, *choice);
+        return answer_with(action.context, guest.error());
     }
     pours::CorrectionRequest request;
-    request.guest = std::get<std::string>(guest);
+    request.guest = *guest;
     request.card = action.fields.trimmed("card");
     request.keg_id = action.fields.trimmed("keg");
     request.volume_ml = volume_field_ml(action);

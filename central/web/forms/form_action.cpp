@@ -87,7 +87,7 @@ Html repeated_form(const Action& action, Html fields, const Html& button) {
     return form(action.context.view, action.context.request.target, fields, button);
 }
 
-std::variant<std::string, Page> choose_guest(const Action& action) {
+std::expected<std::string, Page> choose_guest(const Action& action) {
     std::string typed = action.fields.trimmed("guest");
     const bar::Rules* rules =
         typed.empty() ? nullptr : rules_for(action.context.view, action.session);
@@ -99,7 +99,7 @@ std::variant<std::string, Page> choose_guest(const Action& action) {
         refuse("unknown_guest");
     }
     if (guests.size() > 1) {
-        return guest_choice_page(action, guests);
+        return std::unexpected(guest_choice_page(action, guests));
     }
     return guests.begin()->first;
 }

@@ -2,9 +2,9 @@
 #pragma once
 
 #include <cstdint>
+#include <expected>
 #include <optional>
 #include <string>
-#include <variant>
 
 #include "central/web/forms/auth_middleware.hpp"
 #include "common/quantity.hpp"
@@ -41,6 +41,6 @@ struct Action {
 
 /// Returns the key for the name or key in the field `guest`, or "" if that is blank. If several
 /// guests match, it returns the page on which the person chooses one. Refuses "unknown_guest".
-[[nodiscard]] std::variant<std::string, Page> choose_guest(const Action& action);
+[[nodiscard]] std::expected<std::string, Page> choose_guest(const Action& action);
 
 }  // namespace tapline::page

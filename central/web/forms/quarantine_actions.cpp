@@ -205,15 +205,15 @@ Page result_of_deciding(
 http::Response replace_lost(Action& action) {
     const settle::OperatorWord word = operator_of(action);
     const auto guest = choose_guest(action);
-    if (const auto* choice = std::get_if<Page>(&guest)) {
+    if (!guest) {
         action.outcome = "previewed";
-        return answer_with(action.context, *choice);
+        return answer_with(action.context, guest.error());
     }
     const bool is_guest = action.context.request.target.ends_with("guest");
     const settle::Replacement replacement{
         action.fields.number("id").value_or(0),
         is_guest ? settle::LostKind::guest : settle::LostKind::keg,
-        is_guest ? std::get<std::string>(guest) : action.fields.trimmed("keg")};
+        is_guest ? *guest : action.fields.trimmed("keg")};
     const std::string shown = action.fields.text("shown");
     const auto previews = actions::replace_lost(action.session, replacement, word, shown);
     if (actions::mark_of(previews) != shown) {
@@ -228,11 +228,11 @@ http::Response replace_lost(Action& action) {
 http::Response decide_on_pours(Action& action) {
     const View& view = action.context.view;
     const auto guest = choose_guest(action);
-    if (const auto* choice = std::get_if<Page>(&guest)) {
+    if (!guest) {
         action.outcome = "previewed";
-        return answer_with(action.context, *choice);
+        return answer_with(action.context, guest.error());
     }
-    const actions::Decision decision = decision_of(action, std::get<std::string>(guest));
+    const actions::Decision decision = decision_of(action, *guest);
     const settle::Override& instead = decision.instead;
     const bool is_final = decision.verdict != actions::Verdict::retry;
     const auto marks = shown_charges(action.fields);
