@@ -189,17 +189,17 @@ void read_optional_values(const RawPour& pour, CleanPour& clean) {
 }
 
 /// gen3 kept a whole pour as JSON text in `data`; its fields stand where the columns are NULL.
-std::variant<RawPour, Rejection> unfold_data(const RawPour& pour, const Value& data) {
+std::expected<RawPour, Rejection> unfold_data(const RawPour& pour, const Value& data) {
     const auto* text = std::get_if<Text>(&data);
     if (text == nullptr || text->bytes.size() > max_data_bytes) {
-        return reject(
+        return std::unexpected(reject(
             "data_invalid",
             fmt::format("data is {}; it must be text of at most 64 KiB", kind_of(data))
-        );
+        ));
     }
     const auto json = try_parse_json(text->bytes);
     if (!json.is_object()) {
-        return reject("data_invalid", "data isn't the JSON object of a pour");
+        return std::unexpected(reject("data_invalid", "data isn't the JSON object of a pour"));
     }
     static constexpr std::array<std::string_view, 7> fields{
         "card_uid", "client_tx_id", "end_ts", "price_cents", "start_ts", "tap_id", "volume_ml"};
@@ -219,9 +219,9 @@ std::variant<RawPour, Rejection> unfold_data(const RawPour& pour, const Value& d
         } else if (member->is_string()) {
             value = Text{member->get<std::string>()};
         } else {
-            return reject(
+            return std::unexpected(reject(
                 "data_invalid", fmt::format("{} in data is neither text nor a number", field)
-            );
+            ));
         }
         unfolded.columns.push_back(Column{std::string(field), std::move(value)});
     }
@@ -290,28 +290,28 @@ void read_times(const RawPour& pour, CleanPour& clean) {
     }
 }
 
-std::variant<CleanPour, Rejection> check_pour(const RawPour& pour) {
+CheckedPour check_pour(const RawPour& pour) {
     if (const auto* note = pour.find(salvage_column); note != nullptr) {
         const auto* text = std::get_if<Text>(note);
-        return reject(
+        return std::unexpected(reject(
             std::string(salvaged_code),
             text == nullptr ? std::string() : text->bytes.substr(0, max_note_bytes)
-        );
+        ));
     }
     CleanPour clean;
     clean.seq = pour.seq;
     Verdict verdict;
     if (const auto* data = pour.find("data"); data != nullptr) {
         auto unfolded = unfold_data(pour, *data);
-        if (auto* rejection = std::get_if<Rejection>(&unfolded)) {
-            return std::move(*rejection);
+        if (!unfolded) {
+            return std::unexpected(std::move(unfolded.error()));
         }
-        verdict = take_all(std::get<RawPour>(unfolded), clean);
+        verdict = take_all(*unfolded, clean);
     } else {
         verdict = take_all(pour, clean);
     }
     if (verdict) {
-        return std::move(*verdict);
+        return std::unexpected(std::move(*verdict));
     }
     return clean;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <expected>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -82,12 +83,14 @@ struct Rejection {
     std::string detail;
 };
 
+using CheckedPour = std::expected<CleanPour, Rejection>;
+
 /// Codes: id_missing, id_empty, id_too_long, id_not_text, card_not_text, card_too_long,
 /// tap_missing, tap_not_integer, tap_out_of_range, volume_missing, volume_not_integer (it is no
 /// number), volume_negative, volume_too_large, invalid_utf8, nul_byte, salvaged, data_invalid (a
 /// gen3 `data` that isn't the JSON of a pour).
 /// A row whose `data` column is set (gen3) is read from that JSON text.
-[[nodiscard]] std::variant<CleanPour, Rejection> check_pour(const RawPour& pour);
+[[nodiscard]] CheckedPour check_pour(const RawPour& pour);
 
 /// Sets the times and the duration as check_pour() does. It also serves for a rejected row.
 void read_times(const RawPour& pour, CleanPour& clean);

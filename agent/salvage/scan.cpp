@@ -155,10 +155,9 @@ FoundRow Scanner::row_at(PageNumber number, CellPlace place, Origin origin) {
         return row;
     }
     row.decodes = row.seq > 0 && row.seq <= highest_possible_seq;
-    const auto checked = check_pour(found->pour);
-    const auto* clean = std::get_if<CleanPour>(&checked);
+    const auto clean = check_pour(found->pour);
     // In a damaged file, an unreadable value may be a sign of flipped bits.
-    row.valid = row.decodes && clean != nullptr && !clean->has_unreadable_value;
+    row.valid = row.decodes && clean && !clean->has_unreadable_value;
     row.is_new = found->status == "new";
     const auto* id = found->pour.find("client_tx_id");
     row.id_digest = id_digest(id == nullptr ? Value() : *id);

@@ -149,8 +149,9 @@ json facts_of(const journal::SeenPour& seen, journal::JournalReader& journal) {
         facts["goes_cut"] = batch->truncated;
     }
     const auto verdict = check_pour(pour);
-    if (const auto* rejection = std::get_if<Rejection>(&verdict)) {
-        facts["verdict"] = {{"code", rejection->code}, {"detail", printable(rejection->detail)}};
+    if (!verdict) {
+        const auto& [code, detail] = verdict.error();
+        facts["verdict"] = {{"code", code}, {"detail", printable(detail)}};
     } else {
         facts["verdict"] = nullptr;
     }

@@ -217,12 +217,11 @@ void compare(
             );
             return;
         }
-        const auto same =
-            settle::compare_existing(std::get<CleanPour>(*rows[i].pour), *after[i].existing);
+        const auto same = settle::compare_existing(rows[i].pour->value(), *after[i].existing);
         if (std::holds_alternative<Rejection>(same)) {
             trial.faults.push_back(
                 "`book` or `facts` mixes up columns: " +
-                describe_mismatch(std::get<CleanPour>(*rows[i].pour), *after[i].existing)
+                describe_mismatch(rows[i].pour->value(), *after[i].existing)
             );
         } else if (after[i].existing->pour_id != rows[i].pour_id) {
             trial.faults.push_back(fmt::format(
@@ -274,7 +273,7 @@ void check_one_row_per_pour(
 ) {
     pg::ArrayBuilder ids, cards, taps, times;
     for (const SettleRow& row : rows) {
-        const auto& pour = std::get<CleanPour>(*row.pour);
+        const auto& pour = row.pour->value();
         ids.text(pour.client_tx_id);
         cards.text(pour.card_uid);
         taps.integer(pour.tap_id);
@@ -349,7 +348,7 @@ std::string fault_of_pours(const reconcile::Books& books, const SettleRow& row) 
         " AND coalesce(p.keg_id, $4::{key}) = $4::{key} AND p.volume_ml = $5::int"
         " AND p.amount * 100 = $6::bigint FROM bar_pours p WHERE p.pour_id = $1::{key}",
         row.pour_id,
-        std::get<CleanPour>(*row.pour).tap_id,
+        row.pour->value().tap_id,
         charge.guest_id,
         charge.keg_id,
         charge.volume_ml,
@@ -365,7 +364,7 @@ std::string fault_of_pours(const reconcile::Books& books, const SettleRow& row) 
         "`pours` should give tap {}, payer {}, keg {}, {} ml and {} for a test pour, but doesn't. "
         "Either `book` writes other values, or `pours` mixes up its columns: key, tap, payer, keg, "
         "ml, money, when it was poured, when the row was made",
-        std::get<CleanPour>(*row.pour).tap_id,
+        row.pour->value().tap_id,
         charge.guest_id,
         charge.keg_id,
         charge.volume_ml,
@@ -512,7 +511,7 @@ void settle_twice(
         check_pours_section(session, rules_used, rows, trial);
     }
     if (trial.faults.empty() && reads) {
-        show_row(session, rules_used, std::get<CleanPour>(*rows[0].pour), trial);
+        show_row(session, rules_used, rows[0].pour->value(), trial);
         check_voiding(session, rules_used, rows[0], all.back(), trial);
     }
     if (trial.faults.empty() && !rules_used.draw.empty()) {

@@ -10,8 +10,8 @@ namespace {
 std::set<std::int64_t> taps_in_batch(const Prepared& batch) {
     std::set<std::int64_t> taps;
     for (const PreparedRow& row : batch.rows) {
-        if (const auto* pour = std::get_if<CleanPour>(&row.pour)) {
-            taps.insert(pour->tap_id);
+        if (row.pour) {
+            taps.insert(row.pour->tap_id);
         }
     }
     return taps;

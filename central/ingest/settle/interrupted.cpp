@@ -76,7 +76,7 @@ struct StoredDecision {
         const PourTime& time = row.best_time();
         const auto earliest_us = time.assignment_us() ? time.assignment_us() : time.earliest_us;
         const auto latest_us = time.assignment_us() ? time.assignment_us() : time.latest_us;
-        const auto& pour = std::get<CleanPour>(*row.pour);
+        const auto& pour = row.pour->value();
         const bool same_guest = waived_id != 0 ? waived().card_uid == normalised_card(pour.card_uid)
                                                : !facts.holder || facts.holder->guest_id == payer;
         return seq > last_reported_seq && journal_id == *row.journal_id && same_guest &&
@@ -125,7 +125,7 @@ void wait_for_remainder(SettleRow& row, const EarlierDecision& earlier, const st
         std::string(interrupted_volume_differs_code),
         fmt::format(
             "the tap measured {} ml; when {} seemed interrupted, {} ml were {}",
-            std::get<CleanPour>(*row.pour).volume_ml,
+            row.pour->value().volume_ml,
             earlier.has_same_id ? "it" : "this pour or another of the guest's",
             earlier.volume_ml,
             how
@@ -240,7 +240,7 @@ pg::Pending queue_earlier_decisions(pg::Session& session, const std::vector<Sett
     pg::ArrayBuilder journals;
     const std::string* last_journal = nullptr;
     for (const SettleRow& row : rows) {
-        const auto* pour = std::get_if<CleanPour>(row.pour);
+        const auto* pour = row.clean_pour();
         if (pour != nullptr && !row.is_interrupted() &&
             row.time->assignment_us() < now.count() - row_is_due_us) {
             ids.text(pour->client_tx_id);
@@ -263,7 +263,7 @@ void apply_earlier_decisions(
 ) {
     for (const StoredDecision& stored : pg::decode_all<StoredDecision>(decisions.get())) {
         for (std::size_t i = 0; i < rows.size(); ++i) {
-            const auto* pour = std::get_if<CleanPour>(rows[i].pour);
+            const auto* pour = rows[i].clean_pour();
             if (pour == nullptr || rows[i].decision || facts[i].existing) {
                 continue;
             }
@@ -289,7 +289,7 @@ void apply_earlier_decisions(
 }
 
 void decide_after_charge(SettleRow& row, const ExistingPour& charged) {
-    const auto* pour = std::get_if<CleanPour>(row.pour);
+    const auto* pour = row.clean_pour();
     // As a conflict, it could be charged again in full.
     if (pour == nullptr || pour->volume_ml == charged.volume_ml) {
         row.decision = Duplicate{charged.pour_id};

@@ -36,8 +36,8 @@ FROM pg_class c WHERE c.oid = 'pours'::regclass
 }
 
 bool may_be_charged(const SettleRow& row, const Facts& facts) {
-    return !row.decision && std::holds_alternative<CleanPour>(*row.pour) && !facts.existing &&
-           !facts.obstacle && facts.card_uid && facts.holder && facts.keg;
+    return !row.decision && row.pour->has_value() && !facts.existing && !facts.obstacle &&
+           facts.card_uid && facts.holder && facts.keg;
 }
 
 /// The bar's own rules and triggers may read or lock anything, so they only run in turn.
@@ -50,7 +50,7 @@ bool inserts_are_independent(pg::Session& session, const bar::Rules& rules) {
 bool repeats_an_id(const std::vector<SettleRow>& rows) {
     std::unordered_set<std::string_view> ids(rows.size());
     return std::any_of(rows.begin(), rows.end(), [&ids](const SettleRow& row) {
-        const auto* pour = std::get_if<CleanPour>(row.pour);
+        const auto* pour = row.clean_pour();
         return pour != nullptr && !ids.insert(pour->client_tx_id).second;
     });
 }
@@ -58,7 +58,7 @@ bool repeats_an_id(const std::vector<SettleRow>& rows) {
 /// Predicts whether a booking by hand or a pending row will change the pour's row. Marks the
 /// pending row that it will fill.
 bool depends_on_open_pour(const SettleRow& row, const Facts& facts, OpenPours& open) {
-    const auto& pour = std::get<CleanPour>(*row.pour);
+    const auto& pour = row.pour->value();
     bool has_pending_row = false;
     for (const OpenPour& other : open.all()) {
         if (other.tap_id != pour.tap_id || other.visit_id != facts.visit_id) {
@@ -97,7 +97,7 @@ auto booked_columns(const Charge& charge) {
 Probe probe_for_accounts(const SettleRow& row, const Facts& facts) {
     return {
         *facts.card_uid,
-        std::get<CleanPour>(*row.pour).tap_id,
+        row.pour->value().tap_id,
         facts.basis == Basis::unchanged ? row.time->lookup_us() : row.best_time().poured_us};
 }
 
@@ -185,7 +185,7 @@ void Overlap::book_early(
         if (!may_be_charged(row, facts) || !row.given.empty()) {
             continue;
         }
-        const auto& pour = std::get<CleanPour>(*row.pour);
+        const auto& pour = row.pour->value();
         if (found.rules->price_is_rounded) {
             facts.keg->price_cents_per_liter = rounded_price(facts.keg->price_cents_per_liter);
         }

@@ -5,7 +5,6 @@
 #include <cstddef>
 #include <optional>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "central/db/pg/pipeline.hpp"
@@ -24,7 +23,7 @@ struct Part {
     std::vector<PourTime> times;  ///< of all rows, where the pour before them says more; else empty
     std::optional<wire::Problem> refused;
     /// Set: none of its rows is settled, all go into quarantine for this.
-    std::optional<std::variant<CleanPour, Rejection>> kept;
+    std::optional<CheckedPour> kept;
 };
 
 struct Move {

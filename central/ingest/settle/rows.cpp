@@ -66,7 +66,7 @@ bool is_conflict(const SettleRow& row) {
 
 /// Such a row moved neither money nor beer, so it needn't wait for its lost guest or keg.
 bool is_empty_resend(const SettleRow& row, const Facts& facts) {
-    const auto* pour = std::get_if<CleanPour>(row.pour);
+    const auto* pour = row.clean_pour();
     return std::holds_alternative<Rejection>(*row.decision) && pour != nullptr &&
            pour->volume_ml == 0 && row.given.basis == Basis::first_charge &&
            row.given.amount_cents == 0 && !facts.existing;
@@ -120,7 +120,7 @@ void recognise_corrected_pours(
     std::unordered_map<std::string_view, std::vector<std::size_t>> conflicts;
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const auto& existing = found.facts[i].existing;
-        if (is_conflict(rows[i]) && existing && std::holds_alternative<CleanPour>(*rows[i].pour)) {
+        if (is_conflict(rows[i]) && existing && rows[i].pour->has_value()) {
             pour_ids.text(existing->pour_id);
             conflicts[existing->pour_id].push_back(i);
         }
@@ -133,7 +133,7 @@ void recognise_corrected_pours(
             ExistingPour original = *found.facts[i].existing;
             original.card_uid = correction.optional_text(1).value_or(original.card_uid);
             original.volume_ml = correction.integer(2);
-            rows[i].decision = compare_existing(std::get<CleanPour>(*rows[i].pour), original);
+            rows[i].decision = compare_existing(rows[i].pour->value(), original);
         }
     }
 }
@@ -148,8 +148,7 @@ void add_obstacles(
 ) {
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const SettleRow& row = rows[i];
-        if (row.decision || found.facts[i].existing ||
-            !std::holds_alternative<CleanPour>(*row.pour)) {
+        if (row.decision || found.facts[i].existing || !row.pour->has_value()) {
             continue;
         }
         if (auto obstacle =
@@ -181,7 +180,7 @@ class RowDecider {
         : session_(session), rules_(rules), open_(open), options_(options) {}
 
     Decision decide_row(SettleRow& row, Facts& facts, const RowReview& review) {
-        const auto& pour = std::get<CleanPour>(*row.pour);
+        const auto& pour = row.pour->value();
         if (is_refusal_row(pour) && !facts.existing) {
             return NoSale{};
         }
@@ -246,7 +245,7 @@ class RowDecider {
     }
 
     Decision decide_booked(SettleRow& row, Facts& facts, const RowReview& review) {
-        const auto& pour = std::get<CleanPour>(*row.pour);
+        const auto& pour = row.pour->value();
         const Booking& booking = *review.match.booking;
         const bool ambiguous = review.match.kind == MatchKind::ambiguous;
         const bool is_confirmed = options_.has_given_volume && booking.volume_ml == pour.volume_ml;
@@ -289,7 +288,7 @@ class RowDecider {
 
     /// The booking stands, and is compared with what settling would have charged.
     Charge accept_booking(SettleRow& row, Facts facts, const RowReview& review) {
-        CleanPour pour = std::get<CleanPour>(*row.pour);
+        CleanPour pour = row.pour->value();
         const PriorBooking& booking = *row.prior_booking;
         pour.volume_ml = row.is_interrupted() ? booking.volume_ml : pour.volume_ml;
         if (facts.obstacle || facts.basis == Basis::guessed) {
@@ -340,7 +339,7 @@ class RowDecider {
         const OpenPour* authorised =
             review.session ? open_.pricing_row(*review.session, price, pending) : nullptr;
         // An undated pour may fill a later pour's row, whose price its tap was never told.
-        const auto& pour = std::get<CleanPour>(*row.pour);
+        const auto& pour = row.pour->value();
         const bool is_contradicted = authorised != nullptr && facts.basis == Basis::tap_price &&
                                      !row.best_time().assignment_us() &&
                                      !tap_amount_fits(pour, authorised->price_cents_per_liter);
@@ -434,9 +433,8 @@ void queue_rows(
         if (row.decision) {
             continue;
         }
-        const auto* rejection = std::get_if<Rejection>(row.pour);
-        row.decision = rejection != nullptr ? decide_refused(row, *rejection, facts[i])
-                                            : decider.decide_row(row, facts[i], review.rows[i]);
+        row.decision = row.pour->has_value() ? decider.decide_row(row, facts[i], review.rows[i])
+                                             : decide_refused(row, row.pour->error(), facts[i]);
         if (auto* charge = std::get_if<Charge>(&*row.decision)) {
             charge->flags = (charge->flags & ~row.cleared_flags) | row.extra_flags;
             if (!rules->charges()) {

@@ -1,5 +1,7 @@
 #include "central/ingest/settle/shape_gate.hpp"
 
+#include <expected>
+
 #include "central/db/compat/verdict.hpp"
 #include "central/db/compat/words.hpp"
 #include "central/db/pg/decode.hpp"
@@ -43,7 +45,7 @@ void apply_verdict(const pg::Row& row, std::vector<Part>& parts) {
             break;
         case compat::Verdict::keep_too_old:
         case compat::Verdict::keep_retired:
-            part.kept = compat::reason_to_keep(verdict, terms);
+            part.kept = std::unexpected(compat::reason_to_keep(verdict, terms));
             break;
     }
 }

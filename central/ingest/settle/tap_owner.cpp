@@ -22,7 +22,7 @@ constexpr pg::Statement find_foreign{
 ForeignTaps::ForeignTaps(pg::Session& session, const std::vector<SettleRow>& rows) {
     std::map<std::pair<std::string_view, std::int64_t>, std::vector<std::size_t>> by_tap;
     for (std::size_t i = 0; i < rows.size(); ++i) {
-        if (const auto* clean = std::get_if<CleanPour>(rows[i].pour)) {
+        if (const auto* clean = rows[i].clean_pour()) {
             by_tap[{*rows[i].journal_id, clean->tap_id}].push_back(i);
         }
     }

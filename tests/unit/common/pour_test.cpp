@@ -37,16 +37,15 @@ RawPour with(const std::string& name, Value value) {
 
 std::string code_of(const RawPour& pour) {
     const auto verdict = check_pour(pour);
-    const auto* rejection = std::get_if<Rejection>(&verdict);
-    return rejection == nullptr ? "" : rejection->code;
+    return verdict ? "" : verdict.error().code;
 }
 
 }  // namespace
 
 TEST_CASE("A sound pour keeps every value") {
     const auto verdict = check_pour(good_pour());
-    REQUIRE(std::holds_alternative<CleanPour>(verdict));
-    const auto& clean = std::get<CleanPour>(verdict);
+    REQUIRE(verdict.has_value());
+    const auto& clean = verdict.value();
     CHECK(clean.seq == 7);
     CHECK(clean.volume_ml == 250);
     CHECK(clean.tail_volume_ml == 5);
@@ -100,18 +99,18 @@ TEST_CASE("Every absurd value has its own code") {
 TEST_CASE("A fractional volume is rounded to the nearest millilitre, and a half up") {
     for (const auto& [written, rounded] :
          {std::pair{250.49, 250}, {250.5, 251}, {251.5, 252}, {0.4, 0}, {10'000.4, 10'000}}) {
-        CHECK(std::get<CleanPour>(check_pour(with("volume_ml", written))).volume_ml == rounded);
+        CHECK(check_pour(with("volume_ml", written)).value().volume_ml == rounded);
     }
 }
 
 TEST_CASE("Tap 0 is a tap, and the settling rules decide about a missing card") {
-    CHECK(std::get<CleanPour>(check_pour(with("tap_id", std::int64_t{0}))).tap_id == 0);
-    CHECK(std::get<CleanPour>(check_pour(with("card_uid", {}))).card_uid.empty());
+    CHECK(check_pour(with("tap_id", std::int64_t{0})).value().tap_id == 0);
+    CHECK(check_pour(with("card_uid", {})).value().card_uid.empty());
 }
 
 TEST_CASE("An optional value that can't be read counts as absent") {
     const auto read = [](const std::string& name, Value value) {
-        const auto clean = std::get<CleanPour>(check_pour(with(name, std::move(value))));
+        const auto clean = check_pour(with(name, std::move(value))).value();
         CHECK(clean.has_unreadable_value);
         CHECK(clean.has_unreadable_price == (name == "price_cents"));
         return clean;
@@ -130,13 +129,13 @@ TEST_CASE("An optional value that can't be read counts as absent") {
 TEST_CASE("A time without an offset never overrides recorded_at, but gives the pour's length") {
     auto pour = with("duration_ms", {});
     pour.columns.push_back({"start_ts", Text{"2026-03-20 21:03:00"}});
-    CHECK_FALSE(std::get<CleanPour>(check_pour(pour)).start_us);
+    CHECK_FALSE(check_pour(pour).value().start_us);
     pour.columns.push_back({"end_ts", Text{"2026-03-20 21:03:09"}});
-    const auto clean = std::get<CleanPour>(check_pour(pour));
+    const auto clean = check_pour(pour).value();
     CHECK(clean.start_us == *clean.recorded_us - 9'000'000);
     CHECK_FALSE(clean.end_us);
     const auto in_seconds = check_pour(with("start_ts", std::int64_t{1'774'029'780}));
-    CHECK(std::get<CleanPour>(in_seconds).start_us == 1'774'029'780'000'000);
+    CHECK(in_seconds.value().start_us == 1'774'029'780'000'000);
 }
 
 TEST_CASE("The limits themselves are still settled") {
@@ -159,11 +158,11 @@ TEST_CASE("A gen3 row is read from its data text, columns first") {
               R"({"client_tx_id":"a-1","card_uid":"8C 5E","tap_id":2,"start_ts":"2026-02-11T10:00:00+00:00",)"
               R"("end_ts":"2026-02-11T10:00:09+00:00","volume_ml":200,"price_cents":300})"}}}};
     const auto verdict = check_pour(pour);
-    REQUIRE(std::holds_alternative<CleanPour>(verdict));
-    CHECK(std::get<CleanPour>(verdict).client_tx_id == "a-1");
-    CHECK(std::get<CleanPour>(verdict).volume_ml == 200);
+    REQUIRE(verdict.has_value());
+    CHECK(verdict.value().client_tx_id == "a-1");
+    CHECK(verdict.value().volume_ml == 200);
     pour.columns.push_back({"client_tx_id", Text{"column"}});
-    CHECK(std::get<CleanPour>(check_pour(pour)).client_tx_id == "column");
+    CHECK(check_pour(pour).value().client_tx_id == "column");
     pour.columns[0].value = Text{R"({"volume_ml":18446744073709551615})"};
     CHECK(code_of(pour) == "tap_missing");
 }
@@ -204,5 +203,6 @@ TEST_CASE("a row that a salvage noted is never settled by itself, whatever it ho
     CHECK(code_of(RawPour{7, {{"salvage", Text{"its row is lost"}}}}) == "salvaged");
     CHECK(code_of(with("salvage", std::int64_t{0})) == "salvaged");
     const auto verdict = check_pour(with("salvage", Text{std::string(5'000, 'x')}));
-    CHECK(std::get<Rejection>(verdict).detail.size() == 400);
+    REQUIRE_FALSE(verdict.has_value());
+    CHECK(verdict.error().detail.size() == 400);
 }

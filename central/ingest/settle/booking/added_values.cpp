@@ -144,9 +144,7 @@ void settle_added_values(
         const auto* duplicate = std::get_if<Duplicate>(&*row.decision);
         const bool is_booked = std::holds_alternative<Charge>(*row.decision) || row.claims_booking;
         if (is_booked && !row.added_values().empty()) {
-            booked.push_back(
-                {std::get<CleanPour>(*row.pour).client_tx_id, row.pour_id, row.added_values()}
-            );
+            booked.push_back({row.pour->value().client_tx_id, row.pour_id, row.added_values()});
         }
         if (row.raw->more.empty()) {
             continue;

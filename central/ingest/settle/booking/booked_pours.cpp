@@ -58,7 +58,7 @@ void limit_pending_times(std::vector<SettleRow>& rows) {
     std::map<CardAtTap, std::int64_t> used_us;
     for (std::size_t i = rows.size(); i-- > 0;) {
         SettleRow& row = rows[i];
-        const auto* pour = std::get_if<CleanPour>(row.pour);
+        const auto* pour = row.clean_pour();
         if (pour == nullptr) {
             continue;
         }
@@ -85,7 +85,7 @@ std::map<std::string, PriorBooking> read_prior_bookings(
     pg::ArrayBuilder pour_ids, times;
     for (const SettleRow* row : rows) {
         const auto booking = stored.find(row->pour_id);
-        const std::string& card_uid = std::get<CleanPour>(*row->pour).card_uid;
+        const std::string& card_uid = row->pour->value().card_uid;
         if (booking != stored.end() &&
             !is_closed_or_erased(session, limits, card_uid, booking->second.booked_us)) {
             pour_ids.text(row->pour_id);
@@ -132,7 +132,7 @@ void find_prior_bookings(
         } else if (booking && !rules.reopen_refused.empty()) {
             facts[i].existing.reset();
             // An old unpaid pour waits for an operator, and keeps its row meanwhile.
-            const auto& legacy_status = std::get<CleanPour>(*rows[i].pour).legacy_status;
+            const auto& legacy_status = rows[i].pour->value().legacy_status;
             const bool is_new = legacy_status.value_or("new") == "new" && !rows[i].hold_back;
             if (is_new || options.operator_decided) {
                 refused.text(booking.key());
@@ -149,7 +149,7 @@ void find_prior_bookings(
 }
 
 bool is_same_pour(const SettleRow& row, const ExistingPour& existing) {
-    const auto* pour = std::get_if<CleanPour>(row.pour);
+    const auto* pour = row.clean_pour();
     return pour != nullptr && std::holds_alternative<Duplicate>(compare_existing(*pour, existing));
 }
 

@@ -78,7 +78,7 @@ void claim_bookings(
     std::int64_t claims = 0;
     for (std::size_t i = 0; i < rows.size(); ++i) {
         if (rows[i].claims_booking) {
-            const auto& pour = std::get<CleanPour>(*rows[i].pour);
+            const auto& pour = rows[i].pour->value();
             pour_ids.text(rows[i].pour_id);
             ids.text(pour.client_tx_id);
             cards.text(facts[i].card_uid.value_or(pour.card_uid));

@@ -31,7 +31,7 @@ namespace {
 using Charged = std::vector<SettleRow*>;
 
 const CleanPour& pour_of(const SettleRow& row) {
-    return std::get<CleanPour>(*row.pour);
+    return row.pour->value();
 }
 
 const Charge& charge_of(const SettleRow& row) {

@@ -26,7 +26,7 @@ std::optional<TapSession> tap_session_of(
     if (row.decision || !facts.tap_status || (facts.foreign_tap && !options.operator_decided)) {
         return std::nullopt;
     }
-    const auto* clean = std::get_if<CleanPour>(row.pour);
+    const auto* clean = row.clean_pour();
     const auto pour = clean != nullptr ? std::optional(*clean) : place_of_refused(row);
     if (!pour) {
         return std::nullopt;

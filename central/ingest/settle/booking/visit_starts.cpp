@@ -9,7 +9,7 @@ namespace {
 
 /// A row from before adoption has an unknown clock, and a given payer's visit needn't fit the time.
 std::optional<std::int64_t> trusted_earliest_us(const SettleRow& row) {
-    const auto* pour = std::get_if<CleanPour>(row.pour);
+    const auto* pour = row.clean_pour();
     const bool is_trusted =
         pour != nullptr && !pour->legacy_status && row.given.empty() && row.time->assignment_us();
     return is_trusted ? row.time->earliest_us : std::nullopt;

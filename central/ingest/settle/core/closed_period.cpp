@@ -1,7 +1,6 @@
 #include "central/ingest/settle/core/closed_period.hpp"
 
 #include <string>
-#include <variant>
 
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
@@ -69,7 +68,7 @@ std::optional<Rejection> check_retention(
     const DecideOptions& options
 ) {
     const PourTime& time = row.best_time();
-    const auto& pour = std::get<CleanPour>(*row.pour);
+    const auto& pour = row.pour->value();
     const bool guess = options.guess_uncertain;
     const bool has_guest = !row.given.guest_id.empty();
     const bool has_price = row.given.price_cents_per_liter || row.given.amount_cents ||

@@ -220,7 +220,7 @@ bool look_up(
     for (const auto& want : wanted) {
         const auto& row = rows[want.row];
         times.timestamp_us(row.time->lookup_us());
-        const auto* clean = std::get_if<CleanPour>(row.pour);
+        const auto* clean = row.clean_pour();
         if (clean == nullptr) {
             const auto id = storable_id(*row.raw);
             id.empty() ? ids.null() : ids.text(id);
@@ -253,7 +253,7 @@ void look_up_respelled(
 ) {
     std::map<std::string, std::vector<std::size_t>> by_spelling;
     for (std::size_t i = 0; i < rows.size(); ++i) {
-        const auto* clean = std::get_if<CleanPour>(rows[i].pour);
+        const auto* clean = rows[i].clean_pour();
         if (clean == nullptr || facts[i].card_uid || facts[i].existing) {
             continue;
         }

@@ -1,6 +1,7 @@
 #include "central/ingest/settle/core/prepare.hpp"
 
 #include <algorithm>
+#include <expected>
 #include <limits>
 #include <optional>
 #include <utility>
@@ -146,15 +147,14 @@ Verdict fill_rows(Prepared& prepared, std::int64_t received_us) {
         const RawPour& read = translated(batch.revision, row, scratch);
         if (batch.truncated) {
             hash = batch.hash;
-            made.pour =
-                Rejection{"row_too_large", "the row arrived truncated; only its hash is complete"};
+            made.pour = std::unexpected(Rejection{
+                "row_too_large", "the row arrived truncated; only its hash is complete"});
         } else {
             hash = next_hash(hash, row);
             made.pour = check_pour(read);
         }
         made.hash = hash;
-        const auto* clean = std::get_if<CleanPour>(&made.pour);
-        prepared.stamps.push_back(clean != nullptr ? stamp_of(*clean) : stamp_of_refused(read));
+        prepared.stamps.push_back(made.pour ? stamp_of(*made.pour) : stamp_of_refused(read));
     }
     const auto times = pour_times(prepared.stamps, clock);
     for (std::size_t i = 0; i < times.size(); ++i) {

@@ -15,7 +15,7 @@
 namespace tapline::settle {
 
 struct PreparedRow {
-    std::variant<CleanPour, Rejection> pour;
+    CheckedPour pour;
     RowHash hash{};  ///< the chain at this row
     PourTime time;
 };

@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <variant>
 #include <vector>
 
 #include "central/db/pg/session.hpp"
@@ -36,7 +35,7 @@ struct SettleRow {
     const std::string* revision = nullptr;
     const RawPour* raw = nullptr;
     const RowHash* hash = nullptr;
-    const std::variant<CleanPour, Rejection>* pour = nullptr;
+    const CheckedPour* pour = nullptr;
     const PourTime* time = nullptr;
     bool many_epochs = false;   ///< it may have been settled in another epoch of its journal
     bool maybe_copied = false;  ///< a copy of its journal, or the original, may hold it too
@@ -69,6 +68,11 @@ struct SettleRow {
     std::optional<EarlierDecision> earlier_decision{};
     /// For a row from quarantine: the booking by hand that may be for it.
     std::optional<PriorBooking> matched_booking{};
+
+    /// Null if the row was rejected.
+    [[nodiscard]] const CleanPour* clean_pour() const {
+        return pour != nullptr && pour->has_value() ? &**pour : nullptr;
+    }
 
     [[nodiscard]] const std::vector<Column>& added_values() const {
         return given_values != nullptr ? *given_values : raw->more;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <expected>
 
 #include <fmt/format.h>
 
@@ -35,18 +36,17 @@ constexpr pg::Statement note_reason{
     " WHERE quarantine_id = $1::bigint"};
 
 /// A repaired row may have a readable time for the first time. The stored bounds still hold.
-PourTime time_for(const WaitingRow& item, const std::variant<CleanPour, Rejection>& pour) {
-    const auto* clean = std::get_if<CleanPour>(&pour);
-    if (clean == nullptr || item.time.corrected_us) {
+PourTime time_for(const WaitingRow& item, const CheckedPour& pour) {
+    if (!pour || item.time.corrected_us) {
         return item.time;
     }
     ClockView view;
     view.received_us = item.received_us;
-    PourTime time = pour_time(*clean, view);
+    PourTime time = pour_time(*pour, view);
     time.earliest_us = item.time.earliest_us;
     time.latest_us = item.time.latest_us;
     // Such a time may precede the adoption, which the upper bound never does.
-    if (item.predates_first_contact && !clean->legacy_status) {
+    if (item.predates_first_contact && !pour->legacy_status) {
         time.poured_us = time.latest_us.value_or(item.received_us);
     }
     return time;
@@ -93,16 +93,15 @@ struct SettlingAttempt {
 SettlingAttempt settle_item(
     pg::Session& session,
     const WaitingRow& item,
-    const std::variant<CleanPour, Rejection>& pour,
+    const CheckedPour& pour,
     const Override& instead,
     const DecideOptions& options
 ) {
     const PourTime time = time_for(item, pour);
     std::vector<SettleRow> rows{settle_row_of(item, pour, time)};
     apply_override(session, rows[0], instead, options);
-    if (const auto* clean = std::get_if<CleanPour>(&pour);
-        clean != nullptr && rows[0].is_interrupted() && !options.operator_decided) {
-        rows[0].hold_back = interruption_of(*clean);
+    if (pour && rows[0].is_interrupted() && !options.operator_decided) {
+        rows[0].hold_back = interruption_of(*pour);
     }
     std::vector<Column> values = instead.values;
     std::ranges::copy_if(rows[0].raw->more, std::back_inserter(values), [&](const Column& value) {
@@ -139,13 +138,13 @@ SettlingAttempt settle_remainder(
         return attempt;
     }
     earlier->volume_ml = instead.separate && !earlier->has_same_id ? 0 : earlier->volume_ml;
-    instead.volume_ml = std::get<CleanPour>(whole).volume_ml - earlier->volume_ml;
+    instead.volume_ml = whole.value().volume_ml - earlier->volume_ml;
     if (instead.volume_ml == 0) {
         attempt.decision = Duplicate{};
     } else if (instead.volume_ml > 0) {
         auto rest = repaired_pour(item, instead);
         // A copied card may send the pour again, and its rest must then have the same id.
-        if (auto& id = std::get<CleanPour>(rest).client_tx_id; earlier->took_id) {
+        if (auto& id = rest.value().client_tx_id; earlier->took_id) {
             id = "rest-" + to_hex(sha256(id)).substr(0, 32);
         }
         options.is_remainder = true;
@@ -230,9 +229,8 @@ constexpr std::string_view other_interruptions_sql =
 
 /// If a booking is the sum of several pours, giving it to one of them charges the others twice.
 void refuse_booked_sum(const RawPour& row, const Override& instead) {
-    const auto recorded = check_pour(row);
-    const auto* pour = std::get_if<CleanPour>(&recorded);
-    if (pour != nullptr && !instead.separate && instead.volume_ml > pour->volume_ml) {
+    const auto pour = check_pour(row);
+    if (pour && !instead.separate && instead.volume_ml > pour->volume_ml) {
         throw Error(
             ErrorKind::refused,
             std::string(booking_ambiguous_code),
@@ -309,8 +307,7 @@ Preview retry_locked_row(
     const std::string& stand_in_card
 ) {
     RawPour scratch;
-    std::variant<CleanPour, Rejection> pour =
-        check_pour(translated(item.revision, item.raw, scratch));
+    CheckedPour pour = check_pour(translated(item.revision, item.raw, scratch));
     if (!stand_in_card.empty()) {
         Override instead;
         instead.card_uid = stand_in_card;
@@ -318,7 +315,8 @@ Preview retry_locked_row(
     }
     if (item.code == "row_too_large") {
         // The row was cut: what is left may look whole and isn't.
-        pour = Rejection{item.code, "the row arrived truncated; resolve it by hand"};
+        pour =
+            std::unexpected(Rejection{item.code, "the row arrived truncated; resolve it by hand"});
     }
     DecideOptions options = options_of_decision(item, word, nullptr);
     options.ends_interruption = if_interrupted == IfInterrupted::free_guest;

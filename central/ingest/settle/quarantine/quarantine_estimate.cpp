@@ -19,7 +19,7 @@ namespace {
 std::optional<std::int64_t> find_first_amount(
     pg::Session& session, const WaitingRow& item, const CleanPour& pour
 ) {
-    const std::variant<CleanPour, Rejection> checked = pour;
+    const CheckedPour checked = pour;
     SettleRow row = settle_row_of(item, checked, item.time);
     recall_resend(session, row, true);
     const auto price = row.given.price_cents_per_liter;
@@ -31,7 +31,7 @@ std::optional<std::int64_t> find_first_amount(
 
 }  // namespace
 
-std::variant<CleanPour, Rejection> pour_without_card(
+CheckedPour pour_without_card(
     const WaitingRow& item,
     std::optional<std::int64_t> tap_id,
     std::optional<std::int64_t> volume_ml
@@ -77,9 +77,8 @@ ChargeEstimate estimate_charge(pg::Session& session, std::int64_t id, const Oper
         return estimate;
     }
     estimate.poured_us = item->time.corrected_us;
-    const auto repaired = pour_without_card(*item, std::nullopt, std::nullopt);
-    const auto* pour = std::get_if<CleanPour>(&repaired);
-    if (pour == nullptr) {
+    const auto pour = pour_without_card(*item, std::nullopt, std::nullopt);
+    if (!pour) {
         return estimate;
     }
     estimate.volume_ml = pour->volume_ml;

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "central/ingest/settle/quarantine/quarantine_row.hpp"
@@ -12,7 +11,7 @@
 namespace tapline::settle {
 
 /// Returns the repaired pour with a placeholder for its card, which may be unreadable.
-[[nodiscard]] std::variant<CleanPour, Rejection> pour_without_card(
+[[nodiscard]] CheckedPour pour_without_card(
     const WaitingRow& item,
     std::optional<std::int64_t> tap_id,
     std::optional<std::int64_t> volume_ml

@@ -107,15 +107,13 @@ WaitingRow lock_waiting_row(pg::Session& session, std::int64_t id) {
     return std::move(*item);
 }
 
-std::variant<CleanPour, Rejection> repaired_pour(const WaitingRow& item, Override instead) {
+CheckedPour repaired_pour(const WaitingRow& item, Override instead) {
     instead.new_id = instead.new_id || item.code == "conflict";
     RawPour scratch;
     return repair(translated(item.revision, item.raw, scratch), item.hash, instead);
 }
 
-SettleRow settle_row_of(
-    const WaitingRow& item, const std::variant<CleanPour, Rejection>& pour, const PourTime& time
-) {
+SettleRow settle_row_of(const WaitingRow& item, const CheckedPour& pour, const PourTime& time) {
     SettleRow row;
     row.journal_id = &item.journal_id;
     row.epoch = item.epoch;

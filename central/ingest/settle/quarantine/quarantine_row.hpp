@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <variant>
 
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/core/settle_row.hpp"
@@ -38,13 +37,11 @@ struct WaitingRow {
 [[noreturn]] void throw_not_waiting(pg::Session& session, std::int64_t id);
 
 /// Returns the pour with the operator's values in place of the recorded ones.
-[[nodiscard]] std::variant<CleanPour, Rejection> repaired_pour(
-    const WaitingRow& item, Override instead
-);
+[[nodiscard]] CheckedPour repaired_pour(const WaitingRow& item, Override instead);
 
 /// The result points into all three arguments.
 [[nodiscard]] SettleRow settle_row_of(
-    const WaitingRow& item, const std::variant<CleanPour, Rejection>& pour, const PourTime& time
+    const WaitingRow& item, const CheckedPour& pour, const PourTime& time
 );
 
 enum class IfInterrupted { keep_lock, free_guest };

@@ -128,14 +128,13 @@ MoveResult deduct_written_off(
 ) {
     const bool is_explicit = options.volume_ml || options.tap_id || !options.keg_id.empty();
     // With a named keg, the tap's number doesn't matter.
-    const auto repaired =
+    const auto pour =
         pour_without_card(item, options.keg_id.empty() ? options.tap_id : 1, options.volume_ml);
-    const auto* pour = std::get_if<CleanPour>(&repaired);
-    if (options.volume_ml == 0 || (pour == nullptr && !is_explicit)) {
+    if (options.volume_ml == 0 || (!pour && !is_explicit)) {
         return result;
     }
-    if (pour == nullptr) {
-        const auto& [code, detail] = std::get<Rejection>(repaired);
+    if (!pour) {
+        const auto& [code, detail] = pour.error();
         throw Error(ErrorKind::data, code, printable(detail), "give both --volume and --keg");
     }
     const bar::Rules& rules = *bar::use_rules(session).rules;

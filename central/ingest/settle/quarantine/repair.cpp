@@ -57,9 +57,7 @@ bool mend(RawPour& row, const std::string& code, const RowHash& hash) {
 
 }  // namespace
 
-std::variant<CleanPour, Rejection> repair(
-    RawPour row, const RowHash& hash, const Override& instead
-) {
+CheckedPour repair(RawPour row, const RowHash& hash, const Override& instead) {
     if (!instead.card_uid.empty()) {
         put(row, "card_uid", Text{instead.card_uid});
     }
@@ -75,8 +73,7 @@ std::variant<CleanPour, Rejection> repair(
     auto checked = check_pour(row);
     // Each mend takes a column away or sets the id, so there is an end.
     for (int mends = 0; mends < 16; ++mends) {
-        const auto* rejection = std::get_if<Rejection>(&checked);
-        if (rejection == nullptr || !mend(row, rejection->code, hash)) {
+        if (checked || !mend(row, checked.error().code, hash)) {
             break;
         }
         checked = check_pour(row);

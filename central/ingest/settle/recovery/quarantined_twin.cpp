@@ -5,7 +5,6 @@
 #include <map>
 #include <string>
 #include <utility>
-#include <variant>
 
 #include <fmt/format.h>
 
@@ -39,9 +38,8 @@ struct QuarantinedTwin {
     pg::Bytes raw;
 };
 
-std::string twin_id(const RawPour& raw, const std::variant<CleanPour, Rejection>& checked) {
-    const auto* clean = std::get_if<CleanPour>(&checked);
-    return clean != nullptr ? clean->client_tx_id : storable_id(raw);
+std::string twin_id(const RawPour& raw, const CheckedPour& checked) {
+    return checked ? checked->client_tx_id : storable_id(raw);
 }
 
 /// The new row may have lost a column, and a decided one may have had its card erased.

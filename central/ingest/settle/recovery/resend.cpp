@@ -90,7 +90,7 @@ std::string first_charge_json(const FirstCharge& first) {
 
 bool may_fall_within(const SettleRow& row, const std::vector<UnreliablePeriod>& periods) {
     const PourTime& time = *row.time;
-    const auto* pour = std::get_if<CleanPour>(row.pour);
+    const auto* pour = row.clean_pour();
     const std::int64_t length_ms = pour != nullptr ? pour->duration_ms.value_or(0) : 0;
     const auto earliest_us = time.latest_us ? time.earliest_us : time.assignment_us();
     const auto latest_us = time.latest_us ? time.latest_us : time.assignment_us();
@@ -115,7 +115,7 @@ std::string_view evidence_for_seq(const wire::Batch& batch, Seq seq) {
 void prescribe_first_charge(
     SettleRow& row, const FirstCharge& first, bool operator_decided, RecalledParts parts
 ) {
-    const auto* pour = std::get_if<CleanPour>(row.pour);
+    const auto* pour = row.clean_pour();
     if (pour == nullptr) {
         return;
     }

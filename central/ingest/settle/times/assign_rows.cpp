@@ -74,7 +74,7 @@ class Assigner {
           options_(options) {
         scopes_.reserve(rows.size());
         for (std::size_t i = 0; i < rows.size(); ++i) {
-            const auto* pour = std::get_if<CleanPour>(rows[i].pour);
+            const auto* pour = rows[i].clean_pour();
             const auto& booking = rows[i].prior_booking;
             const bool needs_payer = booking ? !booking->before_opening : !facts_[i].existing;
             if (pour != nullptr && !rows[i].decision && needs_payer && facts_[i].card_uid) {
@@ -196,12 +196,12 @@ class Assigner {
         if (given.amount_cents || !given.price_cents_per_liter) {
             return given.amount_cents;
         }
-        return amount_cents(std::get<CleanPour>(*row.pour).volume_ml, *given.price_cents_per_liter);
+        return amount_cents(row.pour->value().volume_ml, *given.price_cents_per_liter);
     }
 
     [[nodiscard]] CandidateSet candidate_set(const SettleRow& row, std::vector<Stretch> stretches)
         const {
-        const auto& pour = std::get<CleanPour>(*row.pour);
+        const auto& pour = row.pour->value();
         Pricing pricing{
             rules_.price_is_rounded && !row.given.price_cents_per_liter, given_amount(row)};
         if (!pricing.amount_cents && options_.price_from_journal) {

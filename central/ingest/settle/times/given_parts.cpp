@@ -33,7 +33,7 @@ class GivenParts {
           stretches_(stretches),
           today_{
               stretches.back().facts.card_uid.value_or(""),
-              std::get<CleanPour>(*row.pour).tap_id,
+              row.pour->value().tap_id,
               std::nullopt} {}
 
     std::optional<Rejection> apply_guest(bool needs_visit) {

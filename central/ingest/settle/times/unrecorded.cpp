@@ -8,7 +8,7 @@
 namespace tapline::settle {
 
 bool is_late(const SettleRow& row, std::int64_t from_us, std::int64_t now_us) {
-    return from_us < now_us - clocks_differ_us - stamp_of(std::get<CleanPour>(*row.pour)).length_us;
+    return from_us < now_us - clocks_differ_us - stamp_of(row.pour->value()).length_us;
 }
 
 std::optional<Rejection> doubt_from_lapses(
@@ -17,7 +17,7 @@ std::optional<Rejection> doubt_from_lapses(
     std::int64_t from_us,
     const DecideOptions& options
 ) {
-    const auto& pour = std::get<CleanPour>(*row.pour);
+    const auto& pour = row.pour->value();
     const Assignment& given = row.given;
     const bool has_price = given.price_cents_per_liter || given.amount_cents ||
                            (options.price_from_journal && pour.price_cents);
