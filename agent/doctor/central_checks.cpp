@@ -56,7 +56,7 @@ class Way {
         return wait(transport_.send(http::Request("GET", "/readyz"), answer_limit));
     }
 
-    [[nodiscard]] sync::HelloAnswer hello(wire::Hello hello) {
+    [[nodiscard]] wire::Outcome<wire::HelloReply> hello(wire::Hello hello) {
         hello.controller = name();
         return wait(client_.hello(std::move(hello), answer_limit));
     }
@@ -362,12 +362,12 @@ void ask_versions(
         }
         const MonoTime sent_at = system_clock().now_mono();
         const auto answer = way.hello(question.hello);
-        if (const auto* reply = std::get_if<wire::HelloReply>(&answer)) {
-            check = verdict_of(*reply, question, way.name());
-            clock = compare_clocks(sent_at, *reply);
+        if (answer) {
+            check = verdict_of(*answer, question, way.name());
+            clock = compare_clocks(sent_at, *answer);
             break;
         }
-        const auto& problem = std::get<wire::Problem>(answer);
+        const auto& problem = answer.error();
         // If the agent delivered a newer pour first, central is ahead of our hello without a fork.
         if (problem.code == "fork" &&
             compose(journal, shown).hello.max_seq > question.hello.max_seq) {

@@ -18,7 +18,9 @@ namespace tapline::identity {
 
 namespace {
 
-sync::EnrollAnswer ask(const EnrollOptions& options, const wire::EnrollRequest& request) {
+wire::Outcome<wire::Enrolled> ask(
+    const EnrollOptions& options, const wire::EnrollRequest& request
+) {
     asio::io_context io(1);  // first: the connection must be gone before it
     auto shown = std::make_shared<sync::Credentials>();
     shown->pin = options.token.root;
@@ -28,12 +30,12 @@ sync::EnrollAnswer ask(const EnrollOptions& options, const wire::EnrollRequest& 
     trust.proxy = options.proxy;
     sync::HttpsTransport transport(sync::parse_central_url(options.url), {}, std::move(trust));
     sync::Client client(transport, "", options.agent_version);
-    std::optional<sync::EnrollAnswer> answer;
+    std::optional<wire::Outcome<wire::Enrolled>> answer;
     std::exception_ptr failed;
     asio::co_spawn(
         io,
         client.enroll(request, options.deadline),
-        [&](std::exception_ptr failure, sync::EnrollAnswer what) {
+        [&](std::exception_ptr failure, wire::Outcome<wire::Enrolled> what) {
             failed = std::move(failure);
             answer = std::move(what);
         }
@@ -68,10 +70,10 @@ Enrollment enroll(const EnrollOptions& options) {
     test_stop_at("enroll.key");
     const auto answer = ask(options, request);
     test_stop_at("enroll.answer");
-    if (const auto* problem = std::get_if<wire::Problem>(&answer)) {
-        throw refusal(*problem);
+    if (!answer) {
+        throw refusal(answer.error());
     }
-    const auto& enrolled = std::get<wire::Enrolled>(answer);
+    const auto& enrolled = *answer;
     sync::Credentials credentials;
     credentials.key = key.pem();
     credentials.certificate = enrolled.certificate;

@@ -173,11 +173,11 @@ asio::awaitable<bool> Renewer::renew(sync::Client& client) {
         const auto key = pki::Key::from_pem(identity_.credentials->key);
         wire::RenewRequest request;
         request.csr = pki::Request::make(key);
-        const sync::EnrollAnswer answer = co_await client.renew(std::move(request), deadline);
-        if (const auto* problem = std::get_if<wire::Problem>(&answer)) {
-            throw refusal(*problem);
+        const auto answer = co_await client.renew(std::move(request), deadline);
+        if (!answer) {
+            throw refusal(answer.error());
         }
-        take(std::get<wire::Enrolled>(answer));
+        take(*answer);
         co_return true;
     } catch (const Error& failure) {
         renewal_failure_ = failure;

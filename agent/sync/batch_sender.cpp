@@ -103,8 +103,8 @@ asio::awaitable<BatchSender::Result> BatchSender::send_batch() {
     std::tuple<Result, ReadAhead> done = co_await std::move(both);
     Result& result = std::get<Result>(done);
     ReadAhead& ahead = std::get<ReadAhead>(done);
-    if (const auto* ack = result.answer ? std::get_if<wire::Ack>(&*result.answer) : nullptr) {
-        remember_ack(*ack);
+    if (result.answer && result.answer->has_value()) {
+        remember_ack(result.answer->value());
         batch_ = std::move(ahead.batch);
     }
     if (!result.failure) {
@@ -126,13 +126,13 @@ asio::awaitable<BatchSender::Result> BatchSender::post_batch() {
         size_.lost(result.rows);
         co_return result;
     }
-    if (const auto* problem = std::get_if<wire::Problem>(&*result.answer)) {
-        const bool timed_out = problem->status == 408 || problem->status == 504;
+    if (!result.answer->has_value()) {
+        const int status = result.answer->error().status;
+        const bool timed_out = status == 408 || status == 504;
         if (timed_out) {
             size_.lost(result.rows);
         }
-    } else if (const Seq acked = std::get<wire::Ack>(*result.answer).acked_through;
-               acked < result.last_seq) {
+    } else if (const Seq acked = result.answer->value().acked_through; acked < result.last_seq) {
         result.answer.reset();
         result.failure = incomplete_ack(acked, result.last_seq);
     } else {

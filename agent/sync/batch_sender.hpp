@@ -55,7 +55,7 @@ class BatchSender {
         Seq last_seq = 0;
         std::int64_t rows = 0;
         /// Central's ack or refusal. Without one, central may still have stored the batch.
-        std::optional<PoursAnswer> answer;
+        std::optional<wire::Outcome<wire::Ack>> answer;
         /// Why there is no answer, or else a failure of the journal during the request.
         std::optional<Error> failure;
     };

@@ -75,11 +75,11 @@ asio::awaitable<void> Syncer::drain() {
         progress_.step("batch", request_limit());
         BatchSender::Result sent = co_await sender_.send_batch();
         status_.asked_at.reset();
-        const bool acked = sent.answer && std::holds_alternative<wire::Ack>(*sent.answer);
+        const bool acked = sent.answer && sent.answer->has_value();
         if (acked) {
-            accept(sent, std::get<wire::Ack>(*sent.answer));
+            accept(sent, sent.answer->value());
         } else if (sent.answer) {
-            co_await obey(std::get<wire::Problem>(std::move(*sent.answer)));
+            co_await obey(std::move(sent.answer->error()));
         }
         // Hellos go on during a backlog or refused batches. They bring revision orders, and central
         // tells two live copies by them.

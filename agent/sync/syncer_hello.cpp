@@ -61,31 +61,30 @@ asio::awaitable<void> Syncer::greet() {
     status_.asked_at = clock_.now_utc();
     on_change_();
     const MonoTime sent_at = clock_.now_mono();
-    HelloAnswer answer = co_await client_.hello(std::move(hello), options_.request_deadline);
+    auto answer = co_await client_.hello(std::move(hello), options_.request_deadline);
     status_.asked_at.reset();
-    if (auto* problem = std::get_if<wire::Problem>(&answer)) {
-        if (!problem->central_revision.empty()) {
-            auto heeding = heed(problem->central_revision, problem->journal_minimum, std::nullopt);
+    if (!answer) {
+        wire::Problem& problem = answer.error();
+        if (!problem.central_revision.empty()) {
+            auto heeding = heed(problem.central_revision, problem.journal_minimum, std::nullopt);
             co_await std::move(heeding);
         }
         if (!states_.has_file()) {
             co_return;  // it was raised: as what it is now it may be served
         }
-        if (problem->new_journal) {
-            co_await take_new_id(std::move(*problem));
+        if (problem.new_journal) {
+            co_await take_new_id(std::move(problem));
         } else {
-            co_await obey(std::move(*problem));
+            co_await obey(std::move(problem));
         }
         co_return;
     }
-    const std::int64_t central_ms = std::get<wire::HelloReply>(answer).server_utc_ms;
+    const std::int64_t central_ms = answer->server_utc_ms;
     if (const auto measured = journal::measure_clock(sent_at, clock_.now_mono(), central_ms)) {
         co_await upkeep_.clock_measured(*measured);
     }
     if (identity_ != nullptr) {
-        identity_->update_trust(
-            std::get<wire::HelloReply>(answer).trust.value_or(wire::TrustUpdate{})
-        );
+        identity_->update_trust(answer->trust.value_or(wire::TrustUpdate{}));
     }
     if (states_.is(LinkState::epoch_due)) {
         // Its rows may differ from what central got, and numbers may be missing:
@@ -95,7 +94,7 @@ asio::awaitable<void> Syncer::greet() {
         co_await resolve_fork("salvage", std::move(finding));
         co_return;
     }
-    co_await take_cursor(std::get<wire::HelloReply>(std::move(answer)));
+    co_await take_cursor(std::move(*answer));
 }
 
 asio::awaitable<void> Syncer::take_cursor(wire::HelloReply reply) {
@@ -208,13 +207,13 @@ asio::awaitable<std::optional<wire::Problem>> Syncer::repair(std::string reason)
     wire::EpochRequest request = co_await compose_epoch_request();
     request.reason = std::move(reason);
     std::string journal_id = status_.journal_id;
-    EpochAnswer answer = co_await client_.epoch(
+    auto answer = co_await client_.epoch(
         std::move(journal_id), std::move(request), options_.request_deadline
     );
-    if (auto* problem = std::get_if<wire::Problem>(&answer)) {
-        co_return std::move(*problem);
+    if (!answer) {
+        co_return std::move(answer.error());
     }
-    co_await take_epoch(std::get<wire::EpochGrant>(answer));
+    co_await take_epoch(*answer);
     co_return std::nullopt;
 }
 

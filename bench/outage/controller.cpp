@@ -42,8 +42,7 @@ SimulatedController::SimulatedController(
     const auto key = pki::Key::generate();
     const auto invitation = fleet::invite(session, name_, {tap}, std::chrono::hours(1), "bench");
     const wire::EnrollRequest request{invitation.code, pki::Request::make(key), simulated_version};
-    const auto enrolled =
-        std::get<wire::Enrolled>(fleet::enroll(session, issuer, request, simulated_host));
+    const auto enrolled = fleet::enroll(session, issuer, request, simulated_host).value();
     trust_.roots = pki::root_ids(issuer.roots);
     trust_.issuer = trust_.roots.front();
     server_check_.host = simulated_host;
@@ -57,7 +56,7 @@ SimulatedController::SimulatedController(
 std::chrono::seconds SimulatedController::greet_directly(pg::Session& session) const {
     const auto answer =
         fleet::hello(session, name_, compose_hello(), gateway::PaceRules().per_second);
-    return std::chrono::seconds(std::get<wire::HelloReply>(answer).directives.return_s.value());
+    return std::chrono::seconds(answer.value().directives.return_s.value());
 }
 
 wire::Hello SimulatedController::compose_hello() const {
@@ -156,10 +155,10 @@ asio::awaitable<milliseconds> SimulatedController::greet(sync::Client* client) {
     wire::Hello hello = compose_hello();
     const std::int64_t sent_ms = hello.clock.utc_ms;
     const auto answer = co_await client->hello(std::move(hello), agent_defaults().request_deadline);
-    if (const auto* problem = std::get_if<wire::Problem>(&answer)) {
-        co_return obey(*problem);
+    if (!answer) {
+        co_return obey(answer.error());
     }
-    const auto& reply = std::get<wire::HelloReply>(answer);
+    const auto& reply = *answer;
     const UtcTime now = clock_.now_utc();
     const std::int64_t error_ms = (now.time_since_epoch().count() - sent_ms) / 2 + 1;
     boot_.exchange =
@@ -175,7 +174,7 @@ asio::awaitable<milliseconds> SimulatedController::greet(sync::Client* client) {
 asio::awaitable<milliseconds> SimulatedController::send(sync::Client* client) {
     const wire::Batch batch = next_batch();
     const MonoTime sent_at = clock_.now_mono();
-    sync::PoursAnswer answer;
+    wire::Outcome<wire::Ack> answer;
     try {
         answer = co_await client->pours(
             sync::pours_target(journal_id_, 1),
@@ -186,8 +185,8 @@ asio::awaitable<milliseconds> SimulatedController::send(sync::Client* client) {
         batch_size_.lost(std::ssize(batch.rows));
         throw;
     }
-    if (const auto* problem = std::get_if<wire::Problem>(&answer)) {
-        co_return obey(*problem);
+    if (!answer) {
+        co_return obey(answer.error());
     }
     batch_size_.acked(std::ssize(batch.rows), clock_.now_mono() - sent_at);
     backoff_.worked();

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <map>
 #include <sstream>
-#include <variant>
 
 #include <prometheus/counter.h>
 #include <prometheus/histogram.h>
@@ -86,12 +85,11 @@ void Metrics::batch(
     std::size_t rows, const settle::Outcome& outcome, std::chrono::nanoseconds took
 ) {
     impl_->settle_seconds.Observe(seconds(took));
-    const auto* problem = std::get_if<wire::Problem>(&outcome);
-    impl_->batches.Add({{"outcome", problem == nullptr ? "ok" : problem->code}}).Increment();
-    if (problem != nullptr) {
+    impl_->batches.Add({{"outcome", outcome ? "ok" : outcome.error().code}}).Increment();
+    if (!outcome) {
         return;
     }
-    const auto& waiting = std::get<wire::Ack>(outcome).quarantined;
+    const auto& waiting = outcome->quarantined;
     const std::size_t quarantined_rows = std::min(waiting.size(), rows);
     impl_->settled.Increment(static_cast<double>(rows - quarantined_rows));
     impl_->quarantined.Increment(static_cast<double>(quarantined_rows));

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <expected>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -258,6 +259,10 @@ struct Problem {
     std::string journal_minimum;
     std::optional<NewJournal> new_journal{};  ///< with a hello's "not_yours"
 };
+
+/// A result, or the problem that central answers with instead.
+template <typename Result>
+using Outcome = std::expected<Result, Problem>;
 
 /// A place in a journal's chain.
 struct ChainPoint {

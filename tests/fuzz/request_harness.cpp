@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
+#include <expected>
 #include <string_view>
 
 #include <boost/asio/co_spawn.hpp>
@@ -44,11 +45,11 @@ class Backend final : public test::FakeBackend {
             require(next_hash(RowHash{}, again.rows[i]) == before, "a row changed");
         }
         auto prepared = settle::prepare(std::move(who), std::move(what), 1'795'197'600'000'000);
-        if (auto* problem = std::get_if<wire::Problem>(&prepared)) {
-            co_return std::move(*problem);
+        if (!prepared) {
+            co_return std::unexpected(std::move(prepared.error()));
         }
         wire::Ack ack;
-        ack.acked_through = std::get<settle::Prepared>(prepared).batch.last_seq;
+        ack.acked_through = prepared.value().batch.last_seq;
         co_return ack;
     }
 };

@@ -60,19 +60,20 @@ asio::awaitable<settle::Outcome> SimBackend::pours(std::string controller, wire:
     }
     const auto received_us = std::chrono::microseconds(clock_.now_utc().time_since_epoch()).count();
     auto prepared = settle::prepare(std::move(controller), std::move(batch), received_us);
-    if (auto* problem = std::get_if<wire::Problem>(&prepared)) {
-        co_return std::move(*problem);
+    if (!prepared) {
+        co_return std::unexpected(std::move(prepared.error()));
     }
     if (stopping_) {
-        co_return gone();
+        co_return std::unexpected(gone());
     }
     if (queue_.size() >= options_.max_queue) {
-        co_return settle::problems::try_later("overloaded", "too many batches wait");
+        co_return std::unexpected(settle::problems::try_later("overloaded", "too many batches wait")
+        );
     }
     auto answer = std::make_shared<std::optional<settle::Outcome>>();
     auto answered = std::make_shared<sync::Signal>(clock_);
     auto job = std::make_unique<settle::Job>();
-    job->batch = std::get<settle::Prepared>(std::move(prepared));
+    job->batch = std::move(prepared).value();
     job->done = [answer, answered, home = home_](settle::Outcome outcome) {
         asio::post(home, [answer, answered, outcome = std::move(outcome)]() mutable {
             *answer = std::move(outcome);
@@ -117,7 +118,7 @@ void SimBackend::settle_group(settle::Jobs jobs) {
     }
     if (!has_session) {
         for (const auto& job : work_->slow_queue) {
-            job->done(gone());
+            job->done(std::unexpected(gone()));
         }
         work_ = std::make_unique<Work>(options_);
     }
@@ -135,20 +136,20 @@ void SimBackend::crash(bool settles) {
     }
     work_.reset();
     for (auto& job : settling_) {
-        job->done(gone());
+        job->done(std::unexpected(gone()));
     }
     for (auto& job : queue_) {
-        job->done(gone());
+        job->done(std::unexpected(gone()));
     }
     settling_.clear();
     queue_.clear();
     queued_.notify();
 }
 
-template <typename Outcome, typename Ask>
-Outcome SimBackend::with_session(Ask ask) {
+template <typename Result, typename Ask>
+wire::Outcome<Result> SimBackend::with_session(Ask ask) {
     if (!work_) {
-        return gone();
+        return std::unexpected(gone());
     }
     before_database_();
     try {
@@ -158,11 +159,11 @@ Outcome SimBackend::with_session(Ask ask) {
             throw;
         }
         work_ = std::make_unique<Work>(options_);
-        return gone();
+        return std::unexpected(gone());
     }
 }
 
-asio::awaitable<gateway::HelloOutcome> SimBackend::hello(fleet::HelloRequest request) {
+asio::awaitable<wire::Outcome<wire::HelloReply>> SimBackend::hello(fleet::HelloRequest request) {
     if (request.hello.depth > 0) {
         hellos_.add(clock_.now_mono());
     }
@@ -172,17 +173,17 @@ asio::awaitable<gateway::HelloOutcome> SimBackend::hello(fleet::HelloRequest req
     co_await std::move(working);
     const auto ask = [&](pg::Session& db) {
         auto heartbeat = responder_.answer_heartbeats(db, {request}, {}).front();
-        auto outcome =
-            heartbeat ? gateway::HelloOutcome(*heartbeat) : responder_.answer(db, request, {});
-        if (auto* reply = std::get_if<wire::HelloReply>(&outcome)) {
-            reply->server_utc_ms = clock_.now_utc().time_since_epoch().count();
+        auto outcome = heartbeat ? wire::Outcome<wire::HelloReply>(*heartbeat)
+                                 : responder_.answer(db, request, {});
+        if (outcome) {
+            outcome->server_utc_ms = clock_.now_utc().time_since_epoch().count();
         }
         return outcome;
     };
-    co_return with_session<gateway::HelloOutcome>(ask);
+    co_return with_session<wire::HelloReply>(ask);
 }
 
-asio::awaitable<gateway::EpochOutcome> SimBackend::epoch(
+asio::awaitable<wire::Outcome<wire::EpochGrant>> SimBackend::epoch(
     std::string controller, std::string journal_id, wire::EpochRequest request
 ) {
     auto working = clock_.sleep(costs_.hello);
@@ -190,23 +191,27 @@ asio::awaitable<gateway::EpochOutcome> SimBackend::epoch(
     const auto ask = [&](pg::Session& db) {
         return fleet::ask_epoch(db, controller, journal_id, request);
     };
-    co_return with_session<gateway::EpochOutcome>(ask);
+    co_return with_session<wire::EpochGrant>(ask);
 }
 
-asio::awaitable<gateway::AdmitOutcome> SimBackend::admit(fleet::Caller, bool) {
+asio::awaitable<wire::Outcome<fleet::Standing>> SimBackend::admit(fleet::Caller, bool) {
     co_return fleet::Standing::enrolled;
 }
 
-asio::awaitable<gateway::EnrollOutcome> SimBackend::enroll(wire::EnrollRequest, std::string) {
-    co_return wire::Problem{};
+asio::awaitable<wire::Outcome<wire::Enrolled>> SimBackend::enroll(
+    wire::EnrollRequest, std::string
+) {
+    co_return std::unexpected(wire::Problem{});
 }
 
-asio::awaitable<gateway::EnrollOutcome> SimBackend::renew(fleet::Caller, wire::RenewRequest) {
-    co_return wire::Problem{};
+asio::awaitable<wire::Outcome<wire::Enrolled>> SimBackend::renew(
+    fleet::Caller, wire::RenewRequest
+) {
+    co_return std::unexpected(wire::Problem{});
 }
 
-asio::awaitable<gateway::StatusOutcome> SimBackend::status() {
-    co_return wire::Problem{};
+asio::awaitable<wire::Outcome<std::string>> SimBackend::status() {
+    co_return std::unexpected(wire::Problem{});
 }
 
 asio::awaitable<std::optional<wire::Problem>> SimBackend::obstacle() {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <deque>
+#include <expected>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -43,33 +44,34 @@ class SimBackend final : public gateway::Backend {
         co_return std::nullopt;
     }
 
-    [[nodiscard]] boost::asio::awaitable<gateway::HelloOutcome> hello(fleet::HelloRequest request
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::HelloReply>> hello(
+        fleet::HelloRequest request
     ) override;
-    [[nodiscard]] boost::asio::awaitable<gateway::EpochOutcome> epoch(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::EpochGrant>> epoch(
         std::string controller, std::string journal_id, wire::EpochRequest request
     ) override;
-    [[nodiscard]] boost::asio::awaitable<gateway::AdmitOutcome> admit(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<fleet::Standing>> admit(
         fleet::Caller caller, bool fresh
     ) override;
-    [[nodiscard]] boost::asio::awaitable<gateway::EnrollOutcome> enroll(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::Enrolled>> enroll(
         wire::EnrollRequest request, std::string address
     ) override;
-    [[nodiscard]] boost::asio::awaitable<gateway::EnrollOutcome> renew(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::Enrolled>> renew(
         fleet::Caller caller, wire::RenewRequest request
     ) override;
 
-    [[nodiscard]] boost::asio::awaitable<gateway::FindingsOutcome> findings(
-        std::string, wire::Findings
-    ) override {
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<bool>> findings(std::string, wire::Findings)
+        override {
         co_return false;
     }
 
-    [[nodiscard]] boost::asio::awaitable<gateway::RevisionFileOutcome> revision_file(std::string id
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::RevisionFile>> revision_file(
+        std::string id
     ) override {
-        co_return gateway::unknown_revision(id);
+        co_return std::unexpected(gateway::unknown_revision(id));
     }
 
-    [[nodiscard]] boost::asio::awaitable<gateway::StatusOutcome> status() override;
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<std::string>> status() override;
     [[nodiscard]] boost::asio::awaitable<std::optional<wire::Problem>> obstacle() override;
 
     /// Settles what is queued, group by group, until stop() or crash().
@@ -115,8 +117,8 @@ class SimBackend final : public gateway::Backend {
 
     void settle_group(settle::Jobs jobs);
     /// ask(session), and what PgBackend makes of a session that is lost.
-    template <typename Outcome, typename Ask>
-    [[nodiscard]] Outcome with_session(Ask ask);
+    template <typename Result, typename Ask>
+    [[nodiscard]] wire::Outcome<Result> with_session(Ask ask);
 
     Clock& clock_;
     boost::asio::any_io_executor home_;

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <expected>
 #include <functional>
 #include <optional>
 #include <thread>
@@ -18,7 +19,7 @@ namespace tapline::test {
 
 /// code (empty for a renewal) and request -> what is answered
 using EnrollAnswer =
-    std::function<gateway::EnrollOutcome(const std::string& code, const std::string& csr)>;
+    std::function<wire::Outcome<wire::Enrolled>(const std::string& code, const std::string& csr)>;
 
 class FakeBackend : public gateway::Backend {
   public:
@@ -53,7 +54,8 @@ class FakeBackend : public gateway::Backend {
         co_return ack;
     }
 
-    [[nodiscard]] boost::asio::awaitable<gateway::HelloOutcome> hello(fleet::HelloRequest request
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::HelloReply>> hello(
+        fleet::HelloRequest request
     ) override {
         ++calls;
         said = std::move(request.hello);
@@ -77,7 +79,7 @@ class FakeBackend : public gateway::Backend {
     wire::EpochRequest asked;
     std::string asked_for;
 
-    [[nodiscard]] boost::asio::awaitable<gateway::EpochOutcome> epoch(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::EpochGrant>> epoch(
         std::string who, std::string journal_id, wire::EpochRequest request
     ) override {
         ++calls;
@@ -95,48 +97,48 @@ class FakeBackend : public gateway::Backend {
     fleet::Caller caller;
     std::optional<EnrollAnswer> enrolling;
 
-    [[nodiscard]] boost::asio::awaitable<gateway::AdmitOutcome> admit(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<fleet::Standing>> admit(
         fleet::Caller who, bool /*fresh*/
     ) override {
         caller = std::move(who);
         co_return standing;
     }
 
-    [[nodiscard]] boost::asio::awaitable<gateway::EnrollOutcome> enroll(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::Enrolled>> enroll(
         wire::EnrollRequest request, std::string /*address*/
     ) override {
         ++calls;
-        gateway::EnrollOutcome answered = gateway::no_authority();
+        wire::Outcome<wire::Enrolled> answered = std::unexpected(gateway::no_authority());
         if (enrolling) {
             answered = (*enrolling)(request.code, request.csr);
         }
         co_return answered;
     }
 
-    [[nodiscard]] boost::asio::awaitable<gateway::EnrollOutcome> renew(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::Enrolled>> renew(
         fleet::Caller who, wire::RenewRequest request
     ) override {
         ++calls;
         caller = std::move(who);
-        gateway::EnrollOutcome answered = gateway::no_authority();
+        wire::Outcome<wire::Enrolled> answered = std::unexpected(gateway::no_authority());
         if (enrolling) {
             answered = (*enrolling)("", request.csr);
         }
         co_return answered;
     }
 
-    [[nodiscard]] boost::asio::awaitable<gateway::FindingsOutcome> findings(
-        std::string, wire::Findings
-    ) override {
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<bool>> findings(std::string, wire::Findings)
+        override {
         co_return false;
     }
 
-    [[nodiscard]] boost::asio::awaitable<gateway::RevisionFileOutcome> revision_file(std::string id
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::RevisionFile>> revision_file(
+        std::string id
     ) override {
-        co_return gateway::unknown_revision(id);
+        co_return std::unexpected(gateway::unknown_revision(id));
     }
 
-    [[nodiscard]] boost::asio::awaitable<gateway::StatusOutcome> status() override {
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<std::string>> status() override {
         co_return std::string("{}");
     }
 

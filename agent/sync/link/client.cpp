@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <expected>
 #include <string_view>
 #include <utility>
 
@@ -67,17 +68,19 @@ asio::awaitable<http::Response> Client::post(
     co_return co_await transport_.send(std::move(request), deadline);
 }
 
-asio::awaitable<HelloAnswer> Client::hello(wire::Hello hello, std::chrono::milliseconds deadline) {
+asio::awaitable<wire::Outcome<wire::HelloReply>> Client::hello(
+    wire::Hello hello, std::chrono::milliseconds deadline
+) {
     std::string target = "/v1/hello";
     std::string body = wire::encode(hello);
     const http::Response response = co_await post(std::move(target), std::move(body), deadline);
     if (response.status == 200) {
         co_return wire::decode_hello_reply(response.body);
     }
-    co_return problem_of(response);
+    co_return std::unexpected(problem_of(response));
 }
 
-asio::awaitable<EpochAnswer> Client::epoch(
+asio::awaitable<wire::Outcome<wire::EpochGrant>> Client::epoch(
     std::string journal_id, wire::EpochRequest request, std::chrono::milliseconds deadline
 ) {
     std::string target = fmt::format("/v1/journals/{}/epochs", journal_id);
@@ -86,7 +89,7 @@ asio::awaitable<EpochAnswer> Client::epoch(
     if (response.status == 200) {
         co_return wire::decode_epoch_grant(response.body);
     }
-    co_return problem_of(response);
+    co_return std::unexpected(problem_of(response));
 }
 
 asio::awaitable<std::string> Client::revision_file(
@@ -106,36 +109,36 @@ asio::awaitable<std::string> Client::revision_file(
     co_return std::move(file.text);
 }
 
-asio::awaitable<EnrollAnswer> Client::enroll(
+asio::awaitable<wire::Outcome<wire::Enrolled>> Client::enroll(
     wire::EnrollRequest request, std::chrono::milliseconds deadline
 ) {
     co_return co_await ask_certificate("/v1/enroll", wire::encode(request), deadline);
 }
 
-asio::awaitable<EnrollAnswer> Client::renew(
+asio::awaitable<wire::Outcome<wire::Enrolled>> Client::renew(
     wire::RenewRequest request, std::chrono::milliseconds deadline
 ) {
     co_return co_await ask_certificate("/v1/renew", wire::encode(request), deadline);
 }
 
-asio::awaitable<EnrollAnswer> Client::ask_certificate(
+asio::awaitable<wire::Outcome<wire::Enrolled>> Client::ask_certificate(
     std::string target, std::string body, std::chrono::milliseconds deadline
 ) {
     const http::Response response = co_await post(std::move(target), std::move(body), deadline);
     if (response.status == 200) {
         co_return wire::decode_enrolled(response.body);
     }
-    co_return problem_of(response);
+    co_return std::unexpected(problem_of(response));
 }
 
-asio::awaitable<PoursAnswer> Client::pours(
+asio::awaitable<wire::Outcome<wire::Ack>> Client::pours(
     std::string target, std::string body, std::chrono::milliseconds deadline
 ) {
     const http::Response response = co_await post(std::move(target), std::move(body), deadline);
     if (response.status == 200) {
         co_return wire::decode_ack(response.body);
     }
-    co_return problem_of(response);
+    co_return std::unexpected(problem_of(response));
 }
 
 Step advise(const wire::Problem& problem) noexcept {

@@ -3,7 +3,6 @@
 
 #include <chrono>
 #include <string>
-#include <variant>
 
 #include <boost/asio/awaitable.hpp>
 
@@ -11,11 +10,6 @@
 #include "common/wire/wire.hpp"
 
 namespace tapline::sync {
-
-using HelloAnswer = std::variant<wire::HelloReply, wire::Problem>;
-using PoursAnswer = std::variant<wire::Ack, wire::Problem>;
-using EpochAnswer = std::variant<wire::EpochGrant, wire::Problem>;
-using EnrollAnswer = std::variant<wire::Enrolled, wire::Problem>;
 
 class Client {
   public:
@@ -27,15 +21,15 @@ class Client {
 
     /// All throw Error{unreachable} when no whole answer came, Error{protocol} when it says 200
     /// but isn't what docs/reference/wire.md promises.
-    [[nodiscard]] boost::asio::awaitable<HelloAnswer> hello(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::HelloReply>> hello(
         wire::Hello hello, std::chrono::milliseconds deadline
     );
     /// body: an encoded batch.
-    [[nodiscard]] boost::asio::awaitable<PoursAnswer> pours(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::Ack>> pours(
         std::string target, std::string body, std::chrono::milliseconds deadline
     );
 
-    [[nodiscard]] boost::asio::awaitable<EpochAnswer> epoch(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::EpochGrant>> epoch(
         std::string journal_id, wire::EpochRequest request, std::chrono::milliseconds deadline
     );
 
@@ -44,10 +38,10 @@ class Client {
         std::string id, std::chrono::milliseconds deadline
     );
 
-    [[nodiscard]] boost::asio::awaitable<EnrollAnswer> enroll(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::Enrolled>> enroll(
         wire::EnrollRequest request, std::chrono::milliseconds deadline
     );
-    [[nodiscard]] boost::asio::awaitable<EnrollAnswer> renew(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::Enrolled>> renew(
         wire::RenewRequest request, std::chrono::milliseconds deadline
     );
 
@@ -58,7 +52,7 @@ class Client {
 
   private:
     [[nodiscard]] http::Request make_request(const char* method, std::string target) const;
-    [[nodiscard]] boost::asio::awaitable<EnrollAnswer> ask_certificate(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::Enrolled>> ask_certificate(
         std::string target, std::string body, std::chrono::milliseconds deadline
     );
 

@@ -1,6 +1,7 @@
 #include "central/ingest/fleet/cursor_reply.hpp"
 
 #include <algorithm>
+#include <expected>
 
 #include <fmt/format.h>
 
@@ -54,11 +55,11 @@ std::int64_t return_s(std::int64_t journals, std::int64_t journals_per_s) {
     return std::min(journals / (journals_per_s > 0 ? journals_per_s : unlimited_per_s), longest_s);
 }
 
-HelloOutcome decode_cursor_reply(
+wire::Outcome<wire::HelloReply> decode_cursor_reply(
     const pg::Row& row, const wire::Hello& hello, std::int64_t journals_per_s
 ) {
     if (row.is_null(0)) {
-        return unknown_epoch(hello);
+        return std::unexpected(unknown_epoch(hello));
     }
     wire::HelloReply reply;
     pg::Bytes hash;
@@ -90,7 +91,7 @@ HelloOutcome decode_cursor_reply(
     }
     reply.directives.return_s = return_s(journals, journals_per_s);
     if (forked(hello, reply)) {
-        return settle::problems::fork(reply.cursor);
+        return std::unexpected(settle::problems::fork(reply.cursor));
     }
     const SystemClock clock;
     reply.server_utc_ms = clock.now_utc().time_since_epoch().count();
@@ -99,7 +100,7 @@ HelloOutcome decode_cursor_reply(
 
 }  // namespace
 
-HelloOutcome reply_from_cursor(
+wire::Outcome<wire::HelloReply> reply_from_cursor(
     pg::Session& session, const wire::Hello& hello, std::int64_t journals_per_s
 ) {
     static const std::string sql =
@@ -108,7 +109,7 @@ HelloOutcome reply_from_cursor(
     return decode_cursor_reply(found[0], hello, journals_per_s);
 }
 
-std::vector<HelloOutcome> replies_from_cursors(
+std::vector<wire::Outcome<wire::HelloReply>> replies_from_cursors(
     pg::Session& session, const std::vector<const HelloRequest*>& requests
 ) {
     static const std::string sql =
@@ -119,7 +120,7 @@ std::vector<HelloOutcome> replies_from_cursors(
         journal_ids.text(request->hello.journal_id);
         epochs.integer(request->hello.epoch);
     }
-    std::vector<HelloOutcome> outcomes;
+    std::vector<wire::Outcome<wire::HelloReply>> outcomes;
     for (const pg::Row row : session.exec({"heartbeat_cursors", sql}, journal_ids, epochs)) {
         const HelloRequest& request = *requests.at(outcomes.size());
         outcomes.push_back(decode_cursor_reply(row, request.hello, request.journals_per_s));

@@ -11,12 +11,12 @@
 namespace tapline::fleet {
 
 /// Runs in a transaction.
-[[nodiscard]] HelloOutcome reply_from_cursor(
+[[nodiscard]] wire::Outcome<wire::HelloReply> reply_from_cursor(
     pg::Session& session, const wire::Hello& hello, std::int64_t journals_per_s
 );
 
 /// The same for each request, in one statement.
-[[nodiscard]] std::vector<HelloOutcome> replies_from_cursors(
+[[nodiscard]] std::vector<wire::Outcome<wire::HelloReply>> replies_from_cursors(
     pg::Session& session, const std::vector<const HelloRequest*>& requests
 );
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <expected>
 #include <optional>
 #include <utility>
 
@@ -261,23 +262,23 @@ std::optional<wire::Problem> objection(
 
 }  // namespace
 
-EpochOutcome ask_epoch(
+wire::Outcome<wire::EpochGrant> ask_epoch(
     pg::Session& session,
     const std::string& controller,
     const std::string& journal_id,
     const wire::EpochRequest& request
 ) {
     if (!is_well_formed(journal_id, request)) {
-        return problems::malformed_epoch_request();
+        return std::unexpected(problems::malformed_epoch_request());
     }
     pg::Transaction transaction(session, durable_epoch_sql);
     session.set_local_timeouts(epoch_lock_timeout, epoch_statement_timeout);
     const auto journal = session.exec(find_epoch_journal, journal_id);
     if (journal.empty()) {
-        return settle::problems::unknown_journal(journal_id);
+        return std::unexpected(settle::problems::unknown_journal(journal_id));
     }
     if (journal[0].text(0) != controller) {
-        return settle::problems::foreign_journal(journal_id);
+        return std::unexpected(settle::problems::foreign_journal(journal_id));
     }
     const auto sides = note_side(session, sighting_of_request(controller, journal_id, request));
     // Hardware that can't be told from a refused one's must not get the other's grant.
@@ -292,7 +293,7 @@ EpochOutcome ask_epoch(
     const bool contested = journal[0].boolean(1);
     if (auto refused = objection(session, journal_id, decided, sides, contested)) {
         transaction.commit();
-        return std::move(*refused);
+        return std::unexpected(std::move(*refused));
     }
     const bool by_operator = decided || sides.self.by_operator;
     const auto grant = grant_new(session, controller, journal_id, request, by_operator);

@@ -113,10 +113,8 @@ struct HeartbeatColumns {
     }
 };
 
-bool agrees_on_cursor(const wire::Hello& hello, const HelloOutcome& outcome) {
-    const auto* reply = std::get_if<wire::HelloReply>(&outcome);
-    return reply != nullptr && reply->cursor == hello.acked_through &&
-           hello.acked_before <= reply->cursor;
+bool agrees_on_cursor(const wire::Hello& hello, const wire::Outcome<wire::HelloReply>& reply) {
+    return reply && reply->cursor == hello.acked_through && hello.acked_before <= reply->cursor;
 }
 
 }  // namespace
@@ -144,7 +142,7 @@ void store_heartbeats(pg::Session& session, std::vector<Heartbeat>& heartbeats) 
         requests.push_back(heartbeat.request);
         standings.push_back(caller ? queue_standing(session, *caller) : pg::Pending());
     }
-    std::vector<HelloOutcome> outcomes = replies_from_cursors(session, requests);
+    std::vector<wire::Outcome<wire::HelloReply>> outcomes = replies_from_cursors(session, requests);
     HeartbeatColumns columns;
     for (std::size_t i = 0; i < requests.size(); ++i) {
         const wire::Hello& hello = requests[i]->hello;
@@ -158,7 +156,7 @@ void store_heartbeats(pg::Session& session, std::vector<Heartbeat>& heartbeats) 
     for (const pg::Row row : updated) {
         const auto index = static_cast<std::size_t>(row.integer(0));
         heartbeats[index].state.reported_at = row.text(1);
-        heartbeats[index].reply = std::get<wire::HelloReply>(std::move(outcomes[index]));
+        heartbeats[index].reply = std::move(outcomes[index]).value();
     }
 }
 

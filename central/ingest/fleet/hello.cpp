@@ -1,6 +1,7 @@
 #include "central/ingest/fleet/hello.hpp"
 
 #include <chrono>
+#include <expected>
 #include <optional>
 #include <utility>
 
@@ -186,7 +187,7 @@ std::optional<std::invoke_result_t<Step>> try_rollout(const std::string& control
     }
 }
 
-HelloOutcome compose_reply(
+wire::Outcome<wire::HelloReply> compose_reply(
     pg::Session& session,
     const std::string& controller,
     const wire::Hello& hello,
@@ -195,10 +196,10 @@ HelloOutcome compose_reply(
 ) {
     auto compatible = judge(session, controller, hello);
     if (compatible.refused || refused) {
-        return compatible.refused ? *compatible.refused : *refused;
+        return std::unexpected(compatible.refused ? *compatible.refused : *refused);
     }
-    HelloOutcome outcome = reply_from_cursor(session, hello, journals_per_s);
-    if (auto* reply = std::get_if<wire::HelloReply>(&outcome)) {
+    auto reply = reply_from_cursor(session, hello, journals_per_s);
+    if (reply) {
         reply->released =
             settle::read_releases(session, hello.journal_id, hello.epoch, hello.released_through);
         reply->journal_minimum = std::move(compatible.journal_minimum);
@@ -206,7 +207,7 @@ HelloOutcome compose_reply(
             reply->taps.push_back(row.integer(0));
         }
     }
-    return outcome;
+    return reply;
 }
 
 void finish_hello(pg::Transaction& transaction, const wire::Hello& hello) {
@@ -218,7 +219,7 @@ void finish_hello(pg::Transaction& transaction, const wire::Hello& hello) {
 }
 
 struct HelloAnswer {
-    HelloOutcome outcome;
+    wire::Outcome<wire::HelloReply> outcome;
     std::optional<HelloState> idle_state{};
 };
 
@@ -234,15 +235,16 @@ std::optional<HelloAnswer> answer_hello(
     pg::Transaction transaction(session, "SET LOCAL synchronous_commit = on");
     session.set_local_timeouts(hello_lock_timeout, hello_statement_timeout);
     if (!share_contract_lock(session)) {
-        return HelloAnswer{
-            settle::problems::try_later("being_changed", "a contract migration is being applied")};
+        return HelloAnswer{std::unexpected(
+            settle::problems::try_later("being_changed", "a contract migration is being applied")
+        )};
     }
     note_agent(session, controller, hello);
     const HelloJournal journal = lock_hello_journal(session, controller, hello);
     if (journal.controller != controller) {
         wire::Problem problem = refuse_foreign(session, controller, hello, journal);
         finish_hello(transaction, hello);
-        return HelloAnswer{problem};
+        return HelloAnswer{std::unexpected(problem)};
     }
     if (journal.has_fleet_columns) {
         update_fleet_columns(session, hello, journal);
@@ -271,7 +273,7 @@ std::optional<HelloAnswer> answer_hello(
         }
     }
     HelloAnswer answer{compose_reply(session, controller, hello, journals_per_s, refused)};
-    auto* reply = std::get_if<wire::HelloReply>(&answer.outcome);
+    auto* reply = answer.outcome ? &*answer.outcome : nullptr;
     if (reply != nullptr && !records_gaps && hello.acked_through > reply->cursor) {
         settle::log_gap(hello.journal_id, reply->cursor, hello.acked_through);
     }
@@ -291,7 +293,7 @@ std::optional<HelloAnswer> answer_hello(
 
 }  // namespace
 
-HelloOutcome hello(
+wire::Outcome<wire::HelloReply> hello(
     pg::Session& session,
     const std::string& controller,
     const wire::Hello& hello,
@@ -299,7 +301,7 @@ HelloOutcome hello(
     std::optional<HelloState>* idle_state
 ) {
     if (auto problem = check_hello(controller, hello)) {
-        return std::move(*problem);
+        return std::unexpected(std::move(*problem));
     }
     auto answer = answer_hello(session, controller, hello, journals_per_s, true);
     if (!answer) {

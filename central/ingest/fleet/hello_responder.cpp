@@ -107,17 +107,16 @@ HeartbeatReplies HelloResponder::answer_heartbeats(
     return replies;
 }
 
-HelloOutcome HelloResponder::answer(
+wire::Outcome<wire::HelloReply> HelloResponder::answer(
     pg::Session& session, const HelloRequest& request, const ServedTrust& served
 ) {
     const wire::Hello& said = request.hello;
     std::optional<HelloState> state;
-    HelloOutcome outcome = hello(session, said.controller, said, request.journals_per_s, &state);
+    auto reply = hello(session, said.controller, said, request.journals_per_s, &state);
     if (is_dry_run(said)) {
-        return outcome;
+        return reply;
     }
-    auto* reply = std::get_if<wire::HelloReply>(&outcome);
-    if (reply != nullptr && request.caller) {
+    if (reply && request.caller) {
         auto exchange = exchange_trust(session, served, *request.caller, said.trust, request.host);
         reply->trust = std::move(exchange.update);
         // An update may also be held back, until the other centrals agree.
@@ -125,7 +124,7 @@ HelloOutcome HelloResponder::answer(
             state.reset();
         }
     }
-    if (reply != nullptr && state) {
+    if (reply && state) {
         put(said.journal_id,
             {hash_of_request(request, served),
              clock_.now_mono() + max_age,
@@ -134,7 +133,7 @@ HelloOutcome HelloResponder::answer(
              reply->taps,
              reply->user_revisions});
     }
-    return outcome;
+    return reply;
 }
 
 }  // namespace tapline::fleet

@@ -35,7 +35,7 @@ class HelloResponder {
     );
 
     /// hello(), and over TLS also exchange_trust(). The caller has admitted the device.
-    [[nodiscard]] HelloOutcome answer(
+    [[nodiscard]] wire::Outcome<wire::HelloReply> answer(
         pg::Session& session, const HelloRequest& request, const ServedTrust& served
     );
 

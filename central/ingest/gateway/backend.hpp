@@ -3,7 +3,6 @@
 
 #include <optional>
 #include <string>
-#include <variant>
 
 #include <boost/asio/awaitable.hpp>
 
@@ -15,17 +14,8 @@
 
 namespace tapline::gateway {
 
-using HelloOutcome = std::variant<wire::HelloReply, wire::Problem>;
 /// Empty if the request needs the full hello.
-using HeartbeatOutcome = std::optional<HelloOutcome>;
-using AdmitOutcome = std::variant<fleet::Standing, wire::Problem>;
-using EnrollOutcome = std::variant<wire::Enrolled, wire::Problem>;
-/// JSON, as `GET /v1/status` gives it.
-using StatusOutcome = std::variant<std::string, wire::Problem>;
-using EpochOutcome = std::variant<wire::EpochGrant, wire::Problem>;
-/// Whether they were stored.
-using FindingsOutcome = std::variant<bool, wire::Problem>;
-using RevisionFileOutcome = std::variant<wire::RevisionFile, wire::Problem>;
+using HeartbeatOutcome = std::optional<wire::Outcome<wire::HelloReply>>;
 
 class Backend {
   public:
@@ -39,35 +29,39 @@ class Backend {
     [[nodiscard]] virtual boost::asio::awaitable<settle::Outcome> pours(
         std::string controller, wire::Batch batch
     ) = 0;
-    [[nodiscard]] virtual boost::asio::awaitable<HelloOutcome> hello(fleet::HelloRequest request
+    [[nodiscard]] virtual boost::asio::awaitable<wire::Outcome<wire::HelloReply>> hello(
+        fleet::HelloRequest request
     ) = 0;
     /// Answers an enrolled device's hello if it reports nothing new. It needs no admit() first.
     [[nodiscard]] virtual boost::asio::awaitable<HeartbeatOutcome> heartbeat(
         fleet::HelloRequest request
     ) = 0;
-    [[nodiscard]] virtual boost::asio::awaitable<EpochOutcome> epoch(
+    [[nodiscard]] virtual boost::asio::awaitable<wire::Outcome<wire::EpochGrant>> epoch(
         std::string controller, std::string journal_id, wire::EpochRequest request
     ) = 0;
     /// Whether a device with this certificate may go on. fresh: asked of the database; else an
     /// answer may be a few seconds old.
-    [[nodiscard]] virtual boost::asio::awaitable<AdmitOutcome> admit(
+    [[nodiscard]] virtual boost::asio::awaitable<wire::Outcome<fleet::Standing>> admit(
         fleet::Caller caller, bool fresh
     ) = 0;
     /// address: for the record.
-    [[nodiscard]] virtual boost::asio::awaitable<EnrollOutcome> enroll(
+    [[nodiscard]] virtual boost::asio::awaitable<wire::Outcome<wire::Enrolled>> enroll(
         wire::EnrollRequest request, std::string address
     ) = 0;
-    [[nodiscard]] virtual boost::asio::awaitable<EnrollOutcome> renew(
+    [[nodiscard]] virtual boost::asio::awaitable<wire::Outcome<wire::Enrolled>> renew(
         fleet::Caller caller, wire::RenewRequest request
     ) = 0;
-    [[nodiscard]] virtual boost::asio::awaitable<FindingsOutcome> findings(
+    /// Returns whether they were stored.
+    [[nodiscard]] virtual boost::asio::awaitable<wire::Outcome<bool>> findings(
         std::string controller, wire::Findings found
     ) = 0;
     /// A published journal revision.
-    [[nodiscard]] virtual boost::asio::awaitable<RevisionFileOutcome> revision_file(std::string id
+    [[nodiscard]] virtual boost::asio::awaitable<wire::Outcome<wire::RevisionFile>> revision_file(
+        std::string id
     ) = 0;
     /// Whether pours are taken now, and when they won't be: for a page that tells guests.
-    [[nodiscard]] virtual boost::asio::awaitable<StatusOutcome> status() = 0;
+    /// JSON, as `GET /v1/status` gives it.
+    [[nodiscard]] virtual boost::asio::awaitable<wire::Outcome<std::string>> status() = 0;
     /// nullopt while requests can be served, else what stands in the way.
     [[nodiscard]] virtual boost::asio::awaitable<std::optional<wire::Problem>> obstacle() = 0;
 };

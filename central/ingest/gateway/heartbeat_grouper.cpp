@@ -1,6 +1,7 @@
 #include "central/ingest/gateway/heartbeat_grouper.hpp"
 
 #include <algorithm>
+#include <expected>
 
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -74,10 +75,10 @@ asio::awaitable<HeartbeatOutcome> HeartbeatGrouper::submit(
     if (group->failure) {
         std::rethrow_exception(group->failure);
     }
-    if (const auto* problem = std::get_if<wire::Problem>(&group->stored)) {
-        co_return *problem;
+    if (!group->stored) {
+        co_return std::unexpected(group->stored.error());
     }
-    auto& reply = std::get<fleet::HeartbeatReplies>(group->stored).at(index);
+    auto& reply = group->stored->at(index);
     if (reply) {
         // An agent takes this for the time in the middle of its round trip.
         reply->server_utc_ms -= group->waited_ms(index) / 2;

@@ -4,7 +4,6 @@
 #include <chrono>
 #include <functional>
 #include <memory>
-#include <variant>
 #include <vector>
 
 #include <boost/asio/awaitable.hpp>
@@ -26,7 +25,7 @@ class HeartbeatGrouper {
     static constexpr std::size_t max_group_size = 32;
 
     /// An entry for each request, or one problem for all.
-    using Stored = std::variant<fleet::HeartbeatReplies, wire::Problem>;
+    using Stored = wire::Outcome<fleet::HeartbeatReplies>;
     using Store = std::function<boost::asio::awaitable<Stored>(std::vector<fleet::HelloRequest>)>;
 
     explicit HeartbeatGrouper(Store store) : store_(std::move(store)) {}

@@ -1,5 +1,7 @@
 #include "central/ingest/gateway/pg_backend.hpp"
 
+#include <expected>
+
 #include <boost/asio/post.hpp>
 
 #include "central/db/settling_rules/choose.hpp"
@@ -62,9 +64,11 @@ class Waiting {
     std::atomic<int>& count_;
 };
 
-EnrollOutcome with_roots_recorded(pg::Session& session, EnrollOutcome outcome) {
-    if (const auto* enrolled = std::get_if<wire::Enrolled>(&outcome)) {
-        fleet::record_issued(session, *enrolled);
+wire::Outcome<wire::Enrolled> with_roots_recorded(
+    pg::Session& session, wire::Outcome<wire::Enrolled> outcome
+) {
+    if (outcome) {
+        fleet::record_issued(session, *outcome);
     }
     return outcome;
 }
@@ -87,10 +91,10 @@ asio::awaitable<settle::Outcome> PgBackend::pours(std::string controller, wire::
     return settler_.settle(std::move(controller), std::move(batch));
 }
 
-template <typename Outcome, typename Work>
-asio::awaitable<Outcome> PgBackend::ask(std::string what, Work work) {
+template <typename Result, typename Work>
+asio::awaitable<wire::Outcome<Result>> PgBackend::ask(std::string what, Work work) {
     if (waiting_ >= max_waiting_hellos) {
-        co_return not_ready();
+        co_return std::unexpected(not_ready());
     }
     const Waiting waiting(waiting_);
     const unsigned failures = failed_connects_;
@@ -98,32 +102,32 @@ asio::awaitable<Outcome> PgBackend::ask(std::string what, Work work) {
     auto job = [this, failures, until, what = std::move(what), work = std::move(work)]() mutable {
         // Otherwise each request in the queue would wait for a silent or slow server in its turn.
         if (failed_connects_ != failures || clock_.now_mono() > until) {
-            return Outcome(not_ready());
+            return wire::Outcome<Result>(std::unexpect, not_ready());
         }
-        return with_session<Outcome>(what, work);
+        return with_session<Result>(what, work);
     };
     co_return co_await run_on(threads_.get_executor(), std::move(job));
 }
 
-template <typename Outcome, typename Work>
-asio::awaitable<Outcome> PgBackend::ask_in_turn(std::string what, Work work) {
+template <typename Result, typename Work>
+asio::awaitable<wire::Outcome<Result>> PgBackend::ask_in_turn(std::string what, Work work) {
     const unsigned failures = failed_connects_;
     const bool entered = co_await turns_.enter(std::chrono::steady_clock::now() + max_turn_wait);
     if (!entered) {
-        co_return too_many_requests(max_turn_wait);
+        co_return std::unexpected(too_many_requests(max_turn_wait));
     }
     const Inside inside(turns_);
     if (failed_connects_ != failures) {
-        co_return not_ready();
+        co_return std::unexpected(not_ready());
     }
-    co_return co_await ask<Outcome>(std::move(what), std::move(work));
+    co_return co_await ask<Result>(std::move(what), std::move(work));
 }
 
-template <typename Outcome, typename Work>
-Outcome PgBackend::with_session(const std::string& what, Work& work) {
+template <typename Result, typename Work>
+wire::Outcome<Result> PgBackend::with_session(const std::string& what, Work& work) {
     try {
         auto session = take_session();
-        Outcome outcome = work(*session);
+        wire::Outcome<Result> outcome = work(*session);
         give_back(std::move(session));
         return outcome;
     } catch (const Error& failure) {
@@ -137,16 +141,16 @@ Outcome PgBackend::with_session(const std::string& what, Work& work) {
         const std::lock_guard lock(mutex_);
         sessions_.clear();
         spdlog::warn("{}: {}", printable(what), printable_message(failure.what()));
-        return not_ready();
+        return std::unexpected(not_ready());
     }
 }
 
-asio::awaitable<HelloOutcome> PgBackend::hello(fleet::HelloRequest request) {
+asio::awaitable<wire::Outcome<wire::HelloReply>> PgBackend::hello(fleet::HelloRequest request) {
     const std::string what = "hello of " + request.hello.controller;
-    auto work = [this, request = std::move(request)](pg::Session& session) -> HelloOutcome {
+    auto work = [this, request = std::move(request)](pg::Session& session) {
         return hellos_.answer(session, request, served_trust());
     };
-    co_return co_await ask_in_turn<HelloOutcome>(what, std::move(work));
+    co_return co_await ask_in_turn<wire::HelloReply>(what, std::move(work));
 }
 
 asio::awaitable<HeartbeatOutcome> PgBackend::heartbeat(fleet::HelloRequest request) {
@@ -164,79 +168,84 @@ asio::awaitable<HeartbeatGrouper::Stored> PgBackend::store_heartbeats(
         return hellos_.answer_heartbeats(session, requests, served_trust());
     };
     // They take no turn, because an agent sends no pour before its heartbeat is answered.
-    co_return co_await ask<HeartbeatGrouper::Stored>("heartbeats", std::move(work));
+    co_return co_await ask<fleet::HeartbeatReplies>("heartbeats", std::move(work));
 }
 
-asio::awaitable<EpochOutcome> PgBackend::epoch(
+asio::awaitable<wire::Outcome<wire::EpochGrant>> PgBackend::epoch(
     std::string controller, std::string journal_id, wire::EpochRequest request
 ) {
     const std::string what = "epoch for " + controller;
     auto work = [controller = std::move(controller),
                  journal_id = std::move(journal_id),
-                 request = std::move(request)](pg::Session& session) -> EpochOutcome {
+                 request = std::move(request)](pg::Session& session) {
         return fleet::ask_epoch(session, controller, journal_id, request);
     };
-    co_return co_await ask_in_turn<EpochOutcome>(what, std::move(work));
+    co_return co_await ask_in_turn<wire::EpochGrant>(what, std::move(work));
 }
 
-asio::awaitable<AdmitOutcome> PgBackend::admit(fleet::Caller caller, bool fresh) {
+asio::awaitable<wire::Outcome<fleet::Standing>> PgBackend::admit(fleet::Caller caller, bool fresh) {
     const auto known = fresh ? std::nullopt : remembered(caller);
     if (known) {
         co_return *known;
     }
-    auto work = [this, caller](pg::Session& session) -> AdmitOutcome {
+    auto work = [this, caller](pg::Session& session) {
         const auto standing = fleet::admit(session, caller);
         remember(caller, standing);
         return standing;
     };
-    co_return co_await ask<AdmitOutcome>("standing of " + caller.name, std::move(work));
+    co_return co_await ask<fleet::Standing>("standing of " + caller.name, std::move(work));
 }
 
-asio::awaitable<EnrollOutcome> PgBackend::enroll(wire::EnrollRequest request, std::string address) {
+asio::awaitable<wire::Outcome<wire::Enrolled>> PgBackend::enroll(
+    wire::EnrollRequest request, std::string address
+) {
     const auto by = issuer();
     if (!by) {
-        co_return no_authority();
+        co_return std::unexpected(no_authority());
     }
     const std::string what = "enrolling from " + address;
-    auto work = [by,
-                 request = std::move(request),
-                 address = std::move(address)](pg::Session& session) -> EnrollOutcome {
-        return with_roots_recorded(session, fleet::enroll(session, *by, request, address));
-    };
-    co_return co_await ask_in_turn<EnrollOutcome>(what, std::move(work));
+    auto work =
+        [by, request = std::move(request), address = std::move(address)](pg::Session& session) {
+            return with_roots_recorded(session, fleet::enroll(session, *by, request, address));
+        };
+    co_return co_await ask_in_turn<wire::Enrolled>(what, std::move(work));
 }
 
-asio::awaitable<EnrollOutcome> PgBackend::renew(fleet::Caller caller, wire::RenewRequest request) {
+asio::awaitable<wire::Outcome<wire::Enrolled>> PgBackend::renew(
+    fleet::Caller caller, wire::RenewRequest request
+) {
     const auto by = issuer();
     if (!by) {
-        co_return no_authority();
+        co_return std::unexpected(no_authority());
     }
     const std::string what = "renewal of " + caller.name;
     auto work = [by, caller = std::move(caller), request = std::move(request)](pg::Session& session
-                ) -> EnrollOutcome {
+                ) {
         return with_roots_recorded(session, fleet::renew(session, *by, caller, request));
     };
-    co_return co_await ask_in_turn<EnrollOutcome>(what, std::move(work));
+    co_return co_await ask_in_turn<wire::Enrolled>(what, std::move(work));
 }
 
-asio::awaitable<FindingsOutcome> PgBackend::findings(std::string controller, wire::Findings found) {
+asio::awaitable<wire::Outcome<bool>> PgBackend::findings(
+    std::string controller, wire::Findings found
+) {
     const std::string what = "findings of " + controller;
     auto work = [controller = std::move(controller), found = std::move(found)](pg::Session& session
-                ) -> FindingsOutcome { return fleet::store_findings(session, controller, found); };
-    co_return co_await ask_in_turn<FindingsOutcome>(what, std::move(work));
+                ) { return fleet::store_findings(session, controller, found); };
+    co_return co_await ask_in_turn<bool>(what, std::move(work));
 }
 
-asio::awaitable<RevisionFileOutcome> PgBackend::revision_file(std::string id) {
+asio::awaitable<wire::Outcome<wire::RevisionFile>> PgBackend::revision_file(std::string id) {
     const std::string what = "journal revision " + id;
-    auto work = [id = std::move(id)](pg::Session& session) -> RevisionFileOutcome {
+    auto work = [id = std::move(id)](pg::Session& session) -> wire::Outcome<wire::RevisionFile> {
         if (revision::is_revision_id(id) && bar::has_rollout_tables(session)) {
             if (auto text = rollout::read_published_file(session, id)) {
                 return wire::RevisionFile{id, std::move(*text)};
             }
         }
-        return unknown_revision(id);
+        return std::unexpected(unknown_revision(id));
     };
-    co_return co_await ask_in_turn<RevisionFileOutcome>(what, std::move(work));
+    co_return co_await ask_in_turn<wire::RevisionFile>(what, std::move(work));
 }
 
 void PgBackend::use(std::shared_ptr<const fleet::Issuer> issuer) {
@@ -285,11 +294,11 @@ void PgBackend::remember(const fleet::Caller& caller, fleet::Standing standing) 
     standings_.insert_or_assign(caller.fingerprint, entry);
 }
 
-asio::awaitable<StatusOutcome> PgBackend::status() {
-    auto work = [](pg::Session& session) -> StatusOutcome {
+asio::awaitable<wire::Outcome<std::string>> PgBackend::status() {
+    auto work = [](pg::Session& session) {
         return std::string(session.exec(find_status)[0].text(0));
     };
-    co_return co_await ask<StatusOutcome>("status", std::move(work));
+    co_return co_await ask<std::string>("status", std::move(work));
 }
 
 asio::awaitable<std::optional<wire::Problem>> PgBackend::obstacle() {

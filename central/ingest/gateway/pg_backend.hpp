@@ -40,26 +40,30 @@ class PgBackend final : public Backend {
     [[nodiscard]] boost::asio::awaitable<settle::Outcome> pours(
         std::string controller, wire::Batch batch
     ) override;
-    [[nodiscard]] boost::asio::awaitable<HelloOutcome> hello(fleet::HelloRequest request) override;
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::HelloReply>> hello(
+        fleet::HelloRequest request
+    ) override;
     [[nodiscard]] boost::asio::awaitable<HeartbeatOutcome> heartbeat(fleet::HelloRequest request
     ) override;
-    [[nodiscard]] boost::asio::awaitable<EpochOutcome> epoch(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::EpochGrant>> epoch(
         std::string controller, std::string journal_id, wire::EpochRequest request
     ) override;
-    [[nodiscard]] boost::asio::awaitable<AdmitOutcome> admit(fleet::Caller caller, bool fresh)
-        override;
-    [[nodiscard]] boost::asio::awaitable<EnrollOutcome> enroll(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<fleet::Standing>> admit(
+        fleet::Caller caller, bool fresh
+    ) override;
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::Enrolled>> enroll(
         wire::EnrollRequest request, std::string address
     ) override;
-    [[nodiscard]] boost::asio::awaitable<EnrollOutcome> renew(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::Enrolled>> renew(
         fleet::Caller caller, wire::RenewRequest request
     ) override;
-    [[nodiscard]] boost::asio::awaitable<FindingsOutcome> findings(
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<bool>> findings(
         std::string controller, wire::Findings found
     ) override;
-    [[nodiscard]] boost::asio::awaitable<RevisionFileOutcome> revision_file(std::string id
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<wire::RevisionFile>> revision_file(
+        std::string id
     ) override;
-    [[nodiscard]] boost::asio::awaitable<StatusOutcome> status() override;
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<std::string>> status() override;
     [[nodiscard]] boost::asio::awaitable<std::optional<wire::Problem>> obstacle() override;
 
     /// Questions to the database, but for batches, that wait or are being answered.
@@ -78,14 +82,16 @@ class PgBackend final : public Backend {
     };
 
     /// Runs work(session) on a thread; not_ready while PostgreSQL is away.
-    template <typename Outcome, typename Work>
-    [[nodiscard]] boost::asio::awaitable<Outcome> ask(std::string what, Work work);
+    template <typename Result, typename Work>
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<Result>> ask(std::string what, Work work);
     /// The same for work that no live pour waits for. It queues outside the threads, so that ask()
     /// overtakes it, and is refused long before its client would give up.
-    template <typename Outcome, typename Work>
-    [[nodiscard]] boost::asio::awaitable<Outcome> ask_in_turn(std::string what, Work work);
-    template <typename Outcome, typename Work>
-    [[nodiscard]] Outcome with_session(const std::string& what, Work& work);
+    template <typename Result, typename Work>
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<Result>> ask_in_turn(
+        std::string what, Work work
+    );
+    template <typename Result, typename Work>
+    [[nodiscard]] wire::Outcome<Result> with_session(const std::string& what, Work& work);
     [[nodiscard]] boost::asio::awaitable<HeartbeatGrouper::Stored> store_heartbeats(
         std::vector<fleet::HelloRequest> requests
     );

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <expected>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -40,11 +41,11 @@ http::Response plain(int status, std::string body) {
 }
 
 /// Any page may show it.
-http::Response status_response(StatusOutcome outcome) {
-    if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
-        return to_response(*problem);
+http::Response status_response(wire::Outcome<std::string> outcome) {
+    if (!outcome) {
+        return to_response(outcome.error());
     }
-    auto response = json(std::move(std::get<std::string>(outcome)));
+    auto response = json(std::move(*outcome));
     response.headers.push_back(http::Header{"Access-Control-Allow-Origin", "*"});
     response.headers.push_back(http::Header{"Cache-Control", "max-age=5"});
     return response;
@@ -113,31 +114,24 @@ http::Request head_of(const http::Request& request) {
 }
 
 template <typename Reply>
-http::Response answer_of(const std::variant<Reply, wire::Problem>& outcome) {
-    if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
-        return to_response(*problem);
-    }
-    return json(wire::encode(std::get<Reply>(outcome)));
+http::Response answer_of(const wire::Outcome<Reply>& outcome) {
+    return outcome ? json(wire::encode(*outcome)) : to_response(outcome.error());
 }
 
-/// The decoded body, or the problem that it has.
 template <typename Message>
-using Decoded = std::variant<Message, wire::Problem>;
-
-template <typename Message>
-Decoded<Message> decode(const std::string& body, Message (*decoder)(std::string_view)) {
+wire::Outcome<Message> decode(const std::string& body, Message (*decoder)(std::string_view)) {
     try {
         return decoder(body);
     } catch (const Error& failure) {
         if (failure.kind() != ErrorKind::protocol) {
             throw;
         }
-        return malformed(failure.what());
+        return std::unexpected(malformed(failure.what()));
     }
 }
 
 template <typename Message>
-asio::awaitable<Decoded<Message>> decode_on(
+asio::awaitable<wire::Outcome<Message>> decode_on(
     asio::any_io_executor parsers, std::string body, Message (*decoder)(std::string_view)
 ) {
     if (body.size() <= parse_here_bytes) {
@@ -224,38 +218,37 @@ asio::awaitable<http::Response> Routes::post(
 }
 
 /// Without TLS the header says who asks, and only this machine can ask.
-Routes::Admission Routes::identify(const http::Request& request) const {
+wire::Outcome<Routes::Admitted> Routes::identify(const http::Request& request) const {
     if (!request.peer.tls) {
         std::string controller(http::find(request.headers, "Tapline-Controller"));
         if (!fleet::is_controller_name(controller)) {
-            return no_controller();
+            return std::unexpected(no_controller());
         }
         return Admitted{std::move(controller)};
     }
     if (auto problem = check_certificate(request.peer, clock_.now_utc(), false)) {
-        return std::move(*problem);
+        return std::unexpected(std::move(*problem));
     }
     return Admitted{request.peer.name};
 }
 
-asio::awaitable<Routes::Admission> Routes::admit(http::Request request, bool fresh) {
-    Admission identity = identify(request);
-    if (!request.peer.tls || std::holds_alternative<wire::Problem>(identity)) {
+asio::awaitable<wire::Outcome<Routes::Admitted>> Routes::admit(http::Request request, bool fresh) {
+    auto identity = identify(request);
+    if (!request.peer.tls || !identity) {
         co_return identity;
     }
-    auto admitted = std::get<Admitted>(std::move(identity));
-    const AdmitOutcome outcome = co_await backend_.admit(caller_of(request.peer), fresh);
-    if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
-        co_return *problem;
+    Admitted admitted = std::move(*identity);
+    const auto standing = co_await backend_.admit(caller_of(request.peer), fresh);
+    if (!standing) {
+        co_return std::unexpected(standing.error());
     }
-    const auto standing = std::get<fleet::Standing>(outcome);
-    if (standing == fleet::Standing::revoked) {
-        co_return fleet::problems::revoked(admitted.controller);
+    if (*standing == fleet::Standing::revoked) {
+        co_return std::unexpected(fleet::problems::revoked(admitted.controller));
     }
-    admitted.pending = standing == fleet::Standing::pending;
+    admitted.pending = *standing == fleet::Standing::pending;
     // A pending device may only say hello; the reply puts it on hold.
     if (admitted.pending && route_of(request.target) != "hello") {
-        co_return fleet::problems::pending(admitted.controller);
+        co_return std::unexpected(fleet::problems::pending(admitted.controller));
     }
     co_return admitted;
 }
@@ -271,13 +264,11 @@ asio::awaitable<http::Response> Routes::enroll(http::Request request) {
     auto decoded = co_await decode_on<wire::EnrollRequest>(
         parsers_, std::move(request.body), &wire::decode_enroll_request
     );
-    if (const auto* problem = std::get_if<wire::Problem>(&decoded)) {
-        co_return to_response(*problem);
+    if (!decoded) {
+        co_return to_response(decoded.error());
     }
-    auto message = std::get<wire::EnrollRequest>(std::move(decoded));
-    const EnrollOutcome outcome = co_await backend_.enroll(std::move(message), address);
-    const auto* problem = std::get_if<wire::Problem>(&outcome);
-    if (problem != nullptr && problem->status < 500) {
+    const auto outcome = co_await backend_.enroll(std::move(*decoded), address);
+    if (!outcome && outcome.error().status < 500) {
         attempts_.failed(address, clock_.now_mono());
     }
     co_return answer_of(outcome);
@@ -293,43 +284,38 @@ asio::awaitable<http::Response> Routes::renew(http::Request request) {
     auto decoded = co_await decode_on<wire::RenewRequest>(
         parsers_, std::move(request.body), &wire::decode_renew_request
     );
-    if (const auto* problem = std::get_if<wire::Problem>(&decoded)) {
-        co_return to_response(*problem);
+    if (!decoded) {
+        co_return to_response(decoded.error());
     }
-    auto message = std::get<wire::RenewRequest>(std::move(decoded));
-    const EnrollOutcome outcome =
-        co_await backend_.renew(caller_of(request.peer), std::move(message));
+    const auto outcome = co_await backend_.renew(caller_of(request.peer), std::move(*decoded));
     co_return answer_of(outcome);
 }
 
 asio::awaitable<http::Response> Routes::findings(http::Request request) {
-    const Admission admission = co_await admit(head_of(request), true);
-    if (const auto* problem = std::get_if<wire::Problem>(&admission)) {
-        co_return to_response(*problem);
+    const auto admitted = co_await admit(head_of(request), true);
+    if (!admitted) {
+        co_return to_response(admitted.error());
     }
-    const auto& admitted = std::get<Admitted>(admission);
-    std::string controller = admitted.controller;
+    std::string controller = admitted->controller;
     auto decoded = co_await decode_on<wire::Findings>(
         parsers_, std::move(request.body), &wire::decode_findings
     );
-    if (const auto* problem = std::get_if<wire::Problem>(&decoded)) {
-        co_return to_response(*problem);
+    if (!decoded) {
+        co_return to_response(decoded.error());
     }
-    auto message = std::get<wire::Findings>(std::move(decoded));
-    const FindingsOutcome outcome =
-        co_await backend_.findings(std::move(controller), std::move(message));
-    if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
-        co_return to_response(*problem);
+    const auto outcome = co_await backend_.findings(std::move(controller), std::move(*decoded));
+    if (!outcome) {
+        co_return to_response(outcome.error());
     }
-    co_return json(wire::encode_findings_reply(std::get<bool>(outcome)));
+    co_return json(wire::encode_findings_reply(*outcome));
 }
 
 asio::awaitable<http::Response> Routes::revision_file(http::Request request, std::string id) {
-    const Admission admission = co_await admit(head_of(request), true);
-    if (const auto* problem = std::get_if<wire::Problem>(&admission)) {
-        co_return to_response(*problem);
+    const auto admitted = co_await admit(head_of(request), true);
+    if (!admitted) {
+        co_return to_response(admitted.error());
     }
-    const RevisionFileOutcome outcome = co_await backend_.revision_file(std::move(id));
+    const auto outcome = co_await backend_.revision_file(std::move(id));
     co_return answer_of(outcome);
 }
 
@@ -351,16 +337,15 @@ fleet::HelloRequest Routes::hello_request(
 }
 
 std::optional<fleet::HelloRequest> Routes::as_heartbeat(const http::Request& request) {
-    const Admission identity = identify(request);
-    if (std::holds_alternative<wire::Problem>(identity) || request.body.size() > parse_here_bytes) {
+    const auto identity = identify(request);
+    if (!identity || request.body.size() > parse_here_bytes) {
         return std::nullopt;
     }
     auto decoded = decode(request.body, &wire::decode_hello);
-    auto* message = std::get_if<wire::Hello>(&decoded);
-    if (message == nullptr || !pace_.extend_session(message->journal_id, clock_.now_mono())) {
+    if (!decoded || !pace_.extend_session(decoded->journal_id, clock_.now_mono())) {
         return std::nullopt;
     }
-    return hello_request(request, std::move(*message), std::get<Admitted>(identity));
+    return hello_request(request, std::move(*decoded), *identity);
 }
 
 asio::awaitable<http::Response> Routes::hello(http::Request request) {
@@ -373,17 +358,16 @@ asio::awaitable<http::Response> Routes::hello(http::Request request) {
             co_return hello_response(std::move(*answered), enrolled);
         }
     }
-    const Admission admission = co_await admit(head_of(request), true);
-    if (const auto* problem = std::get_if<wire::Problem>(&admission)) {
-        co_return to_response(*problem);
+    const auto admitted = co_await admit(head_of(request), true);
+    if (!admitted) {
+        co_return to_response(admitted.error());
     }
-    const auto& admitted = std::get<Admitted>(admission);
     auto decoded =
         co_await decode_on<wire::Hello>(parsers_, std::move(request.body), &wire::decode_hello);
-    if (const auto* problem = std::get_if<wire::Problem>(&decoded)) {
-        co_return to_response(*problem);
+    if (!decoded) {
+        co_return to_response(decoded.error());
     }
-    auto message = std::get<wire::Hello>(std::move(decoded));
+    auto message = std::move(*decoded);
     if (message.journal_id.size() == journal_id_chars) {
         // Turning a hello away costs next to nothing. A batch would be built, sent and parsed
         // first.
@@ -394,16 +378,18 @@ asio::awaitable<http::Response> Routes::hello(http::Request request) {
         }
     }
     fleet::add_wait_to_clock(message, (clock_.now_mono() - arrived_at).count());
-    fleet::HelloRequest asked = hello_request(request, std::move(message), admitted);
-    HelloOutcome outcome = co_await backend_.hello(std::move(asked));
-    co_return hello_response(std::move(outcome), admitted);
+    fleet::HelloRequest asked = hello_request(request, std::move(message), *admitted);
+    auto outcome = co_await backend_.hello(std::move(asked));
+    co_return hello_response(std::move(outcome), *admitted);
 }
 
-http::Response Routes::hello_response(HelloOutcome outcome, const Admitted& admitted) {
-    if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
-        return to_response(*problem);
+http::Response Routes::hello_response(
+    wire::Outcome<wire::HelloReply> outcome, const Admitted& admitted
+) {
+    if (!outcome) {
+        return to_response(outcome.error());
     }
-    auto& reply = std::get<wire::HelloReply>(outcome);
+    auto& reply = *outcome;
     std::int64_t heartbeat_s = rules_.heartbeat.count();
     // The backend shortens the heartbeat of a device that is queued in a rollout.
     if (reply.directives.heartbeat_s < wire::Directives().heartbeat_s) {
@@ -425,22 +411,21 @@ http::Response Routes::hello_response(HelloOutcome outcome, const Admitted& admi
 asio::awaitable<http::Response> Routes::pours(
     http::Request request, std::string journal_id, std::int64_t epoch
 ) {
-    const Admission admission = co_await admit(head_of(request), false);
-    if (const auto* problem = std::get_if<wire::Problem>(&admission)) {
-        co_return to_response(*problem);
+    const auto admitted = co_await admit(head_of(request), false);
+    if (!admitted) {
+        co_return to_response(admitted.error());
     }
-    const auto& admitted = std::get<Admitted>(admission);
     const OneBatch only(settling_, journal_id);
     if (!only) {
         co_return to_response(journal_busy());
     }
-    std::string controller = admitted.controller;
+    std::string controller = admitted->controller;
     auto decoded =
         co_await decode_on<wire::Batch>(parsers_, std::move(request.body), &wire::decode_batch);
-    if (const auto* problem = std::get_if<wire::Problem>(&decoded)) {
-        co_return to_response(*problem);
+    if (!decoded) {
+        co_return to_response(decoded.error());
     }
-    auto batch = std::get<wire::Batch>(std::move(decoded));
+    auto batch = std::move(*decoded);
     batch.journal_id = std::move(journal_id);
     batch.epoch = epoch;
     const std::size_t rows = batch.rows.size();
@@ -450,35 +435,33 @@ asio::awaitable<http::Response> Routes::pours(
     if (observer_) {
         observer_(rows, outcome, std::chrono::steady_clock::now() - began);
     }
-    if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
-        wire::Problem told = *problem;
+    if (!outcome) {
+        wire::Problem told = outcome.error();
         if (told.code == "hold" && told.retry_after) {
             told.retry_after = std::min(*told.retry_after, std::chrono::seconds(hold_pause_s()));
         }
         co_return to_response(told);
     }
-    co_return json(wire::encode(std::get<wire::Ack>(outcome)));
+    co_return json(wire::encode(*outcome));
 }
 
 asio::awaitable<http::Response> Routes::epoch(http::Request request, std::string journal_id) {
-    const Admission admission = co_await admit(head_of(request), true);
-    if (const auto* problem = std::get_if<wire::Problem>(&admission)) {
-        co_return to_response(*problem);
+    const auto admitted = co_await admit(head_of(request), true);
+    if (!admitted) {
+        co_return to_response(admitted.error());
     }
-    const auto& admitted = std::get<Admitted>(admission);
     if (!is_uuid(journal_id)) {
         co_return to_response(malformed("the path must hold the journal's UUID in lower case"));
     }
-    std::string controller = admitted.controller;
+    std::string controller = admitted->controller;
     auto decoded = co_await decode_on<wire::EpochRequest>(
         parsers_, std::move(request.body), &wire::decode_epoch_request
     );
-    if (const auto* problem = std::get_if<wire::Problem>(&decoded)) {
-        co_return to_response(*problem);
+    if (!decoded) {
+        co_return to_response(decoded.error());
     }
-    auto message = std::get<wire::EpochRequest>(std::move(decoded));
-    const EpochOutcome outcome =
-        co_await backend_.epoch(std::move(controller), std::move(journal_id), std::move(message));
+    const auto outcome =
+        co_await backend_.epoch(std::move(controller), std::move(journal_id), std::move(*decoded));
     co_return answer_of(outcome);
 }
 

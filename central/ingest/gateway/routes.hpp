@@ -7,7 +7,6 @@
 #include <set>
 #include <string>
 #include <string_view>
-#include <variant>
 #include <vector>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -67,14 +66,14 @@ class Routes {
         bool pending = false;
     };
 
-    using Admission = std::variant<Admitted, wire::Problem>;
-
     [[nodiscard]] boost::asio::awaitable<http::Response> post(
         http::Request request, std::vector<std::string> parts
     );
     /// The part of admit() that needs no database.
-    [[nodiscard]] Admission identify(const http::Request& request) const;
-    [[nodiscard]] boost::asio::awaitable<Admission> admit(http::Request request, bool fresh);
+    [[nodiscard]] wire::Outcome<Admitted> identify(const http::Request& request) const;
+    [[nodiscard]] boost::asio::awaitable<wire::Outcome<Admitted>> admit(
+        http::Request request, bool fresh
+    );
     [[nodiscard]] boost::asio::awaitable<http::Response> enroll(http::Request request);
     [[nodiscard]] boost::asio::awaitable<http::Response> renew(http::Request request);
     [[nodiscard]] boost::asio::awaitable<http::Response> findings(http::Request request);
@@ -96,7 +95,9 @@ class Routes {
     [[nodiscard]] fleet::HelloRequest hello_request(
         const http::Request& request, wire::Hello message, const Admitted& admitted
     ) const;
-    [[nodiscard]] http::Response hello_response(HelloOutcome outcome, const Admitted& admitted);
+    [[nodiscard]] http::Response hello_response(
+        wire::Outcome<wire::HelloReply> outcome, const Admitted& admitted
+    );
 
     /// Until an agent asks whether a hold is over.
     [[nodiscard]] std::int64_t hold_pause_s() const noexcept;

@@ -8,7 +8,6 @@
 #include <new>
 #include <string_view>
 #include <utility>
-#include <variant>
 
 #include <zlib.h>
 
@@ -215,8 +214,9 @@ Verified verify_export(const std::filesystem::path& file) {
         so_far.hash = batch->hash;
         // The times don't matter here, so neither does the moment.
         const auto prepared = settle::prepare("import", std::move(*batch), 0);
-        if (const auto* problem = std::get_if<wire::Problem>(&prepared)) {
-            throw bad_file("contradiction", file, problem->code + ": " + problem->detail);
+        if (!prepared) {
+            const wire::Problem& problem = prepared.error();
+            throw bad_file("contradiction", file, problem.code + ": " + problem.detail);
         }
     }
     const bool same = so_far.batches == end.batches && so_far.rows == end.rows &&

@@ -6,7 +6,6 @@
 #include <optional>
 #include <thread>
 #include <utility>
-#include <variant>
 
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>
@@ -234,10 +233,10 @@ wire::Ack settle_patiently(
 ) {
     for (int left = max_tries;; --left) {
         auto outcome = settle_one(settler, controller, batch);
-        if (auto* ack = std::get_if<wire::Ack>(&outcome)) {
-            return std::move(*ack);
+        if (outcome) {
+            return std::move(*outcome);
         }
-        const auto& problem = std::get<wire::Problem>(outcome);
+        const auto& problem = outcome.error();
         if (problem.action != "retry" || left == 1) {
             give_up(problem);
         }

@@ -74,11 +74,11 @@ std::string first_fault(pg::Session& copy, const std::string& journal_id) {
 }
 
 void take(Replayed& replayed, const settle::Outcome& outcome) {
-    if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
-        replayed.refused = problem->code;
+    if (!outcome) {
+        replayed.refused = outcome.error().code;
         return;
     }
-    const auto& ack = std::get<wire::Ack>(outcome);
+    const auto& ack = *outcome;
     replayed.settled = replayed.rows - static_cast<std::int64_t>(ack.quarantined.size());
     for (const auto& kept : ack.quarantined) {
         ++replayed.quarantined[kept.code];
@@ -142,16 +142,13 @@ std::vector<Replayed> replay_samples(pg::Session& copy) {
         const std::int64_t now_us =
             std::chrono::microseconds(system_clock().now_utc().time_since_epoch()).count();
         const auto prepared = settle::prepare(controller, std::move(batch), now_us);
-        if (const auto* problem = std::get_if<wire::Problem>(&prepared)) {
-            replayed.refused = problem->code;
+        if (!prepared) {
+            replayed.refused = prepared.error().code;
         } else {
             settle::GroupOptions options{std::chrono::milliseconds(5'000)};
             // Samples have no trusted time, and one that waited wouldn't exercise the rules.
             options.guess_uncertain = true;
-            take(
-                replayed,
-                settle::settle_one_by_one(copy, std::get<settle::Prepared>(prepared), options)
-            );
+            take(replayed, settle::settle_one_by_one(copy, *prepared, options));
         }
         if (replayed.refused.empty()) {
             replayed.refused = first_fault(copy, journal_id);

@@ -535,11 +535,11 @@ Trial try_rules(pg::Session& session, const TrialPour& pour) {
         bar::require_pour_insert(rules);
         const auto prepared =
             settle::prepare(trial_controller, batch_of(session, pour), now_ms() * 1'000);
-        if (const auto* problem = std::get_if<wire::Problem>(&prepared)) {
-            trial.faults.push_back(problem->detail);
+        if (!prepared) {
+            trial.faults.push_back(prepared.error().detail);
             return trial;
         }
-        settle_twice(session, pour, std::get<settle::Prepared>(prepared), trial);
+        settle_twice(session, pour, *prepared, trial);
         if (trial.faults.empty()) {
             note_missing_indexes(session, rules, trial);
         }

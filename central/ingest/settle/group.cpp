@@ -1,6 +1,7 @@
 #include "central/ingest/settle/group.hpp"
 
 #include <algorithm>
+#include <expected>
 #include <optional>
 #include <span>
 #include <utility>
@@ -200,7 +201,7 @@ std::vector<Outcome> run_group_transaction(
     pg::Transaction transaction(session, pg::QueuedBegin{});
     // Nothing else joins this round trip: during a hold no table may be locked or waited for.
     if (auto reason = begin_settling(session, options)) {
-        return std::vector<Outcome>(batches.size(), problems::hold(*reason));
+        return std::vector<Outcome>(batches.size(), std::unexpected(problems::hold(*reason)));
     }
     GroupContext context = read_group_context(session, batches, assumed);
     const std::vector<Part>& parts = context.parts;
@@ -212,7 +213,7 @@ std::vector<Outcome> run_group_transaction(
     std::span<const SettleRow> rest = rows;
     for (const auto& part : parts) {
         if (part.refused) {
-            outcomes.emplace_back(*part.refused);
+            outcomes.emplace_back(std::unexpect, *part.refused);
         } else {
             const auto own = rest.first(part.batch->rows.size() - part.first);
             rest = rest.subspan(own.size());
@@ -258,14 +259,14 @@ Outcome settle_one_by_one(
     for (std::size_t turn = 0; turn <= batch.rows.size(); ++turn) {
         pg::Transaction transaction(session);
         if (auto reason = begin_settling(session, options)) {
-            return problems::hold(*reason);
+            return std::unexpected(problems::hold(*reason));
         }
         session.run(check_at_once_sql);
         GroupContext context = read_group_context(session, {&batch}, std::nullopt);
         const Part& part = context.parts.front();
         if (part.refused) {
             transaction.commit();
-            return *part.refused;
+            return std::unexpected(*part.refused);
         }
         std::size_t next = part.first;
         if (next == batch.rows.size()) {
@@ -283,7 +284,9 @@ Outcome settle_one_by_one(
         move_cursors(session, {{&batch, next - 1}});
         commit_taken(transaction, options, taken);
     }
-    return problems::try_later("unsettled", "the batch didn't finish; it is sent again");
+    return std::unexpected(
+        problems::try_later("unsettled", "the batch didn't finish; it is sent again")
+    );
 }
 
 }  // namespace tapline::settle

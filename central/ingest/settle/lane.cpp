@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <exception>
+#include <expected>
 #include <utility>
 
 #include <fmt/format.h>
@@ -72,7 +73,7 @@ void Lane::push(JobPtr job) {
         }
     }
     if (job) {
-        job->done(problems::try_later("stopping", "central is shutting down"));
+        job->done(std::unexpected(problems::try_later("stopping", "central is shutting down")));
         return;
     }
     wake_.notify_one();
@@ -173,7 +174,7 @@ void Lane::refuse_queued(const std::string& code, const std::string& detail) {
         refused.swap(queue_);
     }
     for (const auto& job : refused) {
-        job->done(problems::try_later(code, detail));
+        job->done(std::unexpected(problems::try_later(code, detail)));
     }
 }
 

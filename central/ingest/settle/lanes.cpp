@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <expected>
 #include <functional>
 #include <utility>
 
@@ -42,7 +43,7 @@ GroupOptions group_options(const SettleOptions& options, std::chrono::millisecon
 
 void answer_all(const Jobs& jobs, const wire::Problem& problem) {
     for (const auto& job : jobs) {
-        job->done(problem);
+        job->done(std::unexpected(problem));
     }
 }
 
@@ -199,7 +200,7 @@ bool FastWork::run_each(pg::Session& session, Jobs jobs) {
             return false;
         }
         if (*fault == Fault::schema) {
-            job->done(no_rules());
+            job->done(std::unexpected(no_rules()));
             continue;
         }
         penalties_.add(job->batch.batch.journal_id);
@@ -232,10 +233,10 @@ bool SlowWork::run(pg::Session& session, Jobs jobs) {
         return true;
     }
     if (*fault == Fault::schema) {
-        job.done(no_rules());
+        job.done(std::unexpected(no_rules()));
         return true;
     }
-    job.done(*fault == Fault::session ? database_lost() : busy());
+    job.done(std::unexpected(*fault == Fault::session ? database_lost() : busy()));
     return *fault != Fault::session;
 }
 

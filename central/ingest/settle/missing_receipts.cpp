@@ -45,9 +45,8 @@ MissingRecords store_missing_receipts(
     pg::Session& session, const wire::Batch& batch, Seq cursor, const DecideOptions& options
 ) {
     const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
-    const auto checked = prepare("", batch, now.count());
-    const auto* prepared = std::get_if<Prepared>(&checked);
-    if (prepared == nullptr) {
+    const auto prepared = prepare("", batch, now.count());
+    if (!prepared) {
         return {};
     }
     const auto times = narrow_batch_times(session, *prepared, 0);

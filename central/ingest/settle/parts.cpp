@@ -155,10 +155,10 @@ std::vector<Part> place_batches(
             look_for_gap(session, part);
         }
         auto placed = position(*batch, cursor);
-        if (auto* problem = std::get_if<wire::Problem>(&placed)) {
-            part.refused = std::move(*problem);
+        if (!placed) {
+            part.refused = std::move(placed.error());
         } else {
-            part.first = std::get<std::size_t>(placed);
+            part.first = *placed;
             if (batch->batch.last_seq < part.cursor.cursor) {
                 part.refused = check_behind(session, *batch, part.cursor.cursor);
             }

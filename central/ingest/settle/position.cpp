@@ -1,29 +1,28 @@
 #include "central/ingest/settle/position.hpp"
 
 #include <algorithm>
+#include <expected>
 
 #include "central/ingest/settle/core/problems.hpp"
 
 namespace tapline::settle {
 
-std::variant<std::size_t, wire::Problem> position(
-    const Prepared& prepared, const std::optional<Cursor>& cursor
-) {
+wire::Outcome<std::size_t> position(const Prepared& prepared, const std::optional<Cursor>& cursor) {
     const auto& batch = prepared.batch;
     if (!cursor) {
-        return problems::unknown_journal(batch.journal_id);
+        return std::unexpected(problems::unknown_journal(batch.journal_id));
     }
     if (cursor->controller != prepared.controller) {
-        return problems::foreign_journal(batch.journal_id);
+        return std::unexpected(problems::foreign_journal(batch.journal_id));
     }
     if (cursor->closed) {
-        return problems::epoch_closed(batch.epoch);
+        return std::unexpected(problems::epoch_closed(batch.epoch));
     }
     if (cursor->contested) {
-        return problems::two_alive(batch.journal_id);
+        return std::unexpected(problems::two_alive(batch.journal_id));
     }
     if (batch.first_seq - 1 > cursor->cursor) {
-        return problems::gap(cursor->cursor + 1);
+        return std::unexpected(problems::gap(cursor->cursor + 1));
     }
     const auto fresh = std::upper_bound(
         batch.rows.begin(),
@@ -36,7 +35,7 @@ std::variant<std::size_t, wire::Problem> position(
     const bool behind = batch.last_seq < cursor->cursor;
     const auto& hash_at_cursor = first == 0 ? batch.prev_hash : prepared.rows[first - 1].hash;
     if (!behind && hash_at_cursor != cursor->hash) {
-        return problems::fork(cursor->cursor);
+        return std::unexpected(problems::fork(cursor->cursor));
     }
     return first;
 }

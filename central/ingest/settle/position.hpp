@@ -4,7 +4,6 @@
 #include <cstddef>
 #include <optional>
 #include <string>
-#include <variant>
 
 #include "central/ingest/settle/core/prepare.hpp"
 
@@ -24,7 +23,7 @@ struct Cursor {
 
 /// Index of the first row that isn't settled yet (rows.size(): none), or why the batch can't be
 /// taken: unknown_journal, not_yours, two_alive, epoch_closed, gap, fork.
-[[nodiscard]] std::variant<std::size_t, wire::Problem> position(
+[[nodiscard]] wire::Outcome<std::size_t> position(
     const Prepared& batch, const std::optional<Cursor>& cursor
 );
 

@@ -1,6 +1,7 @@
 #include "central/ingest/settle/settler.hpp"
 
 #include <atomic>
+#include <expected>
 #include <mutex>
 #include <utility>
 
@@ -63,13 +64,15 @@ class Settler::Impl {
 
     void submit(std::string controller, wire::Batch batch, std::shared_ptr<Reply> reply) {
         if (waiting_.fetch_add(1) >= options_.max_queue) {
-            (*reply)(problems::try_later("overloaded", "too many batches wait to be settled"));
+            (*reply)(std::unexpected(
+                problems::try_later("overloaded", "too many batches wait to be settled")
+            ));
             return;
         }
         // Held while posting: what comes into a joined pool would never be answered.
         const std::lock_guard lock(mutex_);
         if (stopped_) {
-            (*reply)(problems::try_later("stopping", "central is shutting down"));
+            (*reply)(std::unexpected(problems::try_later("stopping", "central is shutting down")));
             return;
         }
         // Hashing a few rows takes less time than waking another thread.
@@ -110,12 +113,12 @@ class Settler::Impl {
             clock_.now_utc().time_since_epoch()
         );
         auto prepared = prepare(std::move(controller), std::move(batch), received.count());
-        if (auto* problem = std::get_if<wire::Problem>(&prepared)) {
-            (*reply)(std::move(*problem));
+        if (!prepared) {
+            (*reply)(std::unexpected(std::move(prepared.error())));
             return;
         }
         auto job = std::make_unique<Job>();
-        job->batch = std::move(std::get<Prepared>(prepared));
+        job->batch = std::move(*prepared);
         job->done = [reply = std::move(reply)](Outcome outcome) { (*reply)(std::move(outcome)); };
         const bool penalised = penalties_.has(job->batch.batch.journal_id);
         (penalised ? slow_ : fast_).push(std::move(job));

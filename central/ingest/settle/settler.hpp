@@ -11,7 +11,6 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <variant>
 
 #include <boost/asio/awaitable.hpp>
 
@@ -24,7 +23,7 @@ class Session;
 namespace tapline::settle {
 
 /// The answer to one batch: an ack is given only after the COMMIT that holds it.
-using Outcome = std::variant<wire::Ack, wire::Problem>;
+using Outcome = wire::Outcome<wire::Ack>;
 
 struct SettleOptions {
     std::string database_url;

@@ -90,9 +90,7 @@ struct AssignmentFixture {
         batch.clock = sample;
         const auto prepared =
             settle::prepare("tap-1", batch, (start_ms / 1'000 + arrival_s) * 1'000'000);
-        static_cast<void>(ack(
-            settle::settle_group(session, {&std::get<settle::Prepared>(prepared)}, options).at(0)
-        ));
+        static_cast<void>(ack(settle::settle_group(session, {&prepared.value()}, options).at(0)));
     }
 
     /// Guest, keg, amount, basis and flags of each receipt.

@@ -29,8 +29,7 @@ TEST_CASE("a verified backup moves what may be pruned to the cursor of its begin
     // An older backup that is verified later takes nothing back.
     CHECK(fleet::mark_backup_verified(room.session, early.id, "bert") == 0);
     CHECK(prunable(room) == 4);
-    const auto reply =
-        std::get<wire::HelloReply>(fleet::hello(room.session, "tap-1", device.hello()));
+    const auto reply = fleet::hello(room.session, "tap-1", device.hello()).value();
     CHECK(reply.prunable_through == 4);
     CHECK(fleet::list_backups(room.session).size() == 2);
 }

@@ -166,7 +166,7 @@ wire::Hello FakeJournal::hello_message() const {
 
 void FakeJournal::hello(pg::Session& session) {
     const auto outcome = fleet::hello(session, controller_, hello_message());
-    REQUIRE(std::holds_alternative<wire::HelloReply>(outcome));
+    REQUIRE(outcome.has_value());
 }
 
 RowHash FakeJournal::hash_at(Seq seq) const {
@@ -258,15 +258,13 @@ settle::Outcome send(settle::Settler& settler, const std::string& controller, wi
 }
 
 wire::Ack ack(const settle::Outcome& outcome) {
-    if (const auto* refused = std::get_if<wire::Problem>(&outcome)) {
-        FAIL("refused: " << refused->status << ' ' << refused->code << ' ' << refused->detail);
+    if (!outcome) {
+        FAIL(
+            "refused: " << outcome.error().status << ' ' << outcome.error().code << ' '
+                        << outcome.error().detail
+        );
     }
-    return std::get<wire::Ack>(outcome);
-}
-
-wire::Problem problem(const settle::Outcome& outcome) {
-    REQUIRE(std::holds_alternative<wire::Problem>(outcome));
-    return std::get<wire::Problem>(outcome);
+    return outcome.value();
 }
 
 }  // namespace tapline::test

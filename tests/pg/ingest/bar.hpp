@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
@@ -96,6 +97,13 @@ void wait_ready(const settle::Settler& settler);
 
 /// Fails the test when it is the other one.
 [[nodiscard]] wire::Ack ack(const settle::Outcome& outcome);
-[[nodiscard]] wire::Problem problem(const settle::Outcome& outcome);
+
+template <typename Result>
+[[nodiscard]] wire::Problem problem(const wire::Outcome<Result>& outcome) {
+    if (outcome) {
+        throw std::logic_error("a problem was expected, but central accepted");
+    }
+    return outcome.error();
+}
 
 }  // namespace tapline::test

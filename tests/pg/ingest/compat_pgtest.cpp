@@ -40,15 +40,13 @@ struct CompatRoom {
     }
 
     wire::Problem refusal(const wire::Hello& message) {
-        const auto outcome = fleet::hello(session, "tap-1", message);
-        REQUIRE(std::holds_alternative<wire::Problem>(outcome));
-        return std::get<wire::Problem>(outcome);
+        return problem(fleet::hello(session, "tap-1", message));
     }
 
     wire::HelloReply reply(const wire::Hello& message) {
         const auto outcome = fleet::hello(session, "tap-1", message);
-        REQUIRE(std::holds_alternative<wire::HelloReply>(outcome));
-        return std::get<wire::HelloReply>(outcome);
+        REQUIRE(outcome.has_value());
+        return outcome.value();
     }
 
     wire::Hello at(const std::string& revision, const std::string& oldest = "") {

@@ -204,9 +204,7 @@ TEST_CASE("Contract.NeverPassesBesideASettleOfTheOlderShape") {
     compat::fix_minimum(contract, {"app", "c0001", "j0002"}, "tester");
     // Between the minimum's move and its COMMIT nothing settles by the old one, nor says hello.
     CHECK(problem(send(settler, "tap-1", journal.all())).code == "hold");
-    CHECK(
-        std::get<wire::Problem>(fleet::hello(room.session, "tap-1", quiet)).code == "being_changed"
-    );
+    CHECK(problem(fleet::hello(room.session, "tap-1", quiet)).code == "being_changed");
     contract.run("COMMIT");
     CHECK(problem(send(settler, "tap-1", journal.all())).code == "journal_too_old");
     CHECK(room.bar.number("SELECT count(*) FROM pours") == 0);
@@ -237,8 +235,7 @@ TEST_CASE("Contract.UnderLoadOfManyJournalsNothingOldIsSettledAfterItsCommit") {
                 batches.emplace_back(one.controller(), one.batch(seq, seq));
             }
             for (const auto& outcome : send_all(settler, batches)) {
-                const auto* ack = std::get_if<wire::Ack>(&outcome);
-                kept += ack != nullptr && !ack->quarantined.empty() ? 1 : 0;
+                kept += outcome && !outcome->quarantined.empty() ? 1 : 0;
             }
         }
     });

@@ -18,14 +18,14 @@ struct CopiedImage : EpochsRoom {
     std::optional<wire::NewJournal> offer(const std::string& controller = "tap-2") {
         auto message = image.hello();
         message.capabilities.emplace_back(wire::new_journal_capability);
-        return std::get<wire::Problem>(fleet::hello(session, controller, message)).new_journal;
+        return problem(fleet::hello(session, controller, message)).new_journal;
     }
 
     Seq cursor_of(const wire::NewJournal& copy) {
         auto message = image.hello();
         message.journal_id = copy.journal_id;
         message.epoch = copy.epoch;
-        return std::get<wire::HelloReply>(fleet::hello(session, "tap-2", message)).cursor;
+        return fleet::hello(session, "tap-2", message).value().cursor;
     }
 
     [[nodiscard]] wire::Batch batch_of(const wire::NewJournal& copy) const {
@@ -113,7 +113,7 @@ TEST_CASE_METHOD(
 }
 
 TEST_CASE_METHOD(CopiedImage, "A hello that can't take a new id registers no journal") {
-    CHECK(std::get<wire::Problem>(fleet::hello(session, "tap-2", image.hello())).new_journal);
+    CHECK(problem(fleet::hello(session, "tap-2", image.hello())).new_journal);
     CHECK(bar.number("SELECT count(*) FROM tapline.journal") == 1);
     CHECK(fleet::list_forks(session, false).at(0).state == "shown_elsewhere");
 }
@@ -135,10 +135,8 @@ TEST_CASE_METHOD(CopiedImage, "Unsent rows of an image count once in any order")
     }
     SECTION("both are in one transaction") {
         const std::int64_t now_us = SystemClock().now_utc().time_since_epoch().count() * 1'000;
-        const auto first =
-            std::get<settle::Prepared>(settle::prepare("tap-2", batch_of(copy), now_us));
-        const auto second =
-            std::get<settle::Prepared>(settle::prepare("tap-1", original.rest(), now_us));
+        const auto first = settle::prepare("tap-2", batch_of(copy), now_us).value();
+        const auto second = settle::prepare("tap-1", original.rest(), now_us).value();
         for (const auto& outcome : settle::settle_group(session, {&first, &second}, {})) {
             CHECK(ack(outcome).acked_through == 5);
         }

@@ -111,7 +111,7 @@ TEST_CASE("rows that come again in another epoch stay what they are") {
     request.last_common_seq = 0;
     request.hash = RowHash{};
     const auto outcome = fleet::ask_epoch(room.session, "tap-1", device.journal.id(), request);
-    const auto grant = std::get<wire::EpochGrant>(outcome);
+    const auto grant = outcome.value();
     CHECK(grant.cursor == 0);
     device.epoch = grant.epoch;
     device.acked = 0;
@@ -172,15 +172,15 @@ TEST_CASE("an epoch is for the journal's own controller") {
     const auto device = room.settled(2);
     const auto asked =
         fleet::ask_epoch(room.session, "tap-2", device.journal.id(), device.request());
-    CHECK(std::get<wire::Problem>(asked).code == "not_yours");
+    CHECK(problem(asked).code == "not_yours");
     const auto unknown = fleet::ask_epoch(room.session, "tap-1", journal_id(9), device.request());
-    CHECK(std::get<wire::Problem>(unknown).code == "unknown_journal");
+    CHECK(problem(unknown).code == "unknown_journal");
     auto odd = device.request();
     odd.reason = "because";
     const auto refused = fleet::ask_epoch(room.session, "tap-1", device.journal.id(), odd);
-    CHECK(std::get<wire::Problem>(refused).status == 400);
-    CHECK(std::get<wire::Problem>(refused).code == "bad_request");
-    CHECK(std::get<wire::Problem>(refused).action == "wait");
+    CHECK(problem(refused).status == 400);
+    CHECK(problem(refused).code == "bad_request");
+    CHECK(problem(refused).action == "wait");
 }
 
 TEST_CASE("a release reaches a journal that has gone two epochs on") {
@@ -203,8 +203,8 @@ TEST_CASE("a release reaches a journal that has gone two epochs on") {
     );
     room.session.run("UPDATE tapline.journal SET last_release = 1");
     const auto outcome = fleet::hello(room.session, "tap-1", device.hello());
-    REQUIRE(std::holds_alternative<wire::HelloReply>(outcome));
-    const auto& released = std::get<wire::HelloReply>(outcome).released;
+    REQUIRE(outcome.has_value());
+    const auto& released = outcome.value().released;
     REQUIRE(released.size() == 1);
     CHECK(released[0].seq == 1);
     device.add(2, "id-2");

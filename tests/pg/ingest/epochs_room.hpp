@@ -87,27 +87,25 @@ struct EpochsRoom {
     /// The code of the refusal, or "".
     std::string hello(const Device& device) {
         const auto outcome = fleet::hello(session, "tap-1", device.hello());
-        const auto* refused = std::get_if<wire::Problem>(&outcome);
-        return refused == nullptr ? std::string() : refused->code;
+        return outcome ? std::string() : outcome.error().code;
     }
 
-    fleet::EpochOutcome ask(const Device& device) {
+    wire::Outcome<wire::EpochGrant> ask(const Device& device) {
         return fleet::ask_epoch(session, "tap-1", device.journal.id(), device.request());
     }
 
     std::string refusal(const Device& device) {
         const auto outcome = ask(device);
-        const auto* refused = std::get_if<wire::Problem>(&outcome);
-        return refused == nullptr ? std::string() : refused->code;
+        return outcome ? std::string() : outcome.error().code;
     }
 
     /// The device goes on in the epoch that it gets.
     wire::EpochGrant repair(Device& device) {
         const auto outcome = ask(device);
-        if (const auto* refused = std::get_if<wire::Problem>(&outcome)) {
-            FAIL("refused: " << refused->code << ' ' << refused->detail);
+        if (!outcome) {
+            FAIL("refused: " << outcome.error().code << ' ' << outcome.error().detail);
         }
-        const auto grant = std::get<wire::EpochGrant>(outcome);
+        const auto grant = outcome.value();
         device.epoch = grant.epoch;
         device.acked = grant.cursor;
         CHECK(grant.hash == device.journal.hash_at(grant.cursor));

@@ -111,8 +111,7 @@ TEST_CASE("a contract waits for each copy of a journal that an operator let go o
         auto message = device.hello();
         message.revision = "j0002";
         message.oldest_unacked_revision = "j0002";
-        CHECK(std::holds_alternative<wire::HelloReply>(fleet::hello(room.session, "tap-1", message))
-        );
+        CHECK(fleet::hello(room.session, "tap-1", message).has_value());
     };
     const auto blocking = [&] { return compat::blockers(room.session, "j0002").size(); };
     CHECK(blocking() == 2);
@@ -305,7 +304,7 @@ TEST_CASE("a moved journal is the new controller's, and the old one is refused")
         Catch::Contains("no controller tap-2")
     );
     const auto foreign = fleet::hello(room.session, "tap-2", device.hello());
-    CHECK(std::get<wire::Problem>(foreign).code == "not_yours");
+    CHECK(problem(foreign).code == "not_yours");
     CHECK(fleet::list_forks(room.session, false).at(0).state == "shown_elsewhere");
     CHECK(fleet::move_journal(room.session, id, "tap-2", "card moved", "anna") == "tap-1");
     CHECK(room.hello(device) == "not_yours");
@@ -318,7 +317,7 @@ TEST_CASE("a moved journal is the new controller's, and the old one is refused")
             .code == "not_yours"
     );
     const auto moved = fleet::hello(room.session, "tap-2", device.hello());
-    CHECK(std::holds_alternative<wire::HelloReply>(moved));
+    CHECK(moved.has_value());
     CHECK(ack(send(room.settler, "tap-2", device.rest())).acked_through == 4);
     CHECK(
         room.bar.number("SELECT count(*) FROM tapline.controller_event"

@@ -44,9 +44,7 @@ struct HeartbeatFixture {
         REQUIRE(heartbeat());
     }
 
-    wire::HelloReply full() {
-        return std::get<wire::HelloReply>(responder.answer(session, request, served));
-    }
+    wire::HelloReply full() { return responder.answer(session, request, served).value(); }
 
     std::optional<wire::HelloReply> heartbeat() {
         return responder.answer_heartbeats(session, {request}, served).front();

@@ -17,22 +17,22 @@ struct HelloRoom {
     Bar bar{session};
     FakeJournal journal{1};
 
-    fleet::HelloOutcome hello(const wire::Hello& message, const std::string& controller = "tap-1") {
+    wire::Outcome<wire::HelloReply> hello(
+        const wire::Hello& message, const std::string& controller = "tap-1"
+    ) {
         return fleet::hello(session, controller, message);
     }
 
     wire::HelloReply reply(const wire::Hello& message) {
         auto outcome = hello(message);
-        if (const auto* refused = std::get_if<wire::Problem>(&outcome)) {
-            FAIL(refused->code);
+        if (!outcome) {
+            FAIL(outcome.error().code);
         }
-        return std::get<wire::HelloReply>(outcome);
+        return outcome.value();
     }
 
     wire::Problem refusal(const wire::Hello& message, const std::string& controller = "tap-1") {
-        auto outcome = hello(message, controller);
-        REQUIRE(std::holds_alternative<wire::Problem>(outcome));
-        return std::get<wire::Problem>(outcome);
+        return problem(hello(message, controller));
     }
 };
 
@@ -169,7 +169,7 @@ TEST_CASE("hello tells a fleet to come back as its journals are let in, within t
     const auto return_s = [&room](std::int64_t journals_per_s) {
         const auto answer =
             fleet::hello(room.session, "tap-1", room.journal.hello_message(), journals_per_s);
-        return std::get<wire::HelloReply>(answer).directives.return_s;
+        return answer.value().directives.return_s;
     };
     CHECK(return_s(50) == 0);
     room.session.run(

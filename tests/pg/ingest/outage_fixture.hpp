@@ -87,8 +87,7 @@ struct OutageFixture {
     /// Returns the batch as an agent would resend it after the ack.
     wire::Batch send_batch(wire::Batch batch) {
         const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
-        const auto prepared =
-            std::get<settle::Prepared>(settle::prepare(journal.controller(), batch, now.count()));
+        const auto prepared = settle::prepare(journal.controller(), batch, now.count()).value();
         batch.evidence = ack(settle::settle_group(session, {&prepared}, {}).at(0)).evidence;
         batch.acked_before = batch.last_seq;
         return batch;

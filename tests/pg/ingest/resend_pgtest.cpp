@@ -83,8 +83,7 @@ struct RestoreFixture {
     settle::Outcome deliver(const wire::Batch& batch, bool row_by_row = false) {
         const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
         const FakeJournal& sender = batch.journal_id == journal.id() ? journal : other;
-        const auto prepared =
-            std::get<settle::Prepared>(settle::prepare(sender.controller(), batch, now.count()));
+        const auto prepared = settle::prepare(sender.controller(), batch, now.count()).value();
         return row_by_row ? settle::settle_one_by_one(session, prepared, {})
                           : settle::settle_group(session, {&prepared}, {}).front();
     }
@@ -107,7 +106,7 @@ struct RestoreFixture {
         wire::Hello message = from.hello_message();
         message.acked_through = acked;
         message.acked_hash = from.hash_at(acked);
-        return std::get<wire::HelloReply>(fleet::hello(session, from.controller(), message));
+        return fleet::hello(session, from.controller(), message).value();
     }
 
     std::string flags(const FakeJournal& of, Seq seq = 1) {
@@ -253,7 +252,7 @@ TEST_CASE_METHOD(RestoreFixture, "A resolved pour gets evidence with its release
     test::resolve_quarantined(session, waiting_id(), instead, anna);
     batch.evidence = {{1, say_hello(journal, 1).released.at(0).evidence}};
     restore();
-    deliver(batch);
+    static_cast<void>(deliver(batch));
     if (instead.volume_ml == 500) {
         CHECK(bar.quarantined_code() == "first_volume_differs");
         CHECK(retry().code == "first_volume_differs");
@@ -279,7 +278,7 @@ TEST_CASE_METHOD(RestoreFixture, "A resent pour without valid evidence is listed
     CHECK(gaps().at(0).outstanding_rows == 0);
     CHECK(settle::list_gap_pours(session, gaps().at(0).id, 0).total == 1);
     restore();
-    deliver(batch);
+    static_cast<void>(deliver(batch));
     CHECK(flags(journal) == "{resent,history_lost}");
 }
 
@@ -303,21 +302,21 @@ TEST_CASE_METHOD(RestoreFixture, "A pour that runs during a gap's mark isn't fla
     set(row, "card_uid", Text{"8c5efc0c"});
     set(row, "price_cents", std::monostate{});
     journal.add(std::move(row));
-    deliver(journal.batch(1, 1));
+    static_cast<void>(deliver(journal.batch(1, 1)));
     CHECK(flags(journal) == expected);
 }
 
 TEST_CASE_METHOD(RestoreFixture, "Pours are flagged from a gap's start to its mark", "[resend]") {
     REQUIRE(settle::record_restore(session, bar.text("SELECT now() - interval '2 hours'")));
-    deliver(add_pour(journal, 150));
-    deliver(add_pour(journal, 90));
+    static_cast<void>(deliver(add_pour(journal, 150)));
+    static_cast<void>(deliver(add_pour(journal, 90)));
     const std::int64_t id = gaps().at(0).id;
     CHECK(settle::mark_gap_seen(session, id, "anna"));
     CHECK_FALSE(settle::mark_gap_seen(session, id, "boris"));
     CHECK_THROWS_AS(settle::mark_gap_seen(session, id + 1, "anna"), Error);
     session.run("UPDATE tapline.gap SET seen_at = now() - interval '30 minutes'");
-    deliver(add_pour(journal, 45));
-    deliver(add_pour(journal, 15));
+    static_cast<void>(deliver(add_pour(journal, 45)));
+    static_cast<void>(deliver(add_pour(journal, 15)));
     CHECK(flags(journal, 1) == "{}");
     CHECK(flags(journal, 2) == "{history_lost}");
     CHECK(flags(journal, 3) == "{history_lost}");
@@ -333,7 +332,7 @@ TEST_CASE_METHOD(
 ) {
     pour_after_backup();
     restore();
-    deliver(add_pour(other, 50));
+    static_cast<void>(deliver(add_pour(other, 50)));
     CHECK(gaps().empty());
     CHECK(problem(deliver(add_pour(journal, 1))).code == "gap");
     const auto listed = settle::list_gap_pours(session, gaps().at(0).id, 10).first;
@@ -369,8 +368,8 @@ TEST_CASE_METHOD(RestoreFixture, "A new epoch that starts low is no gap", "[rese
     wire::EpochRequest request;
     request.reason = "salvage";
     const auto granted = fleet::ask_epoch(session, "tap-1", journal.id(), request);
-    REQUIRE(std::get<wire::EpochGrant>(granted).cursor == 0);
-    batch.epoch = std::get<wire::EpochGrant>(granted).epoch;
+    REQUIRE(granted.value().cursor == 0);
+    batch.epoch = granted.value().epoch;
     CHECK(ack(deliver(batch)).evidence == batch.evidence);
     CHECK(bar.balance_cents(1) == 9'550);
     CHECK(gaps().empty());
@@ -387,7 +386,7 @@ TEST_CASE_METHOD(RestoreFixture, "A rollback opens no gap and may charge again",
     }
     restore();
     say_hello(journal, 1);
-    deliver(batch);
+    static_cast<void>(deliver(batch));
     CHECK(bar.balance_cents(1) == (charge_again ? 9'550 : 10'000));
     CHECK(bar.balance_cents(2) == (charge_again ? 10'000 : 8'600));
     CHECK(flags(journal) == "{resent}");
@@ -409,7 +408,7 @@ TEST_CASE_METHOD(RestoreFixture, "A hello stores the device's clock offset", "[r
     const auto ahead = system_clock().now_utc() + std::chrono::hours(3);
     for (const std::int64_t utc_ms : {ahead.time_since_epoch().count(), INT64_MIN}) {
         message.clock.utc_ms = utc_ms;
-        REQUIRE(std::holds_alternative<wire::HelloReply>(fleet::hello(session, "tap-1", message)));
+        REQUIRE(fleet::hello(session, "tap-1", message).has_value());
         CHECK(
             bar.number("SELECT round(max(clock_offset_ms) / 3.6e6) FROM tapline.controller") == 3
         );

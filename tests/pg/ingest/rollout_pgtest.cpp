@@ -84,8 +84,7 @@ struct RolloutFixture {
     wire::HelloReply reply(int number) {
         const fleet::HelloRequest request{hello(number), 50};
         const auto heartbeat = responder.answer_heartbeats(session, {request}, {}).front();
-        return heartbeat ? *heartbeat
-                         : std::get<wire::HelloReply>(responder.answer(session, request, {}));
+        return heartbeat ? *heartbeat : responder.answer(session, request, {}).value();
     }
 
     std::optional<wire::RevisionOrder> order(int number) {

@@ -119,9 +119,8 @@ struct RoundTripFixture {
         const Seq seq = std::ssize(journal.rows()) + 1;
         journal.add(pour(seq, fmt::format("pour-{}", seq), 100));
         const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
-        const auto batch = std::get<settle::Prepared>(
-            settle::prepare(journal.controller(), journal.batch(seq, seq), now.count())
-        );
+        const auto batch =
+            settle::prepare(journal.controller(), journal.batch(seq, seq), now.count()).value();
         relay.take_round_trips();
         CHECK(ack(settle::settle_group(lane, {&batch}, {}).at(0)).acked_through == seq);
         CHECK(bar.balance_cents(1) == 10'000 - seq * 45);

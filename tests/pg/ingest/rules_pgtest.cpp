@@ -687,8 +687,7 @@ TEST_CASE(
         while (!done) {
             journal.add(pour(settled + 1, fmt::format("pour-{}", settled + 1), 1));
             const auto batch = journal.batch(settled + 1, settled + 1);
-            while (!std::holds_alternative<wire::Ack>(send(f.settler, journal.controller(), batch))
-            ) {
+            while (!send(f.settler, journal.controller(), batch).has_value()) {
                 std::this_thread::sleep_for(std::chrono::milliseconds(5));
             }
             ++settled;

@@ -52,7 +52,7 @@ struct FaultsRoom {
 void send_until_acked(settle::Settler& settler, const FakeJournal& journal) {
     for (int attempt = 0; attempt < 200; ++attempt) {
         const auto outcome = send(settler, journal.controller(), journal.all());
-        if (std::holds_alternative<wire::Ack>(outcome)) {
+        if (outcome.has_value()) {
             return;
         }
         REQUIRE(problem(outcome).status == 503);
@@ -112,7 +112,7 @@ TEST_CASE("a backend terminated in mid-transaction gives 503, and the resend set
         });
         const auto outcome =
             send(settler, "tap-1", room.journal.batch(1, rows / rounds * (round + 1)));
-        CHECK((std::holds_alternative<wire::Ack>(outcome) || problem(outcome).status == 503));
+        CHECK((outcome.has_value() || problem(outcome).status == 503));
         killer.join();
     }
     send_until_acked(settler, room.journal);

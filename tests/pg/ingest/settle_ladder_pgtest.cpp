@@ -202,10 +202,10 @@ TEST_CASE("a table altered beside the prepared statements costs a retry, and no 
             for (int attempt = 0; attempt < 50; ++attempt) {
                 wait_ready(room.settler);
                 outcome = send(room.settler, "tap-1", room.good.batch(next, next));
-                if (std::holds_alternative<wire::Ack>(outcome)) {
+                if (outcome.has_value()) {
                     break;
                 }
-                CHECK(std::get<wire::Problem>(outcome).status == 503);
+                CHECK(problem(outcome).status == 503);
             }
             CHECK(ack(outcome).quarantined.empty());
         }
@@ -276,8 +276,7 @@ TEST_CASE("what the role may not do, or the database hasn't got, is no row's fau
         settle::Settler settler{options_for(url)};
         wait_ready(settler);
         const auto outcome = send(settler, "tap-1", journal.all());
-        REQUIRE(std::holds_alternative<wire::Problem>(outcome));
-        CHECK(std::get<wire::Problem>(outcome).status == 503);
+        CHECK(problem(outcome).status == 503);
         session.run("GRANT UPDATE ON guests TO settler");
         wait_ready(settler);
         CHECK(ack(send(settler, "tap-1", journal.all())).quarantined.empty());

@@ -31,7 +31,9 @@ struct TrustRoom {
         return fleet::invite(session, name, taps, 1h, "tester").code;
     }
 
-    fleet::EnrollOutcome enroll(pg::Session& on, const std::string& code, const pki::Key& key) {
+    wire::Outcome<wire::Enrolled> enroll(
+        pg::Session& on, const std::string& code, const pki::Key& key
+    ) {
         wire::EnrollRequest request;
         request.code = code;
         request.csr = pki::Request::make(key);
@@ -40,8 +42,8 @@ struct TrustRoom {
 
     fleet::Caller enrolled(const std::string& name, const pki::Key& key) {
         const auto outcome = enroll(session, code(name), key);
-        REQUIRE(std::holds_alternative<wire::Enrolled>(outcome));
-        return caller(pki::Certificate::from_pem(std::get<wire::Enrolled>(outcome).certificate));
+        REQUIRE(outcome.has_value());
+        return caller(pki::Certificate::from_pem(outcome.value().certificate));
     }
 
     /// A certificate of ours that this database knows nothing of.
@@ -65,9 +67,8 @@ struct TrustRoom {
     fleet::Standing standing(const fleet::Caller& who) { return fleet::admit(session, who); }
 };
 
-std::string outcome_code_of(const fleet::EnrollOutcome& outcome) {
-    const auto* problem = std::get_if<wire::Problem>(&outcome);
-    return problem == nullptr ? "enrolled" : problem->code;
+std::string outcome_code_of(const wire::Outcome<wire::Enrolled>& outcome) {
+    return outcome ? "enrolled" : outcome.error().code;
 }
 
 }  // namespace
@@ -101,7 +102,7 @@ TEST_CASE("enrolling a name again puts the new key in the old one's place") {
     CHECK(room.standing(first) == fleet::Standing::enrolled);  // not before the code is used
     const auto outcome = room.enroll(room.session, code, pki::Key::generate());
     REQUIRE(outcome_code_of(outcome) == "enrolled");
-    CHECK(std::get<wire::Enrolled>(outcome).taps == std::vector<std::int64_t>{3, 4});
+    CHECK(outcome.value().taps == std::vector<std::int64_t>{3, 4});
     CHECK(room.standing(first) == fleet::Standing::revoked);
 }
 
@@ -200,9 +201,7 @@ TEST_CASE("a renewal keeps the key, both certificates count, and the grace time 
     request.csr = pki::Request::make(key);
     const auto outcome = fleet::renew(room.session, room.issuer, known, request);
     REQUIRE(outcome_code_of(outcome) == "enrolled");
-    const auto next =
-        TrustRoom::caller(pki::Certificate::from_pem(std::get<wire::Enrolled>(outcome).certificate)
-        );
+    const auto next = TrustRoom::caller(pki::Certificate::from_pem(outcome.value().certificate));
     CHECK(room.standing(next) == fleet::Standing::enrolled);
     CHECK(room.standing(known) == fleet::Standing::enrolled);  // the answer may have been lost
     auto late = known;
@@ -300,8 +299,8 @@ TEST_CASE("a rollback carries image tokens, the devices' roots and alerts") {
     TrustRoom failed;
     TrustRoom restored;
     const auto token = fleet::create_image_token(failed.session, 2, 1, "tester");
-    failed.enroll(failed.session, token.code, pki::Key::generate());
-    failed.enroll(failed.session, token.code, pki::Key::generate());
+    static_cast<void>(failed.enroll(failed.session, token.code, pki::Key::generate()));
+    static_cast<void>(failed.enroll(failed.session, token.code, pki::Key::generate()));
     fleet::retire(failed.session, "device", "drowned", "tester");
     failed.session.run(R"sql(
 UPDATE tapline.certificate SET root_ids = '{a,b}', issuer_id = 'a';

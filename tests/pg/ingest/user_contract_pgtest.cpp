@@ -1,6 +1,5 @@
 // Contracts that require a user revision, and user revisions that require a PostgreSQL revision.
 #include <string>
-#include <variant>
 
 #include <catch2/catch.hpp>
 
@@ -36,7 +35,7 @@ FROM unnest('{a,b,c}'::text[]) WITH ORDINALITY AS u(id, n)
         hello.user_revisions->oldest_unacked = oldest;
         hello.user_revisions->chain_digest = std::string(head.empty() ? 0U : 64U, digest);
         hello.user_revisions->accepts_remote = true;
-        return std::get<wire::HelloReply>(fleet::hello(session, "tap-1", hello));
+        return fleet::hello(session, "tap-1", hello).value();
     }
 
     std::string reasons() {

@@ -34,7 +34,7 @@ struct ValuesFixture {
 
     static settle::Prepared prepared(const wire::Batch& rows) {
         const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
-        return std::get<settle::Prepared>(settle::prepare("tap-1", rows, now.count()));
+        return settle::prepare("tap-1", rows, now.count()).value();
     }
 
     [[nodiscard]] settle::Prepared batch() const { return prepared(journal.all()); }

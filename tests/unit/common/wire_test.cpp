@@ -1,6 +1,7 @@
 #include "common/wire/wire.hpp"
 
 #include <bit>
+#include <expected>
 #include <limits>
 #include <random>
 
@@ -421,11 +422,11 @@ std::string irregular_rows(std::mt19937_64& random) {
 }
 
 template <typename Read>
-std::variant<std::vector<RawPour>, std::string> rows_or_error(Read read) {
+std::expected<std::vector<RawPour>, std::string> rows_or_error(Read read) {
     try {
         return read();
     } catch (const Error& error) {
-        return std::string(error.what());
+        return std::unexpected(error.what());
     }
 }
 
@@ -449,7 +450,7 @@ TEST_CASE("Irregular rows of a batch give the same values and errors as a full J
             return wire::Reader(tree).list<RawPour>("rows", wire::max_batch_rows, wire::read_row);
         });
         REQUIRE(rows_or_error([&] { return wire::decode_batch(text).rows; }) == expected);
-        accepted += expected.index() == 0 ? 1 : 0;
+        accepted += expected ? 1 : 0;
     }
     CHECK(accepted > 500);
     CHECK(accepted < 1'400);

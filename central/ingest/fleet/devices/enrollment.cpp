@@ -1,6 +1,7 @@
 #include "central/ingest/fleet/devices/enrollment.hpp"
 
 #include <algorithm>
+#include <expected>
 #include <optional>
 
 #include <fmt/format.h>
@@ -228,7 +229,7 @@ ImageDevice add_image_device(
 
 /// Runs in the caller's transaction. Wrong codes don't lock an image token, because one mistyped
 /// card would then shut out all the others.
-EnrollOutcome enroll_with_image_token(
+wire::Outcome<wire::Enrolled> enroll_with_image_token(
     pg::Session& session,
     const Issuer& issuer,
     const wire::EnrollRequest& request,
@@ -236,41 +237,43 @@ EnrollOutcome enroll_with_image_token(
     const std::string& from
 ) {
     if (!level::has(session, level::Feature::fleet_upkeep)) {
-        return problems::code_wrong();
+        return std::unexpected(problems::code_wrong());
     }
     const std::string id = code_id(request.code);
     const auto tokens = pg::decode_all<ImageTokenRow>(session.query(lock_image_token_sql, id));
     if (tokens.empty() || !same(tokens[0].code_hash.value, code_hash(request.code))) {
-        return problems::code_wrong();
+        return std::unexpected(problems::code_wrong());
     }
     // A known key has lost central's answer and asks again.
     const auto known =
         session.query(find_image_device_sql, id, settle::bytea_of(csr.public_hash()));
     if (tokens[0].is_revoked || (known.empty() && tokens[0].is_expired)) {
-        return problems::code_expired();
+        return std::unexpected(problems::code_expired());
     }
     if (known.empty() && tokens[0].is_used_up) {
-        return problems::code_used_up();
+        return std::unexpected(problems::code_used_up());
     }
     const auto is_tap = [](std::int64_t tap) { return tap >= 0 && tap <= INT32_MAX; };
     if (!std::all_of(request.taps.begin(), request.taps.end(), is_tap)) {
-        return settle::problems::bad_request("bad_request", "a tap's number is out of range");
+        return std::unexpected(
+            settle::problems::bad_request("bad_request", "a tap's number is out of range")
+        );
     }
     const auto device = known.empty() ? add_image_device(session, issuer, request, csr, from)
                                       : pg::decode<ImageDevice>(known[0]);
     if (device.certificate_state == "revoked") {
-        return problems::revoked(device.name);
+        return std::unexpected(problems::revoked(device.name));
     }
     auto enrolled = answer(session, issuer, device.name, device.certificate_pem);
     enrolled.pending = device.certificate_state == "pending";
     return enrolled;
 }
 
-void log_image_enrollment(const EnrollOutcome& outcome, const std::string& from) {
-    if (const auto* enrolled = std::get_if<wire::Enrolled>(&outcome)) {
-        spdlog::info("enrolled {} from {} with an image token", enrolled->name, from);
+void log_image_enrollment(const wire::Outcome<wire::Enrolled>& outcome, const std::string& from) {
+    if (outcome) {
+        spdlog::info("enrolled {} from {} with an image token", outcome->name, from);
     } else {
-        spdlog::warn("enrolling from {}: {}", from, std::get<wire::Problem>(outcome).code);
+        spdlog::warn("enrolling from {}: {}", from, outcome.error().code);
     }
 }
 
@@ -283,7 +286,7 @@ UtcTime newest_expiry(pg::Session& session, const Caller& caller) {
 
 }  // namespace
 
-EnrollOutcome enroll(
+wire::Outcome<wire::Enrolled> enroll(
     pg::Session& session,
     const Issuer& issuer,
     const wire::EnrollRequest& request,
@@ -291,7 +294,7 @@ EnrollOutcome enroll(
 ) {
     const auto csr = read_request(request.csr);
     if (!csr) {
-        return problems::malformed_request();
+        return std::unexpected(problems::malformed_request());
     }
     const std::string id = code_id(request.code);
     pg::Transaction transaction(session);
@@ -306,12 +309,12 @@ EnrollOutcome enroll(
     const auto row = pg::decode<EnrollmentRow>(found[0]);
     const std::string& name = row.controller;
     const auto no = [&](wire::Problem problem) {
-        return refuse(session, transaction, id, name, from, std::move(problem));
+        return std::unexpected(refuse(session, transaction, id, name, from, std::move(problem)));
     };
     if (!row.has_attempts_left) {
         // Not written down any more: who goes on trying must not fill the table.
         spdlog::warn("enrolling {} from {}: code_locked", printable(name), from);
-        return problems::code_locked();
+        return std::unexpected(problems::code_locked());
     }
     if (!same(row.code_hash.value, code_hash(request.code))) {
         return no(problems::code_wrong());
@@ -342,7 +345,7 @@ EnrollOutcome enroll(
     return enrolled;
 }
 
-EnrollOutcome renew(
+wire::Outcome<wire::Enrolled> renew(
     pg::Session& session,
     const Issuer& issuer,
     const Caller& caller,
@@ -350,20 +353,20 @@ EnrollOutcome renew(
 ) {
     const auto csr = read_request(request.csr);
     if (!csr) {
-        return problems::malformed_request();
+        return std::unexpected(problems::malformed_request());
     }
     if (csr->public_hash() != caller.key_hash) {
-        return problems::not_same_key();
+        return std::unexpected(problems::not_same_key());
     }
     const SystemClock clock;
     if (clock.now_utc() > newest_expiry(session, caller) + issuer.grace) {
-        return problems::grace_over();
+        return std::unexpected(problems::grace_over());
     }
     switch (admit(session, caller)) {
         case Standing::revoked:
-            return problems::revoked(caller.name);
+            return std::unexpected(problems::revoked(caller.name));
         case Standing::pending:
-            return problems::pending(caller.name);
+            return std::unexpected(problems::pending(caller.name));
         case Standing::enrolled:
             break;
     }

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <string>
-#include <variant>
 
 #include "central/db/pg/session.hpp"
 #include "central/ingest/fleet/devices/caller.hpp"
@@ -21,15 +20,13 @@ struct Issuer {
     std::chrono::seconds grace{365 * 86'400};
 };
 
-using EnrollOutcome = std::variant<wire::Enrolled, wire::Problem>;
-
 /// Blocks: one short transaction. The same key with the same code gives the same certificate as
 /// long as the code is valid: the answer may have been lost. A Problem is one of
 /// problems::code_wrong, code_locked, code_expired, code_used (403) or malformed_request (400).
 /// With an image token's code, the device becomes a new, pending controller; further Problems are
 /// code_used_up and revoked (403).
 /// from: the address, for the record. Throws Error{pg | unreachable}.
-[[nodiscard]] EnrollOutcome enroll(
+[[nodiscard]] wire::Outcome<wire::Enrolled> enroll(
     pg::Session& session,
     const Issuer& issuer,
     const wire::EnrollRequest& request,
@@ -38,7 +35,7 @@ using EnrollOutcome = std::variant<wire::Enrolled, wire::Problem>;
 
 /// The next certificate for the same key. A Problem: revoked, not_same_key, grace_over (403),
 /// pending (503), malformed_request (400). Throws as enroll.
-[[nodiscard]] EnrollOutcome renew(
+[[nodiscard]] wire::Outcome<wire::Enrolled> renew(
     pg::Session& session,
     const Issuer& issuer,
     const Caller& caller,

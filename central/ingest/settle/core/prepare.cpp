@@ -179,14 +179,14 @@ std::string storable_id(const RawPour& row) {
     return fits ? text->bytes : std::string();
 }
 
-std::variant<Prepared, wire::Problem> prepare(
+wire::Outcome<Prepared> prepare(
     std::string controller, wire::Batch batch, std::int64_t received_us
 ) {
     using Check = Verdict (*)(const wire::Batch&);
     static constexpr Check checks[] = {check_envelope, check_order, check_absent};
     for (const auto check : checks) {
         if (auto problem = check(batch)) {
-            return std::move(*problem);
+            return std::unexpected(std::move(*problem));
         }
     }
     Prepared prepared;
@@ -194,7 +194,7 @@ std::variant<Prepared, wire::Problem> prepare(
     prepared.batch = std::move(batch);
     prepared.received_us = received_us;
     if (auto problem = fill_rows(prepared, received_us)) {
-        return std::move(*problem);
+        return std::unexpected(std::move(*problem));
     }
     return prepared;
 }

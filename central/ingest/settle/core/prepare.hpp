@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <variant>
 #include <vector>
 
 #include "central/ingest/settle/core/pour_time.hpp"
@@ -32,7 +31,7 @@ struct Prepared {
 /// codes bad_journal_id, bad_epoch, bad_revision, empty_batch, too_many_rows, wrong_first_seq,
 /// wrong_last_seq, not_ascending, absent_mismatch, columns_not_ascending, truncated_not_alone,
 /// hash_mismatch.
-[[nodiscard]] std::variant<Prepared, wire::Problem> prepare(
+[[nodiscard]] wire::Outcome<Prepared> prepare(
     std::string controller, wire::Batch batch, std::int64_t received_us
 );
 

@@ -62,7 +62,7 @@ TEST_CASE("Metrics: answers are counted by outcome and code, their time in a his
     metrics.batch(10, ack, 300ms);
     tapline::wire::Problem problem;
     problem.code = "gap";
-    metrics.batch(5, problem, 1ms);
+    metrics.batch(5, std::unexpected(problem), 1ms);
     metrics.request("pours", 200, 4ms);
     const std::string text = metrics.text(Moment{});
     CHECK(line_of(text, "tapline_pours_total{outcome=\"settled\"}").ends_with(" 18"));

@@ -1,3 +1,5 @@
+#include <expected>
+
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/thread_pool.hpp>
@@ -239,7 +241,7 @@ TEST_CASE("Routes: a problem of the backend goes out whole") {
     gap.action = "resync";
     gap.expected_seq = 12;
     gap.retry_after = std::chrono::seconds(3);
-    gateway.backend.outcome = gap;
+    gateway.backend.outcome = std::unexpected(gap);
     const auto response = gateway.ask(pours(wire::encode(batch_of(1))));
     check_problem(response, 409, "gap", "resync");
     CHECK(http::find(response.headers, "Retry-After") == "3");

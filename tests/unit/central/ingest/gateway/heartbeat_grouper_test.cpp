@@ -1,5 +1,6 @@
 #include "central/ingest/gateway/heartbeat_grouper.hpp"
 
+#include <expected>
 #include <map>
 #include <thread>
 
@@ -40,7 +41,7 @@ struct GrouperFixture {
             throw std::runtime_error("a bug");
         }
         if (database == Database::away) {
-            co_return not_ready();
+            co_return std::unexpected(not_ready());
         }
         fleet::HeartbeatReplies replies;
         for (const auto& request : groups.emplace_back(std::move(group))) {
@@ -60,11 +61,11 @@ struct GrouperFixture {
             [this, number](const std::exception_ptr& failure, const HeartbeatOutcome& outcome) {
                 if (!outcome) {
                     answers[number] = failure ? "thrown" : "full hello";
-                } else if (const auto* reply = std::get_if<wire::HelloReply>(&*outcome)) {
+                } else if (const auto& reply = *outcome) {
                     answers[number] = std::to_string(reply->cursor);
                     server_utc_ms[number] = reply->server_utc_ms;
                 } else {
-                    answers[number] = std::get<wire::Problem>(*outcome).code;
+                    answers[number] = reply.error().code;
                 }
             };
         boost::asio::co_spawn(io, grouper.submit(std::move(request), interval), record);

@@ -52,7 +52,7 @@ class Counting final : public tapline::test::FakeBackend {
         co_return ack;
     }
 
-    [[nodiscard]] boost::asio::awaitable<tapline::gateway::HelloOutcome> hello(
+    [[nodiscard]] boost::asio::awaitable<tapline::wire::Outcome<tapline::wire::HelloReply>> hello(
         tapline::fleet::HelloRequest
     ) override {
         tapline::wire::HelloReply reply;

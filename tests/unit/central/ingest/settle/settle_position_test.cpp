@@ -30,7 +30,7 @@ Prepared rows_3_4_7() {
     return prepared;
 }
 
-std::variant<std::size_t, wire::Problem> at(Seq cursor, std::uint8_t hash) {
+wire::Outcome<std::size_t> at(Seq cursor, std::uint8_t hash) {
     Cursor known;
     known.controller = "tap-1";
     known.cursor = cursor;
@@ -38,29 +38,28 @@ std::variant<std::size_t, wire::Problem> at(Seq cursor, std::uint8_t hash) {
     return position(rows_3_4_7(), known);
 }
 
-std::string code(const std::variant<std::size_t, wire::Problem>& placed) {
-    const auto* problem = std::get_if<wire::Problem>(&placed);
-    return problem == nullptr ? std::string() : problem->code;
+std::string code(const wire::Outcome<std::size_t>& placed) {
+    return placed ? std::string() : placed.error().code;
 }
 
 }  // namespace
 
 TEST_CASE("a batch starts right after the cursor, or before it") {
-    CHECK(std::get<std::size_t>(at(1, 1)) == 0);
-    CHECK(std::get<std::size_t>(at(2, 1)) == 0);
-    CHECK(std::get<std::size_t>(at(3, 3)) == 1);
-    CHECK(std::get<std::size_t>(at(4, 4)) == 2);
-    CHECK(std::get<std::size_t>(at(6, 4)) == 2);
-    CHECK(std::get<std::size_t>(at(7, 7)) == 3);
+    CHECK(at(1, 1).value() == 0);
+    CHECK(at(2, 1).value() == 0);
+    CHECK(at(3, 3).value() == 1);
+    CHECK(at(4, 4).value() == 2);
+    CHECK(at(6, 4).value() == 2);
+    CHECK(at(7, 7).value() == 3);
 }
 
 TEST_CASE("a batch far behind the cursor is a resend") {
-    CHECK(std::get<std::size_t>(at(900, 99)) == 3);
+    CHECK(at(900, 99).value() == 3);
 }
 
 TEST_CASE("a batch beyond cursor + 1 is a gap") {
-    CHECK(code(at(0, 0)) == "gap");
-    CHECK(std::get<wire::Problem>(at(0, 0)).expected_seq == 1);
+    REQUIRE(code(at(0, 0)) == "gap");
+    CHECK(at(0, 0).error().expected_seq == 1);
 }
 
 TEST_CASE("another chain at the cursor is a fork") {
