@@ -1,6 +1,6 @@
 #include "agent/endpoint/server.hpp"
 
-#include <variant>
+#include <expected>
 
 #include <sys/socket.h>
 #include <unistd.h>
@@ -29,7 +29,7 @@ constexpr std::size_t max_body_bytes = std::size_t{64} * 1024;
 constexpr std::chrono::seconds transfer_limit{2};
 constexpr std::chrono::milliseconds accept_retry_pause{50};
 
-using ReadResult = std::variant<http::Request, HttpStream::Failure>;
+using ReadResult = std::expected<http::Request, HttpStream::Failure>;
 
 asio::awaitable<ReadResult> read_request(HttpStream* stream) {
     beast::flat_buffer buffer(max_header_bytes + max_body_bytes);
@@ -48,7 +48,7 @@ asio::awaitable<ReadResult> read_request(HttpStream* stream) {
         failure = beast::http::error::bad_target;
     }
     if (failure) {
-        co_return failure;
+        co_return std::unexpected(failure);
     }
     http::Request request(std::string(message.method_string()), std::string(message.target()));
     for (const auto& field : message) {
@@ -184,15 +184,15 @@ void Server::admit(tcp::socket socket) {
 }
 
 asio::awaitable<void> Server::serve(std::shared_ptr<HttpStream> stream) {
-    ReadResult result = co_await read_request(stream.get());
-    if (const auto* failure = std::get_if<HttpStream::Failure>(&result)) {
-        http::Response rejection = rejection_for(*failure);
+    auto request = co_await read_request(stream.get());
+    if (!request) {
+        http::Response rejection = rejection_for(request.error());
         co_await write_response(stream.get(), std::move(rejection));
         co_await discard_input(stream.get());
         co_return;
     }
     incomplete_.remove(stream.get());
-    Reply reply = co_await routes_.handle(std::move(std::get<http::Request>(result)));
+    Reply reply = co_await routes_.handle(std::move(*request));
     if (reply) {
         co_await write_response(stream.get(), std::move(*reply));
     }
