@@ -103,7 +103,7 @@ asio::awaitable<Connector::Result> Connector::connect(
         now = std::chrono::steady_clock::now();
     }
     if (attempts.cancelled) {
-        co_return std::string("wasn't reached: the attempt was cancelled");
+        co_return std::unexpected("wasn't reached: the attempt was cancelled");
     }
     cancel();
     if (attempts.connected) {
@@ -112,7 +112,7 @@ asio::awaitable<Connector::Result> Connector::connect(
     if (!all_failed()) {
         attempts.last_failure = asio::error::timed_out;
     }
-    co_return "can't be reached: " + attempts.last_failure.message();
+    co_return std::unexpected("can't be reached: " + attempts.last_failure.message());
 }
 
 asio::awaitable<Connector::Result> Connector::connect(
@@ -129,7 +129,7 @@ asio::awaitable<Connector::Result> Connector::connect(
         auto token = asio::redirect_error(asio::use_awaitable, failure);
         const auto found = co_await resolver.async_resolve(host, port, token);
         if (failure) {
-            co_return "can't be resolved: " + failure.message();
+            co_return std::unexpected("can't be resolved: " + failure.message());
         }
         endpoints = connection_order(Endpoints(found.begin(), found.end()));
     }

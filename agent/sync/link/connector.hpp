@@ -2,9 +2,9 @@
 #pragma once
 
 #include <chrono>
+#include <expected>
 #include <memory>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include <boost/asio/awaitable.hpp>
@@ -21,7 +21,7 @@ using Endpoints = std::vector<boost::asio::ip::tcp::endpoint>;
 class Connector {
   public:
     /// A socket, or the reason for its absence, worded to follow the host's name.
-    using Result = std::variant<std::string, boost::asio::ip::tcp::socket>;
+    using Result = std::expected<boost::asio::ip::tcp::socket, std::string>;
 
     explicit Connector(const boost::asio::any_io_executor& executor);
 

@@ -203,10 +203,11 @@ asio::awaitable<void> HttpsTransport::Connection::open(std::optional<Proxy> prox
     const std::string host = proxy ? proxy->host : address_.host;
     const std::string port = proxy ? proxy->port : address_.port;
     auto result = co_await connector_.connect(host, port, std::min(limits_.connect, deadline_));
-    if (const auto* why = std::get_if<std::string>(&result)) {
-        throw proxy ? proxy_unreachable(*proxy, *why) : central_unreachable(address_, *why);
+    if (!result) {
+        const std::string& why = result.error();
+        throw proxy ? proxy_unreachable(*proxy, why) : central_unreachable(address_, why);
     }
-    socket() = std::get<asio::ip::tcp::socket>(std::move(result));
+    socket() = std::move(*result);
     boost::system::error_code ignored;  // without it answers only take a little longer
     socket().set_option(asio::ip::tcp::no_delay(true), ignored);
     if (proxy) {

@@ -20,12 +20,14 @@ struct ThreeAddresses {
         queued.connect(dropping.local_endpoint());
     }
 
+    /// co_spawn can't pass on a Result, which has no default constructor.
+    asio::awaitable<void> connect(Endpoints endpoints, std::chrono::milliseconds timeout) {
+        result = co_await connector.connect(std::move(endpoints), timeout);
+    }
+
     void start(Endpoints endpoints, std::chrono::milliseconds timeout) {
-        auto done = [this](const std::exception_ptr& failure, Connector::Result outcome) {
-            CHECK_FALSE(failure);
-            result = std::move(outcome);
-        };
-        asio::co_spawn(io, connector.connect(std::move(endpoints), timeout), done);
+        auto done = [](const std::exception_ptr& failure) { CHECK_FALSE(failure); };
+        asio::co_spawn(io, connect(std::move(endpoints), timeout), done);
     }
 
     asio::io_context io;
@@ -35,7 +37,7 @@ struct ThreeAddresses {
     tcp::socket refusing{io, tcp::v4()};
     tcp::socket queued{io};
     Connector connector{io.get_executor()};
-    Connector::Result result;
+    Connector::Result result{std::unexpect};
 };
 
 }  // namespace
@@ -43,13 +45,13 @@ struct ThreeAddresses {
 TEST_CASE_METHOD(ThreeAddresses, "Connector: dead addresses don't hide a working one") {
     start({dropping.local_endpoint(), refusing.local_endpoint(), working.local_endpoint()}, 30s);
     io.run();
-    CHECK(std::get<tcp::socket>(result).remote_endpoint() == working.local_endpoint());
+    CHECK(result.value().remote_endpoint() == working.local_endpoint());
 }
 
 TEST_CASE_METHOD(ThreeAddresses, "Connector: attempts end at the timeout") {
     start({dropping.local_endpoint(), refusing.local_endpoint()}, 50ms);
     io.run_for(30s);
-    CHECK_THAT(std::get<std::string>(result), Catch::Contains("timed out"));
+    CHECK_THAT(result.error_or(""), Catch::Contains("timed out"));
 }
 
 TEST_CASE_METHOD(ThreeAddresses, "Connector: attempts end when they are cancelled") {
@@ -57,7 +59,7 @@ TEST_CASE_METHOD(ThreeAddresses, "Connector: attempts end when they are cancelle
     io.poll();
     connector.cancel();
     io.run_for(30s);
-    CHECK_THAT(std::get<std::string>(result), Catch::Contains("cancelled"));
+    CHECK_THAT(result.error_or(""), Catch::Contains("cancelled"));
 }
 
 TEST_CASE("Connector: families alternate, so the limit never drops a whole one") {
