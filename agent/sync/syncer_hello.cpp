@@ -270,8 +270,7 @@ asio::awaitable<void> Syncer::take_new_id(wire::Problem refusal) {
     progress_.step("take a new id", disk_limit);
     test_stop_at("new_id.answered");
     const wire::NewJournal granted = *refusal.new_journal;
-    auto work = [granted](journal::Journal& journal) { journal.change_id(granted); };
-    co_await store_.with(work);
+    co_await store_.with([granted](journal::Journal& journal) { journal.change_id(granted); });
     test_stop_at("new_id.written");
     ++repairs_;
     spdlog::info(

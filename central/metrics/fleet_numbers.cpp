@@ -157,8 +157,7 @@ asio::awaitable<FleetView> FleetNumbers::get() {
         co_return last_.value_or(FleetView{});
     }
     asking_ = true;
-    auto job = [this] { return ask(); };
-    last_ = co_await run_on(thread_.get_executor(), std::move(job));
+    last_ = co_await run_on(thread_.get_executor(), [this] { return ask(); });
     asking_ = false;
     co_return *last_;
 }

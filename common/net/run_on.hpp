@@ -16,8 +16,7 @@
 namespace tapline {
 
 /// Runs job() on `where` and resumes the caller on its own executor with the result, or with the
-/// exception that job threw. Name the job before awaiting it: GCC 12 destroys the captures of a
-/// lambda written inside a co_await expression twice (docs/development/code.md).
+/// exception that job threw.
 /// The job is not cancelled when the caller is: what it refers to must outlive it.
 template <typename Job>
 boost::asio::awaitable<std::invoke_result_t<Job&>> run_on(

@@ -3,7 +3,6 @@
 #include <fstream>
 
 #include <sys/timex.h>
-#include <time.h>
 
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -13,15 +12,8 @@
 
 namespace tapline {
 
-// Not std::chrono::system_clock: on a 32-bit Pi that one ends in 2038.
 UtcTime SystemClock::now_utc() const {
-    timespec now{};
-    ::clock_gettime(CLOCK_REALTIME, &now);
-    const std::chrono::nanoseconds part(now.tv_nsec);
-    return UtcTime(
-        std::chrono::seconds(now.tv_sec) +
-        std::chrono::duration_cast<std::chrono::milliseconds>(part)
-    );
+    return std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
 }
 
 MonoTime SystemClock::now_mono() const {

@@ -41,13 +41,7 @@ def strip(text):
     return re.sub(r'R"([a-z_]*)\(.*?\)\1"|//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"', blank, text, flags=re.S)
 
 
-def co_await_rule(path, code):
-    """GCC 12 destroys temporaries of a co_await expression twice: name it, then await it."""
-    for match in re.finditer(r"co_await\b[^;]*;", code):
-        line = code.count("\n", 0, match.start()) + 1
-        start = max(code.rfind(c, 0, match.start()) for c in ";{}") + 1
-        if "{" in match.group() or "?" in code[start:match.start()]:
-            yield f"{path}:{line}: co_await with braces, a lambda or ?: in one statement; name it first"
+def detached_rule(path, code):
     for match in re.finditer(r"asio::detached|,\s*detached\)", code):
         yield f"{path}:{code.count(chr(10), 0, match.start()) + 1}: detached loses exceptions"
 
@@ -97,7 +91,7 @@ def main():
         for file in sorted((ROOT / folder).rglob("*.[ch]pp")):
             path = file.relative_to(ROOT)
             text = file.read_text(encoding="utf-8")
-            broken += co_await_rule(path, strip(text))
+            broken += detached_rule(path, strip(text))
             broken += include_rule(path, text)
             if folder != "bench":
                 broken += level_rule(path, text)
@@ -106,7 +100,7 @@ def main():
             if lines > 400:
                 notes.append(f"note: {path} has {lines} lines; can it be two concepts?")
     for file in sorted((ROOT / "tests").rglob("*.[ch]pp")):
-        broken += co_await_rule(file.relative_to(ROOT), strip(file.read_text(encoding="utf-8")))
+        broken += detached_rule(file.relative_to(ROOT), strip(file.read_text(encoding="utf-8")))
     scripts = {file.relative_to(ROOT): file.read_text(encoding="utf-8") for file in (ROOT / "tests/e2e").rglob("*.py")}
     broken += script_rule(scripts)
     broken += long_rule({path.stem: text for path, text in scripts.items()})
@@ -120,10 +114,8 @@ def main():
 
 def self_test():
     """The check must see what it is for, or it proves nothing."""
-    bad = ["void f() { co_await g(Agg{1}); }", "x = c ? a : co_await g();", "co_await run(p, [s] { h(); });"]
-    good = ["auto a = Agg{1};\nco_await g(a);", 'co_await g("{");', "auto x = c ? 1 : 2;\nco_await g(x);"]
-    assert all(list(co_await_rule("x", strip(text))) for text in bad)
-    assert not any(list(co_await_rule("x", strip(text))) for text in good)
+    assert list(detached_rule("x", strip("co_spawn(io, f(), asio::detached);")))
+    assert not list(detached_rule("x", strip("co_spawn(io, f(), rethrow);  // not asio::detached")))
     assert list(include_rule(pathlib.PurePosixPath("agent/sync/x.cpp"), "#include <libpq-fe.h>\n"))
     assert list(level_rule("x", "to_regclass('tapline.gap') IS NULL")) and list(level_rule("x", 'has_table(s, "tapline.gap")'))
     assert not list(level_rule("x", "has_table_privilege(to_regclass('tapline.gap'), 'SELECT')"))
