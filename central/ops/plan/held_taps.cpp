@@ -141,6 +141,7 @@ void ChangeHold::keep() {
     }
 }
 
+// NOLINTNEXTLINE(bugprone-exception-escape): only a bug or a lack of memory gets past the catch.
 ChangeHold::~ChangeHold() {
     if (held_ && (paused_ || stays_on_failure_) && std::uncaught_exceptions() > 0) {
         stop_keeper();
