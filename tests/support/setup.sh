@@ -255,16 +255,16 @@ require_toolchain() {
         require_version GCC 16.2 "$(g++ -dumpfullversion 2>/dev/null)"
 }
 
+# is_preset_build <build directory>: false if a plain `cmake -B` or an older commit has configured it, or nothing has.
+is_preset_build() { grep -qs '^CMAKE_COMPILE_WARNING_AS_ERROR:' "$1/CMakeCache.txt"; }
+
 # configure_preset <preset> [-D...]
 configure_preset() {
     require_toolchain || return
-    local cache=$root/build/$1/CMakeCache.txt
-    [ "$1" != release ] || cache=$root/build/CMakeCache.txt
-    # A plain `cmake -B build` or an older commit may have used the preset's directory. CMake would refuse another
-    # generator there, and would keep another compiler. Only today's presets set this variable.
-    if [ -e "$cache" ] && ! grep -q '^CMAKE_COMPILE_WARNING_AS_ERROR:' "$cache"; then
-        set -- "$@" --fresh
-    fi
+    local directory=$root/build/$1
+    [ "$1" != release ] || directory=$root/build
+    # CMake would refuse another generator there, and would keep another compiler.
+    is_preset_build "$directory" || set -- "$@" --fresh
     say "configuring preset $1"
     quietly cmake --preset "$@"
 }

@@ -74,6 +74,13 @@ class Toolchain(Case):
         self.assertRegex(printed, r"needs GCC 16.2 or later, and\s+\S+\s+is\s+16.1")
         self.assertIn(INSTALL_COMMAND, printed)
 
+    def test_clang_refuses_the_library_of_an_older_gcc(self):
+        older = self.work / "g++"
+        older.write_text('#!/bin/sh\n[ "$1" != -dumpfullversion ] || exec echo 12.2.0\nexec g++ "$@"\n')
+        older.chmod(0o755)
+        printed = self.output("cmake", "--preset", "quick", "-B", self.work, f"-DTAPLINE_GCC={older}", code=1)
+        self.assertIn(INSTALL_COMMAND, printed)
+
     def test_the_scripts_replace_the_settings_of_an_older_commit(self):
         script = 'root=$0; . tests/support/setup.sh; configure_preset "$1" -B "$root/$2" -DTAPLINE_TESTS=OFF'
         for preset, directory in (("release", "build"), ("asan", "build/asan")):
