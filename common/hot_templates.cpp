@@ -6,7 +6,9 @@
 
 #include <nlohmann/json.hpp>
 
+// NOLINTBEGIN(bugprone-std-namespace-modification): libstdc++ allows these instantiations.
 template class std::basic_string_view<char>;
 template class std::vector<std::string>;
+// NOLINTEND(bugprone-std-namespace-modification)
 template class nlohmann::basic_json<>;
 template class nlohmann::basic_json<nlohmann::ordered_map>;

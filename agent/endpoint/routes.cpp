@@ -98,6 +98,7 @@ asio::awaitable<Reply> Routes::forward(http::Request request, std::chrono::secon
 asio::awaitable<bool> Routes::probe() {
     http::Request request("GET", std::string(probe_path));
     co_await forward(std::move(request), probe_deadline);
+    // NOLINTNEXTLINE(bugprone-standalone-empty): it overlooks that co_return uses the result.
     co_return health_.error().empty();
 }
 

@@ -96,7 +96,8 @@ bool is_deleted(const JournalKeys& ours) {
     const auto has_no_name = [](const std::optional<FileKey>& key) {
         struct stat status {};
 
-        return key && ::fstat(own_descriptor(*key), &status) == 0 && status.st_nlink == 0;
+        const int descriptor = key ? own_descriptor(*key) : -1;
+        return descriptor >= 0 && ::fstat(descriptor, &status) == 0 && status.st_nlink == 0;
     };
     return has_no_name(ours.main) && has_no_name(ours.wal);
 }

@@ -61,12 +61,13 @@ TEST_CASE("A condition variable uses the wall clock only for a deadline on that 
 
 TEST_CASE("Sleeps and timers don't use the wall clock") {
     CHECK_FALSE(reads_wall_clock([] { std::this_thread::sleep_for(short_wait); }));
-    CHECK_FALSE(reads_wall_clock([] {
-        boost::asio::io_context context;
+    boost::asio::io_context context;
+    const auto wait_for_timer = [&context] {
         boost::asio::steady_timer timer(context, short_wait);
         timer.async_wait([](const boost::system::error_code&) {});
         context.run();
-    }));
+    };
+    CHECK_FALSE(reads_wall_clock(wait_for_timer));
 }
 
 }  // namespace tapline::test

@@ -93,7 +93,9 @@ void commit_slowly(Plain& tap, boost::asio::io_context& io) {
 
     tap.exec("PRAGMA synchronous=FULL; SELECT count(*) FROM pours");
     sqlite3_file* wal = nullptr;
-    sqlite3_file_control(tap.handle(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal);
+    sqlite3_file_control(
+        tap.handle(), "main", SQLITE_FCNTL_JOURNAL_POINTER, static_cast<void*>(&wal)
+    );
     const sqlite3_io_methods* const usual = wal->pMethods;
     SlowMethods slow{*usual, &io};
     slow.xSync = [](sqlite3_file* synced, int) {
