@@ -9,6 +9,7 @@
 
 #include "common/json_text.hpp"
 #include "common/salvage_note.hpp"
+#include "common/strings.hpp"
 #include "common/time_value.hpp"
 
 namespace tapline {
@@ -54,7 +55,7 @@ Verdict take_text(
 
 std::size_t count_chars(std::string_view utf8) noexcept {
     return static_cast<std::size_t>(std::count_if(utf8.begin(), utf8.end(), [](char c) {
-        return (static_cast<unsigned char>(c) & 0xC0U) != 0x80U;
+        return !continues_character(c);
     }));
 }
 
