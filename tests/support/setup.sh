@@ -263,7 +263,7 @@ configure_preset() {
     require_toolchain || return
     local directory=$root/build/$1
     [ "$1" != release ] || directory=$root/build
-    # CMake would refuse another generator there, and would keep another compiler.
+    # In any other directory, CMake would refuse the preset's generator or keep the earlier compiler.
     is_preset_build "$directory" || set -- "$@" --fresh
     say "configuring preset $1"
     quietly cmake --preset "$@"
