@@ -14,6 +14,7 @@ block()
         add_link_options(--gcc-install-dir=${folder} LINKER:-rpath,${folder})
     endif()
     if(version VERSION_LESS 16.2)
+        unset(TAPLINE_GCC CACHE)
         message(FATAL_ERROR "tapline needs GCC 16.2 or later, and ${gcc} is ${version}. "
             "Install it with this command, and configure again with --fresh:\n"
             " sudo env \"PATH=$PATH\" cmake/install_toolchain /opt/toolchain && export PATH=/opt/toolchain/bin:$PATH")

@@ -256,7 +256,11 @@ require_toolchain() {
 }
 
 # is_preset_build <build directory>: false if a plain `cmake -B` or an older commit has configured it, or nothing has.
-is_preset_build() { grep -qs '^CMAKE_COMPILE_WARNING_AS_ERROR:' "$1/CMakeCache.txt"; }
+# It is also false once the directory's tools have moved.
+is_preset_build() {
+    grep -qs '^CMAKE_COMPILE_WARNING_AS_ERROR:' "$1/CMakeCache.txt" &&
+        [ -x "$(sed -n 's/^CMAKE_AR:[A-Z]*=//p' "$1/CMakeCache.txt")" ]
+}
 
 # configure_preset <preset> [-D...]
 configure_preset() {

@@ -80,6 +80,13 @@ class Toolchain(Case):
         older.chmod(0o755)
         printed = self.output("cmake", "--preset", "quick", "-B", self.work, f"-DTAPLINE_GCC={older}", code=1)
         self.assertIn(INSTALL_COMMAND, printed)
+        self.output("cmake", "--preset", "quick", "-B", self.work, "-DTAPLINE_TESTS=OFF")
+
+    def test_the_scripts_start_afresh_when_the_tools_of_a_build_have_moved(self):
+        script = 'root=$0; . tests/support/setup.sh; configure_preset quick -B "$root/build/quick" "$@"'
+        self.output("bash", "-euc", script, self.work, "-DTAPLINE_TESTS=OFF", f"-DCMAKE_AR={self.work}/moved/ar")
+        self.output("bash", "-euc", script, self.work, "-DTAPLINE_TESTS=OFF")
+        self.assertNotIn("moved/ar", (self.work / "build/quick/CMakeCache.txt").read_text())
 
     def test_the_scripts_replace_the_settings_of_an_older_commit(self):
         script = 'root=$0; . tests/support/setup.sh; configure_preset "$1" -B "$root/$2" -DTAPLINE_TESTS=OFF'
