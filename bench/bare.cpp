@@ -289,7 +289,7 @@ void add_receipts(const std::vector<Row>& rows, Transaction& calls) {
         bases.text(std::string_view("unchanged"));
     }
     calls.push_back(
-        {sql::insert_receipts_with_interval,
+        {sql::insert_receipts,
          literals(
              pour_ids,
              journals,

@@ -25,20 +25,12 @@ std::string help_row(const std::string& name, const std::string& text) {
     return wrapped(text, fmt::format("  {:<{}}", name, help_column - 2));
 }
 
-const std::string& long_name(const OptionInfo& option) {
-    return option.names[option.names.size() > 1 && option.names.front().size() == 2 ? 1 : 0];
-}
-
 std::string option_row(const OptionInfo& option) {
-    std::string name = option.names.front();
-    name += name == long_name(option) ? "" : ',' + long_name(option);
+    std::string name = joined(option.names, ",");
     name += option.value_name.empty() ? "" : ' ' + option.value_name;
     name += option.is_list ? " ..." : "";
     name += option.is_required ? " REQUIRED" : "";
-    Lines notes = option.notes;
-    if (option.names.back() != long_name(option)) {
-        notes.push_back("formerly " + option.names.back());
-    }
+    const Lines& notes = option.notes;
     return help_row(name, option.help + (notes.empty() ? "" : " (" + joined(notes, "; ") + ")"));
 }
 
@@ -134,16 +126,12 @@ void find_similar(
 ) {
     for (const Command& command : group.subcommands()) {
         const CommandInfo& info = command.info();
-        const auto resembles = [&word](const std::string& name) { return is_similar(word, name); };
         if (std::ranges::contains(info.synonyms, word)) {
             by_rank[-1].push_back('`' + info.path + '`');
         } else if (depth == 0 && lower_case(info.about).starts_with(word + ' ')) {
             by_rank[0].push_back('`' + info.path + '`');
-        } else if (resembles(command.name())) {
+        } else if (is_similar(word, command.name())) {
             by_rank[command.name() == word ? 0 : 1 + 2 * depth].push_back('`' + info.path + '`');
-        } else if (const auto alias = std::ranges::find_if(info.aliases, resembles);
-                   alias != info.aliases.end()) {
-            by_rank[1].push_back(fmt::format("`{}` (also called {})", info.path, *alias));
         } else if (word.size() > 2 && (' ' + lower_case(info.about)).find(' ' + word) != std::string::npos) {
             by_rank[2].push_back('`' + info.path + '`');
         }
@@ -222,7 +210,7 @@ Error usage_error(const Command& command, const Lines& unused, const std::string
     const std::string typed = printable(unknown->substr(0, unknown->find('=')), 40);
     Lines similar;
     for (const Option& option : command.options()) {
-        const std::string& name = long_name(option.info());
+        const std::string& name = option.info().names.back();
         if (!option.info().is_hidden && name.starts_with("--") &&
             is_similar(typed.substr(2), name.substr(2))) {
             similar.push_back(name);

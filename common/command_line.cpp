@@ -181,11 +181,6 @@ void Command::allow_subcommand() {
     app_->require_subcommand(0, 1);
 }
 
-void Command::alias(const std::string& name) {
-    app_->alias(name);
-    info_.aliases.push_back(name);
-}
-
 template <typename Value>
 Option* Command::add_option(const std::string& names, Value& value, const std::string& help) {
     using std::is_same_v;
@@ -257,9 +252,7 @@ bool Command::got_subcommand() const {
 }
 
 const Command* Command::find_subcommand(const std::string& name) const {
-    const auto found = std::ranges::find_if(commands_, [&name](const Command& command) {
-        return command.app_->check_name(name);
-    });
+    const auto found = std::ranges::find(commands_, name, &Command::name);
     return found == commands_.end() ? nullptr : &*found;
 }
 
@@ -349,10 +342,7 @@ void CommandLine::print_help(const Command& command, bool shows_all) const {
 
 std::string CommandLine::given_option(const std::string& name) const {
     const CLI::Option* option = parsed_command().app_->get_option_no_throw(name);
-    // An older name of another option doesn't count.
-    return option == nullptr || option->get_name() != name || option->results().empty()
-               ? ""
-               : option->results().back();
+    return option == nullptr || option->results().empty() ? "" : option->results().back();
 }
 
 }  // namespace tapline

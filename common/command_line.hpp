@@ -22,7 +22,7 @@ enum class Units;
 
 /// What the help says about an option.
 struct OptionInfo {
-    std::vector<std::string> names;  ///< A second long name is an older one.
+    std::vector<std::string> names;  ///< A short name stands before the long one.
     std::string help;
     std::string value_name;  ///< empty for a flag
     std::vector<std::string> notes{};
@@ -45,7 +45,6 @@ struct CommandInfo {
     std::string about;
     HelpFooter footer{};
     std::string heading = "Subcommands";
-    std::vector<std::string> aliases{};
     bool needs_subcommand = false;
     std::string pointer{};  ///< a sentence that names the command which most people want instead
     std::string mark{};     ///< follows `about` in its parent's list, such as "rare"
@@ -130,8 +129,6 @@ class Command {
     void require_subcommand();
     /// At most one may follow it.
     void allow_subcommand();
-    /// An older name, which the help doesn't list.
-    void alias(const std::string& name);
 
     /// `names` is "--to", "-n,--count", or "journal" for a positional argument. command_line.cpp
     /// lists the types of Value; the linker reports one that is missing there.
@@ -173,7 +170,7 @@ class Command {
 
     [[nodiscard]] const Command* parent() const noexcept { return parent_; }
 
-    /// By name or alias; nullptr if there is none.
+    /// Returns nullptr if there is none.
     [[nodiscard]] const Command* find_subcommand(const std::string& name) const;
 
   private:

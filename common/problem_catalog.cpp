@@ -244,8 +244,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      "Point the tap at the local endpoint:",
      "sudo tapline-agent journal handover {}"},
 
-    // The agent. `status` means that it is stopped; older agents use that code for other faults
-    // too.
+    // The agent. `status` means that it is stopped.
     {"status", critical},
     {"agent_state", critical, "See the agent's last error."},
     {"journal_missing",
@@ -294,15 +293,11 @@ constexpr auto rows = std::to_array<ProblemType>({
      "Try a pour. If it fails, check the keg, the card reader and the tap's program, and run on "
      "the device:",
      "tapline-agent doctor"},
-    {"old_root",
-     notice,
-     "Switch the device on before you finish the rotation. An older agent gets the new CA with its "
-     "next renewal."},
+    {"old_root", notice, "Switch the device on before you finish the rotation."},
     {"old_issuer", notice, "Switch the device on and let it renew before you remove the old CA."},
     {"old_address",
      notice,
-     "Keep the old address. Check that the device is on and can reach the new one. An older agent "
-     "needs an upgrade, or the new address in agent.toml."},
+     "Keep the old address. Check that the device is on and can reach the new one."},
 
     // Central and its database.
     {"database",
@@ -526,10 +521,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      warning,
      "Check that machine and its service tapline-central. If it is gone for good, run:",
      "tapline-central doctor forget {}"},
-    {"missing_grants",
-     warning,
-     "Run as the database's owner:",
-     "tapline-central grants --gateway-role {}"},
+    {"missing_grants", warning, "Run as the database's owner:", "sudo tapline-central deploy"},
     {"tls_differs",
      warning,
      "A rotation waits until they agree. Copy the TLS directory from the machine where it was last "

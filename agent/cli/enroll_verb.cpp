@@ -294,7 +294,7 @@ void add_enroll_verb(Command& app, int& exit_code) {
     verb->add_option("--file", arguments->boot_file, "Instead of /boot/firmware/tapline.toml")
         ->needs(unattended);
     verb->add_option(
-            "--timeout,--wait", arguments->wait_s, "How long to keep trying while central is away"
+            "--timeout", arguments->wait_s, "How long to keep trying while central is away"
     )
         ->duration(std::chrono::seconds(1))
         ->in_range(std::int64_t{0}, max_enroll_wait_s)

@@ -28,8 +28,8 @@ Explanation explain_unreadable_journal(const EndpointState& endpoint) {
     for (const std::filesystem::path journal : endpoint.journals) {
         struct stat file {};
 
-        if (::stat(journal.c_str(), &file) == 0 && endpoint.uid && file.st_uid != *endpoint.uid) {
-            const std::string user = account_name(*endpoint.uid);
+        if (::stat(journal.c_str(), &file) == 0 && file.st_uid != endpoint.uid) {
+            const std::string user = account_name(endpoint.uid);
             return {
                 fmt::format(
                     "the endpoint runs as {}, but {} belongs to {}",
@@ -95,9 +95,6 @@ Explanation explain(const endpoint::AuthorisationFailure& failure, const Endpoin
 }  // namespace
 
 Check check_authorisations(const EndpointState& endpoint) {
-    if (!endpoint.uid) {
-        return {authorisation_id, Verdict::unknown, "the running endpoint is too old to tell"};
-    }
     if (!endpoint.failure) {
         return {authorisation_id, Verdict::ok, "no run of authorisations has failed"};
     }

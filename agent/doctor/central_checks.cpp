@@ -175,7 +175,7 @@ void ask_ready(const service::Settings& settings, const Tell& tell) {
 struct Shown {
     std::string name;  ///< empty: nobody served it
     std::string boot = boot_id();
-    /// An older central stores what each hello reports, so ours must agree with the agent's.
+    /// Central stores what the handover's hello reports, so that must agree with the agent's.
     bool remote_revisions = true;
     std::optional<wire::AttemptOutcome> outcome{};
 };
@@ -188,7 +188,7 @@ Shown shown_by(const service::Settings& settings, const std::string& journal) {
     }
     return {
         served->name,
-        served->boot_id.empty() ? boot_id() : served->boot_id,
+        served->boot_id,
         served->journal.remote_revisions,
         served->journal.revision_order};
 }
@@ -449,8 +449,7 @@ void send_findings(const service::Settings& settings, const Troubles& troubles) 
                 (answer.status == 200 ? "" : ": " + printable(words_of(answer.body), 400)),
             answer.status == 503
                 ? "try again in a minute. If it lasts, `tapline-central status` says why"
-                : "check that central knows this device and has the revision t0009_page; pours are "
-                  "not affected"
+                : "check that central knows this device; pours are not affected"
         );
     }
 }

@@ -48,14 +48,10 @@ std::optional<EndpointState> parse_endpoint_state(const std::optional<http::Resp
         body.at("backend").get_to(state.backend);
         body.at("journals").get_to(state.journals);
         body.at("intercepted_ids").get_to(state.intercepted_ids);
-        state.booked_by_backend = body.value("booked_by_backend", std::int64_t{0});
-        if (body.contains("backend_error")) {
-            state.backend_error = body.at("backend_error").get<std::string>();
-        }
-        if (body.contains("uid")) {
-            state.uid = body.at("uid").get<std::uint32_t>();
-            state.failure = endpoint::parse_failure(body.value("authorisation_failure", ""));
-        }
+        body.at("booked_by_backend").get_to(state.booked_by_backend);
+        body.at("backend_error").get_to(state.backend_error);
+        body.at("uid").get_to(state.uid);
+        state.failure = endpoint::parse_failure(body.value("authorisation_failure", ""));
         return state;
     } catch (const nlohmann::json::exception&) {
         return std::nullopt;  // Some other server listens there.

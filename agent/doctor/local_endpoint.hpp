@@ -35,10 +35,8 @@ struct EndpointState {
     std::vector<std::string> journals;
     std::vector<std::string> intercepted_ids;  ///< the last pours that the tap's sender posted
     std::int64_t booked_by_backend = 0;        ///< since the endpoint started
-    /// Empty if the backend works; nullopt from an older endpoint.
-    std::optional<std::string> backend_error;
-    std::optional<std::uint32_t>
-        uid;  ///< nullopt from an endpoint that doesn't judge authorisations
+    std::string backend_error;                 ///< empty if the backend works
+    std::uint32_t uid = 0;
     std::optional<endpoint::AuthorisationFailure> failure;
 };
 

@@ -79,11 +79,11 @@ void check_backend(
 ) {
     for (const auto& url : urls) {
         const auto state = query_backend(url, max_age);
-        if (!state || !state->backend_error) {
+        if (!state) {
             continue;
         }
         const auto backend = shown_url(state->backend);
-        const auto error = printable(*state->backend_error);
+        const auto error = printable(state->backend_error);
         auto check = fail_if(
             !error.empty(),
             "backend",

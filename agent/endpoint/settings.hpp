@@ -1,5 +1,4 @@
-// The endpoint's settings. They have a file of their own, because older agents reject unknown keys
-// in agent.toml.
+// The endpoint's settings, which have a file of their own.
 #pragma once
 
 #include <cstdint>

@@ -31,7 +31,6 @@ std::string endpoint_config_text(const doctor::EndpointConfig& config) {
         joined(journals),
         in_quotes(config.listen),
         config.refresh_screens,
-        // An earlier release refuses a key that it doesn't know.
         config.backend_fallback ? "" : "backend_fallback = false\n"
     );
 }

@@ -114,7 +114,7 @@ std::string start_endpoint(const RedirectPlan& plan) {
 
 std::string probe_backend(const EndpointConfig& config) {
     const auto state = doctor::query_backend(config.url(), std::chrono::seconds(0));
-    if (!state || !state->backend_error || !state->backend_error->empty()) {
+    if (!state || !state->backend_error.empty()) {
         throw Error(
             ErrorKind::unreachable,
             "backend_unreachable",

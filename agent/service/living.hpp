@@ -23,7 +23,7 @@ namespace tapline::service {
 struct ServedBy {
     std::int64_t pid = 0;
     std::string name;     ///< of the controller, as central knows it
-    std::string boot_id;  ///< empty: an older agent, which doesn't tell
+    std::string boot_id;
     std::string written_at;
     sync::SyncStatus journal;
     std::string renewal_error{};

@@ -16,7 +16,7 @@ namespace asio = boost::asio;
 
 namespace {
 
-/// An older central corrects an unsynchronised clock by the sample in the batch. One from before an
+/// Central may correct an unsynchronised clock by the sample in the batch. One from before an
 /// outage would move its pours by the outage's length.
 constexpr std::chrono::seconds max_batch_age{1};
 /// Statuses are only for the tap's program, so a longer list isn't worth the memory.

@@ -154,19 +154,14 @@ asio::awaitable<void> Syncer::obey(wire::Problem problem) {
 }
 
 asio::awaitable<void> Syncer::resolve_fork(std::string reason, Error finding) {
-    if (++repairs_ > patient_repairs) {
-        repairs_ = 0;
-    } else {
+    if (++repairs_ <= patient_repairs) {
         std::optional<wire::Problem> refused = co_await repair(std::move(reason));
-        if (!refused) {
-            co_return;
-        }
-        // An older central doesn't know the call.
-        if (refused->status != 404) {
+        if (refused) {
             co_await follow_advice(std::move(*refused), SyncState::fork);
-            co_return;
         }
+        co_return;
     }
+    repairs_ = 0;
     states_.on(SyncEvent::hello_needed);
     co_await back_off(SyncState::fork, std::move(finding), options_.slow_poll);
 }

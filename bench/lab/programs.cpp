@@ -93,7 +93,7 @@ void enroll_agent(
     fs::remove_all(options.state_dir);
     fs::create_directories(options.state_dir);
     Command invite = central_command(
-        programs, database_url, {"controllers", "enroll", options.name, "--tls", tls, "--json"}
+        programs, database_url, {"devices", "enroll", options.name, "--tls", tls, "--json"}
     );
     invite.log = options.state_dir / "enroll.log";
     const auto answer = nlohmann::ordered_json::parse(output_of(invite, start_limit));

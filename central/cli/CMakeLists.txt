@@ -17,8 +17,7 @@ tapline_library(tapline_central_cli SMALL
         schema/revision_text.cpp schema/revision_verbs.cpp schema/verify_verb.cpp serve.cpp support/confirm.cpp
         support/context.cpp support/credentials.cpp support/fleet_text.cpp support/interrupt.cpp
         support/journal_check.cpp support/operator_name.cpp support/production_hints.cpp support/revision_options.cpp
-        support/typed_word.cpp web/page_options.cpp web/page_verbs.cpp ops/sql_settings.cpp support/settings_advice.cpp
-        ops/uninstall.cpp support/doctor_scope.cpp
+        support/typed_word.cpp web/page_options.cpp web/page_verbs.cpp ops/uninstall.cpp support/doctor_scope.cpp
         schema/revision_column.cpp
         ops/deploy.cpp support/password_input.cpp support/pending_journals.cpp ops/setup_options.cpp
         support/page_words.cpp support/read_settings.cpp settings.cpp check_settings.cpp

@@ -121,7 +121,6 @@ void run_alerts_test(Context& context) {
 void run_alerts_status(Context& context) {
     const alerts::Settings& settings = enabled_alerts(context);
     pg::Session session(context.connect_options());
-    alerts::require_tables(session);
     const auto age_s = alerts::seconds_since_check(session);
     const bool checking = age_s && *age_s <= alerts::longest_pause_s(settings);
     context.exit_code = checking ? 0 : 1;

@@ -27,7 +27,6 @@ constexpr AuditedCommand audited[] = {
     {"settings unset"},
     {"setup"},
     {"environment", "environment", "environment"},
-    {"sql-settings switch"},
     {"rules add"},
     {"grants", "--app-role --gateway-role --page-role"},
     {"maintainers add", "role"},
@@ -71,7 +70,7 @@ constexpr ExemptCommands exempt[] = {
     {"It only reads.",
      "status, accepted, maintainers, settings get, pours list, pours show, quarantine list, "
      "quarantine show, "
-     "people list, people log, kegs, takings, recognise, accepted list, sql-settings show, rules "
+     "people list, people log, kegs, takings, recognise, accepted list, rules "
      "list, rules show, rules check, maintainers list, backup list, change status, change list, "
      "change report, rekey plan, rekey status, rekey verify, audit verify, current, history, "
      "heads, bases, branches, show, check, diff, lint, period list, hold status, tls show, "

@@ -32,6 +32,7 @@ std::string recorded_values(const Command& command, const AuditedCommand& policy
 std::optional<Error> try_recording(Context context, access::AuditEntry& entry) {
     try {
         context.kept_settings.reset();
+        context.is_gated = false;
         pg::ConnectOptions options = context.connect_options();
         options.idle.reset();
         options.connect_timeout = std::chrono::seconds(2);
@@ -51,7 +52,7 @@ void CommandAudit::begin(const Context& context, const Command& command) {
     const auto policy = std::ranges::find(policies, path, &AuditedCommand::path);
     const auto has = [&command](std::string_view name) { return is_given(command, name); };
     if (policy == policies.end() || (!policy->only_with.empty() && !has(policy->only_with)) ||
-        has("--dry-run") || has("--sql") || has("--gates") || has("--check")) {
+        has("--dry-run") || has("--gates") || has("--check")) {
         return;
     }
     entry_ = {operator_name(), "", path, recorded_values(command, *policy), "begun"};

@@ -13,7 +13,6 @@
 #include "central/cli/web/page_options.hpp"
 #include "central/ingest/fleet/devices/centrals.hpp"
 #include "central/ops/doctor/nightly.hpp"
-#include "central/service/start_checks.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -81,7 +80,6 @@ void run_doctor(Context& context, const std::string& tls_directory, bool is_full
         !settings.page.listen.empty() && !name.empty() && !is_only_for_service(context, name)) {
         scope.page_certificate = page_file(context, name);
     }
-    scope.check_revisions = servable_revisions;
     scope.has_run_nightly = is_full;
     if (is_full) {
         report.attempt("nightly", [&] {
@@ -94,7 +92,7 @@ void run_doctor(Context& context, const std::string& tls_directory, bool is_full
 }
 
 void run_doctor_forget(const Context& context, const std::string& name) {
-    pg::Session session({.url = context.database().url});
+    pg::Session session(context.connect_options());
     fleet::forget_central(session, name);
     print(context, {{"forgotten", name}}, printable(name) + " is forgotten\n");
 }

@@ -1,5 +1,7 @@
 #include "central/cli/jobs.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "common/strings.hpp"
@@ -36,7 +38,7 @@ constexpr Job jobs[] = {
      "deploy",
      "change,rollout,hold,change apply,change plan,change rehearse,change approve,change "
      "run,rollout start,rollout extend",
-     "audit,sql-settings"},
+     "audit"},
     {"undo a deployment", "deploy --undo", "change undo,rollout rollback", "change recover"},
     {"inspect the schema",
      "current,history,check",
@@ -45,6 +47,15 @@ constexpr Job jobs[] = {
     {"remove old data", "period,archive,erase"},
 };
 
+/// These commands and their subcommands work whatever revision tapline's own schema is at, because
+/// they lead to its head, or are needed on the way. All others pass the gate first.
+constexpr std::string_view early_commands =
+    "setup,settings,serve,tls init,baseline,environment,grants,maintainers,rules,uninstall,"
+    "status,doctor,alerts test,backup,rebuild,"
+    "revision,init,lint,verify-migrations,merge,edit,snapshot,rekey,import-alembic,export-alembic,"
+    "upgrade,downgrade,stamp,ensure-version,deploy,change,hold,audit,"
+    "current,history,check,show,heads,bases,branches,diff,recognise,accepted";
+
 /// What other programs call it.
 constexpr std::pair<std::string_view, std::string_view> synonyms[] = {
     {"deploy", "migrate,migration,migrations,apply,release,rollback,undo,revert"},
@@ -52,7 +63,7 @@ constexpr std::pair<std::string_view, std::string_view> synonyms[] = {
     {"downgrade", "rollback,undo,revert,down"},
     {"people", "user,users,account,accounts,staff,login,password"},
     {"people log", "log,logs,auditlog,audit-log"},
-    {"devices", "pi,pis,taps,tap"},
+    {"devices", "pi,pis,taps,tap,controllers,fleet"},
     {"pours void", "refund"},
     {"pours list", "export,search"},
     {"takings", "sales,revenue,report,export"},
@@ -97,6 +108,14 @@ void arrange(
 }
 
 }  // namespace
+
+bool works_on_any_schema(const Command& command) {
+    const std::string path = command.info().path.substr(command.info().path.find(' ') + 1) + ' ';
+    return path != "doctor forget " &&
+           std::ranges::any_of(split_at(early_commands, ','), [&path](const std::string& early) {
+               return path.starts_with(early + ' ');
+           });
+}
 
 void arrange_by_job(Command& program) {
     int place = 0;

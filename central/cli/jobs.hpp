@@ -31,6 +31,9 @@ Usage: tapline-central COMMAND [OPTIONS]
 `help --all` lists every command by its job. See also `help COMMAND`.
 )";
 
+/// Whether this command runs without the gate of central/db/access/current_schema.hpp.
+[[nodiscard]] bool works_on_any_schema(const Command& command);
+
 /// Gives the declared commands their headings, order, marks and synonyms. A top-level command that
 /// no job names stays under "Subcommands", which tests/e2e/commands/manual.py reports.
 void arrange_by_job(Command& program);

@@ -39,8 +39,7 @@ constexpr const char* about =
     "Receives the pours of all taps, settles them in PostgreSQL, and migrates its schema.";
 /// These print prose and tables. Others may print SQL or files, which must stay as they are.
 constexpr std::string_view prose_commands =
-    " status devices controllers fleet pours quarantine takings reconcile backup bars rollout "
-    "people kegs "
+    " status devices pours quarantine takings reconcile backup bars rollout people kegs "
     "doctor hold tls erase deploy history change ";
 
 /// A role that may not do it is a gate that says no, wherever it stands.
@@ -89,25 +88,16 @@ int report_error(const Context& context, const Error& error) {
 
 void add_commands(Command& app, Context& context, std::string_view wanted) {
     constexpr std::array families{
-        add_status_command,     add_setup_command,
-        add_serve_verb,         add_doctor_command,
-        add_settings_commands,  add_revision_verbs,
-        add_catalog_verbs,      add_pours_commands,
-        add_quarantine_verbs,   add_reconcile_verb,
-        add_retention_commands, add_lint_verb,
-        add_verify_verb,        add_import_verb,
-        add_import_pours_verb,  add_people_verbs,
-        add_recognise_verb,     add_accepted_verb,
-        add_environment_verb,   add_sql_settings_commands,
-        add_rules_commands,     add_access_verbs,
-        add_hold_verbs,         add_tls_verbs,
-        add_controllers_verbs,  add_bars_commands,
-        add_kegs_commands,      add_alerts_commands,
-        add_rollout_commands,   add_backup_verbs,
-        add_rebuild_command,    add_deploy_command,
-        add_change_verbs,       add_rekey_commands,
-        add_audit_verbs,        add_takings_command,
-        add_uninstall_command,  add_baseline_command,
+        add_status_command,    add_setup_command,   add_serve_verb,         add_doctor_command,
+        add_settings_commands, add_revision_verbs,  add_catalog_verbs,      add_pours_commands,
+        add_quarantine_verbs,  add_reconcile_verb,  add_retention_commands, add_lint_verb,
+        add_verify_verb,       add_import_verb,     add_import_pours_verb,  add_people_verbs,
+        add_recognise_verb,    add_accepted_verb,   add_environment_verb,   add_rules_commands,
+        add_access_verbs,      add_hold_verbs,      add_tls_verbs,          add_controllers_verbs,
+        add_bars_commands,     add_kegs_commands,   add_alerts_commands,    add_rollout_commands,
+        add_backup_verbs,      add_rebuild_command, add_deploy_command,     add_change_verbs,
+        add_rekey_commands,    add_audit_verbs,     add_takings_command,    add_uninstall_command,
+        add_baseline_command,
     };
     for (const auto add : families) {
         add(app, context);
@@ -148,21 +138,24 @@ int run_program(int argc, char** argv) {
     change::set_reporter(&terminal);
     Context context;
     context.config_path = context.environment("TAPLINE_CENTRAL_CONFIG").value_or("");
-    context.typed_command = argc > 1 ? argv[1] : "";
+    const std::string typed_command = argc > 1 ? argv[1] : "";
     CommandLine line(program_name, about);
     Command& app = line.program();
-    add_commands(app, context, context.typed_command);
+    add_commands(app, context, typed_command);
     arrange_by_job(app);
     line.overview(first_help);
     line.settings_help(settings_help);
     CommandAudit audit;
-    line.before_command([&](const Command& command) { audit.begin(context, command); });
+    line.before_command([&](const Command& command) {
+        context.is_gated = !works_on_any_schema(command);
+        audit.begin(context, command);
+    });
     try {
         const std::vector<std::string_view> arguments(argv, argv + argc);
         context.json = std::ranges::contains(arguments, "--json");
         std::optional<FittedStream> output;
         std::optional<FittedStream> errors;
-        if (prose_commands.find(' ' + context.typed_command + ' ') != std::string_view::npos &&
+        if (prose_commands.find(' ' + typed_command + ' ') != std::string_view::npos &&
             !context.json && !std::ranges::contains(arguments, "--csv") &&
             !std::ranges::contains(arguments, "--help")) {
             output.emplace(std::cout, STDOUT_FILENO);

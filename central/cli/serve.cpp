@@ -127,7 +127,6 @@ void run_serve_check(const Context& context, const ServeFlags& given) {
     check_before_serving(context.database().url);
     if (const auto page = serve_options(context, flags).page) {
         pg::Session session(context.connect_options());
-        page::require_page_tables(session);
         page::require_zone(session, page->settings);
     }
 }

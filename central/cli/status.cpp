@@ -13,7 +13,7 @@
 #include "central/cli/support/pending_journals.hpp"
 #include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
-#include "central/db/level/schema_level.hpp"
+#include "central/db/access/current_schema.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "central/ops/backup/recovery_key.hpp"
@@ -23,7 +23,6 @@
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
 #include "central/schema/revision/own_tables.hpp"
-#include "central/service/start_checks.hpp"
 #include "central/web/data/alerts.hpp"
 #include "central/web/data/read.hpp"
 #include "central/web/views/views.hpp"
@@ -52,6 +51,7 @@ struct StatusReport {
     page::Findings findings{};
     std::string revisions{};
     page::Totals totals{};
+    bool is_refused = false;  ///< by the gate, so that nothing else was read
 
     [[nodiscard]] std::int64_t count(ProblemSeverity severity) const {
         return findings.severities.contains(severity) ? findings.severities.at(severity) : 0;
@@ -78,9 +78,8 @@ bool has_device_without_zone(pg::Session& session) {
     return !pours::query_or_empty(session, sql).empty();
 }
 
-/// The applied revisions, and how many are pending. Throws if central can't serve the database.
+/// The applied revisions, and how many are pending.
 std::string schema_summary(pg::Session& session, const std::string& directory) {
-    static_cast<void>(servable_revisions(session));
     revision::LineageOptions files;
     files.both = true;
     revision::LineageSet lineages;
@@ -116,6 +115,13 @@ std::string schema_summary(pg::Session& session, const std::string& directory) {
     return joined(parts) + unknown + (journals.empty() ? "" : "; " + journals);
 }
 
+StatusReport refused_report(const Error& obstacle) {
+    StatusReport report{.data = {}, .is_refused = true};
+    report.findings.alerts = {health::schema_problem(obstacle)};
+    report.findings.severities[ProblemSeverity::critical] = 1;
+    return report;
+}
+
 StatusReport read_status(
     const Context& context, const StatusOptions& options, health::IdleTapFinder& idle_taps
 ) {
@@ -128,10 +134,14 @@ StatusReport read_status(
     pg::Session session = connect();
     health::State schema;
     std::string revisions;
+    std::optional<Error> obstacle;
     health::read_part(session, schema, "schema", [&] {
-        revisions = schema_summary(session, options.directory);
+        obstacle = access::find_schema_obstacle(session);
+        revisions = obstacle ? "" : schema_summary(session, options.directory);
     });
-    level::require(session, level::Feature::page, "status");
+    if (obstacle) {
+        return refused_report(*obstacle);
+    }
     pg::Session second = connect();
     const change::Settings& settings = context.settings().change;
     StatusReport report{
@@ -140,6 +150,7 @@ StatusReport read_status(
         std::move(revisions)};
     page::DashboardData& data = report.data;
     data.unread.merge(schema.unread);
+    health::read_stale_grants(session, data);
     if (options.bar) {
         keep_only_bar(data, options.bar->empty() ? "" : fleet::get_bar(session, *options.bar).name);
     }
@@ -209,6 +220,9 @@ std::string status_text(const StatusReport& report, const StatusOptions& options
         report.count(ProblemSeverity::warning),
         std::ssize(report.findings.unchecked)
     );
+    if (report.is_refused) {
+        return text + status_problems_text(report, SIZE_MAX);
+    }
     const auto add = [&](const char* title, const char* part, const std::string& value) {
         text += wrapped(
             data.unread.contains(part) ? "couldn't be read" : printable(value, 500),
@@ -267,8 +281,8 @@ std::string status_text(const StatusReport& report, const StatusOptions& options
 nlohmann::ordered_json status_json(const StatusReport& report, int exit_code) {
     using nlohmann::ordered_json;
     const page::DashboardData& data = report.data;
-    const auto if_read = [&data](const char* part, const ordered_json& value) {
-        return data.unread.contains(part) ? ordered_json() : value;
+    const auto if_read = [&](const char* part, const ordered_json& value) {
+        return report.is_refused || data.unread.contains(part) ? ordered_json() : value;
     };
     const auto& [fleet, quarantined, today, yesterday] = report.totals;
     auto taps = ordered_json::array();
@@ -302,7 +316,7 @@ nlohmann::ordered_json status_json(const StatusReport& report, int exit_code) {
         {"rollout",
          data.rollout ? ordered_json(to_string(data.rollout->overview.progress)) : ordered_json()},
         {"last_backup", data.backup.known() ? ordered_json(data.backup.iso_utc()) : ordered_json()},
-        {"disk_loss", disk_loss_json(health::disk_loss_of(data))},
+        {"disk_loss", if_read("", disk_loss_json(health::disk_loss_of(data)))},
         {"problems", problems_json(report.findings.alerts)},
         {"not_checked", report.findings.unchecked},
         {"accepted", report.findings.accepted},

@@ -49,12 +49,8 @@ std::map<std::string, std::int64_t> counts(const pg::Result& rows) {
 }
 
 std::optional<ChargeWarnings> read_charge_warnings(pg::Session& session) {
-    const auto unseen = pours::count_unseen(session);
-    if (!unseen) {
-        return std::nullopt;
-    }
     ChargeWarnings warnings;
-    for (const pours::FlagCount& flag : unseen->by_flag) {
+    for (const pours::FlagCount& flag : pours::count_unseen(session).by_flag) {
         warnings.unseen_flags[flag.name] = flag.pours;
     }
     warnings.unseen_gaps = std::ssize(settle::list_gaps(session, settle::GapFilter::unseen));

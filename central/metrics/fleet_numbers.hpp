@@ -43,7 +43,7 @@ struct FleetView {
     bool hold_open = false;
     std::map<std::string, std::int64_t> controllers;  ///< by status
     std::map<std::string, std::int64_t> quarantine;   ///< waiting, by code
-    std::optional<ChargeWarnings> warnings;           ///< absent unless bar::has_charge_records()
+    std::optional<ChargeWarnings> warnings;           ///< absent if they can't be read in time
     std::optional<RolloutNumbers> rollout;            ///< absent in a fleet without user revisions
 };
 

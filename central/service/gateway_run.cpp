@@ -4,6 +4,7 @@
 #include <csignal>
 
 #include <boost/asio/co_spawn.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
 #include "common/error.hpp"
@@ -231,10 +232,16 @@ void GatewayRun::stop() {
     renewal_timer_.cancel();
 }
 
-void GatewayRun::run() {
-    signals_.async_wait([this](const boost::system::error_code& failure, int signal) {
+void GatewayRun::request_stop() {
+    asio::post(io_, [this] { stop(); });
+}
+
+bool GatewayRun::run() {
+    bool is_signalled = false;
+    signals_.async_wait([&](const boost::system::error_code& failure, int signal) {
         if (!failure) {
             spdlog::info("signal {}: finishing the requests in flight, then stopping", signal);
+            is_signalled = true;
             notifier_.stopping();
             stop();
         }
@@ -256,6 +263,7 @@ void GatewayRun::run() {
     if (failed_) {
         std::rethrow_exception(failed_);
     }
+    return is_signalled;
 }
 
 }  // namespace tapline::cli

@@ -41,8 +41,12 @@ class GatewayRun {
     );
 
     /// Until SIGTERM or SIGINT, and what is in flight is answered. On SIGHUP the certificates are
-    /// read again; bad ones are refused and the old ones stay. One thread: this one.
-    void run();
+    /// read again; bad ones are refused and the old ones stay. One thread: this one. Returns
+    /// false if request_stop() has ended it instead.
+    [[nodiscard]] bool run();
+
+    /// Makes run() end as after a signal. Any thread may call this.
+    void request_stop();
 
     /// When the server's certificate expires; nullopt without TLS. Any thread may call this.
     [[nodiscard]] std::optional<std::int64_t> certificate_end_s() const {

@@ -12,7 +12,6 @@
 #include "central/db/access/grants.hpp"
 #include "central/db/pg/deadlines.hpp"
 #include "central/db/pg/embedded.hpp"
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/gateway/pg_backend.hpp"
 #include "central/ingest/settle/quarantine/interruption_finder.hpp"
 #include "central/ingest/settle/settler.hpp"
@@ -20,10 +19,9 @@
 #include "central/ops/alerts/pinger.hpp"
 #include "central/ops/doctor/background.hpp"
 #include "central/schema/revision/execute.hpp"
-#include "central/schema/revision/own_tables.hpp"
 #include "central/service/gateway_run.hpp"
 #include "central/service/hold_monitor.hpp"
-#include "central/service/start_checks.hpp"
+#include "central/service/schema_wait.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
 #include "common/system/periodic_task.hpp"
@@ -34,6 +32,7 @@ namespace tapline::cli {
 namespace {
 
 constexpr std::chrono::seconds supervise_pause{1};
+constexpr std::chrono::seconds schema_check_pause{5};
 constexpr std::chrono::seconds start_patience{30};
 constexpr std::chrono::milliseconds start_pause{500};
 
@@ -66,24 +65,17 @@ void wait_for_database(const std::string& url) {
     }
 }
 
-/// Those that concern this database.
-revision::LineageSet load_lineages_for(const std::string& url) {
+void log_database(const std::string& url, bool is_embedded) {
     pg::Session session({.url = url});
-    return revision::without_foreign_app(revision::load_lineages({}), session);
-}
-
-/// True when the role that `serve` logs in with may do more than serve.
-bool check_database(const revision::LineageSet& set, const std::string& url) {
-    revision::RunOptions options;
-    options.connect.url = url;
-    revision::Runner runner(set, options);
-    check_at_head(set, runner.applied());
-    static_cast<void>(bar::choose_rules(runner.session()));
     spdlog::info(
-        "the database's environment is {}",
-        to_string(access::environment_of(runner.session()).environment)
+        "the database's environment is {}", to_string(access::environment_of(session).environment)
     );
-    return access::may_change_schema(runner.session());
+    if (!is_embedded && access::may_change_schema(session)) {
+        spdlog::warn(
+            "this role may change the schema, which `serve` doesn't need. Set up a restricted role "
+            "with `tapline-central grants --gateway-role ROLE`"
+        );
+    }
 }
 
 ListenAddress parse_address(const std::string& text, const std::string& where, int example) {
@@ -141,6 +133,45 @@ central_doctor::BackgroundChecks background_checks(
     return {scope, name, std::chrono::seconds(3 * options.alerts.check_s)};
 }
 
+/// Listens and settles. Returns false after a signal, and true if the schema has fallen behind.
+bool serve_current_schema(
+    const ServeOptions& options,
+    const std::string& url,
+    const std::optional<trust::Material>& material,
+    alerts::Monitor& monitor
+) {
+    check_before_serving(url);
+    log_database(url, options.embedded.has_value());
+    bool is_signalled = false;
+    settle::Settler settler(settle_options_for(options, url));
+    {
+        gateway::PgBackendOptions backend_options;
+        backend_options.database_url = url;
+        backend_options.max_requests = options.limits.max_requests;
+        backend_options.schema_check = obstacle_in_schema;
+        gateway::PgBackend backend(settler, std::move(backend_options));
+        const std::string name = health::central_name(options.listen.host, options.listen.port);
+        health::Reporter reporter(url, name, options.watched_directories, options.alerts.ignore);
+        GatewayRun gateway(options, material, GatewayParts{settler, backend, reporter, url});
+        reporter.report_if_due();
+        const PeriodicTask reports(health::Reporter::period, [&] { reporter.report_if_due(); });
+        const alerts::Pinger pinger(options.alerts, [&backend] { return is_ready(backend); });
+        auto checks = background_checks(options, url, name, pinger);
+        const PeriodicTask own_checks(checks.tick, [&checks] { checks.run_if_due(); });
+        const PeriodicTask alert_checks(std::chrono::seconds(options.alerts.check_s), [&] {
+            monitor.check(gateway.certificate_end_s());
+        });
+        const PeriodicTask schema_checks(schema_check_pause, [&] {
+            if (has_fallen_behind(url)) {
+                gateway.request_stop();
+            }
+        });
+        is_signalled = gateway.run();
+    }
+    settler.stop();
+    return !is_signalled;
+}
+
 }  // namespace
 
 bool is_loopback(const ListenAddress& address) {
@@ -175,10 +206,6 @@ ListenAddress parse_metrics(const std::string& text, const std::string& where) {
     return address;
 }
 
-void check_before_serving(const std::string& database_url) {
-    static_cast<void>(check_database(load_lineages_for(database_url), database_url));
-}
-
 void serve(const ServeOptions& options) {
     forbid_core_dumps();
     std::unique_ptr<pg::EmbeddedServer> embedded;
@@ -199,44 +226,15 @@ void serve(const ServeOptions& options) {
         const pg::ServiceDeadlines deadlines;
         alerts::Monitor monitor(options.alerts, url);
         wait_for_database(url);
-        const revision::LineageSet set = load_lineages_for(url);
-        if (check_database(set, url) && !embedded) {
-            spdlog::warn(
-                "this role may change the schema, which `serve` doesn't need. Set up a restricted "
-                "role with `tapline-central grants --gateway-role ROLE`"
-            );
-        }
         std::optional<PeriodicTask> supervisor;
         if (embedded) {
             supervisor.emplace(supervise_pause, [&embedded] { embedded->ensure_running(); });
         }
         HoldMonitor holds(url);
         const PeriodicTask hold_checks(HoldMonitor::period, [&holds] { holds.check(); });
-        settle::Settler settler(settle_options_for(options, url));
-        {
-            gateway::PgBackendOptions backend_options;
-            backend_options.database_url = url;
-            backend_options.max_requests = options.limits.max_requests;
-            backend_options.schema_check = [&set](pg::Session& session) {
-                return obstacle_in_schema(set, session);
-            };
-            gateway::PgBackend backend(settler, std::move(backend_options));
-            const std::string name = health::central_name(options.listen.host, options.listen.port);
-            health::Reporter reporter(
-                url, name, options.watched_directories, options.alerts.ignore
-            );
-            GatewayRun gateway(options, material, GatewayParts{settler, backend, reporter, url});
-            reporter.report_if_due();
-            const PeriodicTask reports(health::Reporter::period, [&] { reporter.report_if_due(); });
-            const alerts::Pinger pinger(options.alerts, [&backend] { return is_ready(backend); });
-            auto checks = background_checks(options, url, name, pinger);
-            const PeriodicTask own_checks(checks.tick, [&checks] { checks.run_if_due(); });
-            const PeriodicTask alert_checks(std::chrono::seconds(options.alerts.check_s), [&] {
-                monitor.check(gateway.certificate_end_s());
-            });
-            gateway.run();
+        while (wait_for_deploy(url, monitor) &&
+               serve_current_schema(options, url, material, monitor)) {
         }
-        settler.stop();
     } catch (...) {
         if (embedded) {
             embedded->stop();

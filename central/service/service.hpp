@@ -13,6 +13,7 @@
 #include "central/ingest/trust/files.hpp"
 #include "central/ops/alerts/settings.hpp"
 #include "central/ops/doctor/doctor.hpp"
+#include "central/service/start_checks.hpp"
 #include "central/web/service.hpp"
 
 namespace tapline::cli {
@@ -59,11 +60,9 @@ struct ServeOptions {
     std::vector<std::string> watched_directories;  ///< for their free space
 };
 
-/// Whether `serve` would begin on this database: throws what it would. Waits for no PostgreSQL.
-void check_before_serving(const std::string& database_url);
-
 /// Serves until SIGTERM or SIGINT, then drains: requests in flight are answered, nothing new is
-/// taken. Throws the errors of start_checks.hpp, EmbeddedServer and gateway::Server.
+/// taken. It doesn't listen while tapline's schema awaits `deploy`. Throws the other errors of
+/// start_checks.hpp, and those of EmbeddedServer and gateway::Server.
 void serve(const ServeOptions& options);
 
 }  // namespace tapline::cli

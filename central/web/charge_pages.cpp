@@ -174,13 +174,13 @@ Page read_charge_page(const View& view, pg::Session& session) {
 }
 
 Page read_record_page(const View& view, pg::Session& session) {
-    const access::AuditLog log = access::read_audit_log(
+    const std::vector<AuditEntry> entries = access::read_audit_log(
         session,
         {view.query.number("from").value_or(0), rows_per_page + 1, view.query.has("previews")}
     );
     std::map<std::int64_t, pours::ChargeValues> refunds;
     std::vector<std::string> guests;
-    for (const AuditEntry& entry : log.entries) {
+    for (const AuditEntry& entry : entries) {
         const auto receipt = pours::parse_receipt_id(audit_subject(entry));
         if (entry.action != "/charge/void" || entry.outcome != "done" || !receipt) {
             continue;
@@ -191,12 +191,11 @@ Page read_record_page(const View& view, pg::Session& session) {
         }
     }
     return record_page(
-        view, log, refunds, guests.empty() ? Labels() : read_labels(view, session, guests, {})
+        view, entries, refunds, guests.empty() ? Labels() : read_labels(view, session, guests, {})
     );
 }
 
 Page read_gap_page(const View& view, pg::Session& session) {
-    pours::require_charge_records(session);
     auto gaps = settle::list_gaps(session, settle::GapFilter::all);
     const auto gap = std::ranges::find(gaps, view.query.number("id").value_or(0), &settle::Gap::id);
     if (gap == gaps.end()) {

@@ -218,7 +218,7 @@ Page Pages::overview(View& view, pg::Session& session) {
     if (view.path == "/rollout") {
         return rollout_page(view, dashboard);
     }
-    if (view.path == "/kegs" || view.path == "/taps") {
+    if (view.path == "/kegs") {
         return kegs_page(view, dashboard);
     }
     if (view.path == "/devices") {
@@ -238,7 +238,7 @@ Page Pages::page_for(View& view, pg::Session& session) {
     const std::string& path = view.path;
     const Fields& query = view.query;
     if (path == "/" || path == "/bars" || path == "/kegs" || path == "/devices" ||
-        path == "/rollout" || path == "/taps") {
+        path == "/rollout") {
         return overview(view, session);
     }
     if (path == "/password") {

@@ -9,6 +9,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/thread_pool.hpp>
 
+#include "central/db/access/current_schema.hpp"
 #include "central/ingest/gateway/server.hpp"
 #include "central/ops/plan/record_sync.hpp"
 #include "central/web/data/changes.hpp"
@@ -185,7 +186,8 @@ Error busy() {
 
 void check_database(const Settings& settings) {
     pg::Session session(connect_options(settings));
-    require_page_tables(session);
+    access::require_current_schema(session);
+    // The gateway's role passes that check too.
     if (const pg::Result rights = session.run(has_rights_sql); !rights[0].boolean(1)) {
         throw Error(
             ErrorKind::refused,

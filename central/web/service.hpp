@@ -21,8 +21,8 @@ void require_zone(pg::Session& session, const Settings& settings);
 
 class Service {
   public:
-    /// Serves from now on. Throws Error{refused, "behind_head" | "missing_grants"}, Error{usage,
-    /// "bad_zone"}, and as gateway::Server does.
+    /// Serves from now on. Throws Error{refused, "missing_grants"}, Error{usage, "bad_zone"}, and
+    /// as access::require_current_schema and gateway::Server do.
     explicit Service(Options options);
     /// Answers the requests in flight first.
     ~Service();

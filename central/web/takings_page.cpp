@@ -19,7 +19,7 @@ namespace {
 pours::TakingsReport read_requested_takings(const Fields& query, pg::Session& session) {
     pours::TakingsRequest request;
     request.from = day_in_english(query.trimmed("from"));
-    // The command calls it --to.
+    // The form sends `until`; people who type the address may write `to`.
     request.until = day_in_english(query.trimmed(query.has("until") ? "until" : "to"));
     request.bar = selected_bar(query);
     request.by = selected_interval(query);

@@ -96,14 +96,12 @@ tapline_install_papers(agent)
 tapline_install_service(agent)
 tapline_install_units(agent tapline-report.service tapline-report.timer tapline-endpoint.socket tapline-endpoint.service
     tapline-enroll.service)
+# Released revisions are frozen, and they name these pages without their folder.
 set(doc_links ${CMAKE_BINARY_DIR}/doc_links/docs)
 file(REMOVE_RECURSE ${doc_links})
-file(MAKE_DIRECTORY ${doc_links}/reference ${doc_links}/runbooks)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/doc_links.txt)
-file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/doc_links.txt lines REGEX "^[^#]")
-foreach(line IN LISTS lines)
-    string(REGEX MATCH "^(.+) (.+)$" line "${line}")
-    file(CREATE_LINK ${CMAKE_MATCH_2} ${doc_links}/${CMAKE_MATCH_1} SYMBOLIC)
+file(MAKE_DIRECTORY ${doc_links})
+foreach(page IN ITEMS added-values.md pour-time.md settling.md wire.md)
+    file(CREATE_LINK reference/${page} ${doc_links}/${page} SYMBOLIC)
 endforeach()
 # Whoever reads them beside a tap has no network.
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs ${doc_links} DESTINATION share/doc/tapline-agent COMPONENT agent)

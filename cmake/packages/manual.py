@@ -213,7 +213,7 @@ GRAMMAR
     case $kind in
         PATH) compopt -o default ;; # readline itself knows quotes, blanks and ~
         TEXT) ;;
-        DEVICE) _FUNCTION_names name controllers list ;;
+        DEVICE) _FUNCTION_names controller devices list ;;
         BAR) _FUNCTION_names name bars list ;;
         REVISION) _FUNCTION_names id history ;;
         "") mapfile -t COMPREPLY < <(compgen -W "$known" -- "$cur") ;;

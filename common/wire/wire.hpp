@@ -34,7 +34,7 @@ inline constexpr std::int64_t max_heartbeat_s = 3'600;
 
 /// In Hello::capabilities: the sender acts on Problem::new_journal.
 inline constexpr std::string_view new_journal_capability = "new_journal";
-/// In Hello::capabilities: central answers, but stores nothing. An older one ignores this.
+/// In Hello::capabilities: central answers, but stores nothing.
 inline constexpr std::string_view dry_run_capability = "dry_run";
 
 /// How fast a device's clock is assumed to drift from central's at most: 0.36 s in an hour.
@@ -188,7 +188,7 @@ struct HelloReply {
     Directives directives;
     std::optional<UserRevisionDirectives> user_revisions{};  ///< nullopt: central has no rollouts
     std::optional<TrustUpdate> trust{};
-    /// This journal's pours that wait in quarantine, up to 10,000; nullopt from an older central.
+    /// This journal's pours that wait in quarantine, up to 10,000.
     std::optional<std::int64_t> quarantine_waiting{};
     std::string quarantine_code{};  ///< of the newest of them
     bool pending_approval = false;

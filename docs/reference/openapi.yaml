@@ -235,7 +235,7 @@ paths:
             schema: {$ref: '#/components/schemas/Findings'}
       responses:
         '200':
-          description: stored is false for an unknown device, and before the revision t0009_page
+          description: stored is false for an unknown device
           content:
             application/json:
               schema: {$ref: '#/components/schemas/FindingsReply'}

@@ -40,11 +40,11 @@ SHAPES = ("fresh", "gen5 in place", "dead end")
 QUIET_LIMIT_S = 45
 
 NEW_APP_REVISION = "tapline-central revision --dir migrations --lineage app --rev-id app_glass -m 'store the glass'" \
-    " \\\n    --sql glass-postgres.sql"
+    " \\\n    --upgrade-sql glass-postgres.sql"
 NEW_JOURNAL_REVISION = "tapline-central revision --dir migrations --lineage journal --rev-id add_glass" \
-    " -m 'record the glass' \\\n    --requires-central app_glass --sql glass-journal.sql"
+    " -m 'record the glass' \\\n    --requires-central app_glass --upgrade-sql glass-journal.sql"
 NEW_CONTRACT = "tapline-central revision --dir migrations --lineage app --rev-id app_contract -m 'rely on the glass'" \
-    " \\\n    --phase contract --requires-journal add_glass --sql glass-contract.sql"
+    " \\\n    --phase contract --requires-journal add_glass --upgrade-sql glass-contract.sql"
 APPLY = f"{DEPLOY} --confirm tapline-PROD-OK"
 WAITS = 6
 
@@ -161,7 +161,7 @@ class Demo:
 
     def blockers(self):
         """The devices for which a contract would have to wait."""
-        report = json.loads(self.site.shell("tapline-central fleet compat add_glass --json || test $? = 1"))
+        report = json.loads(self.site.shell("tapline-central devices compat add_glass --json || test $? = 1"))
         return sorted(blocker["controller"] for blocker in report["blockers"])
 
     def change_postgresql(self):

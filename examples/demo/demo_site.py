@@ -95,7 +95,7 @@ class Site:
     def start_central(self, more_settings: str = "") -> None:
         """Also prepares the operator's shell: the env file, the example's SQL and a repository for revisions."""
         tls = str(self.directory / "etc/tls")
-        must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--dir", tls])
+        must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--tls", tls])
         self.central = Central(self.logs, embedded=str(self.directory / "pg"), config=str(self.config), tls=tls)
         settings = SETTINGS.format(directory=self.directory, port=self.central.port)
         self.config.write_text(settings + f'[tls]\ndir = "{tls}"\n' + more_settings)
@@ -128,7 +128,7 @@ class Site:
         # With the paths in its settings, a technician's commands need no options, as on a Pi.
         settings.write_text(f'revision_probation_s = 1\njournal = "{self.journal(device)}"\n'
                             f'state_dir = "{state}"\nstatus_file = "{agent.status_file}"\n')
-        token = self.call("controllers", "enroll", device, *(["--tap", str(tap)] if tap else []))["token"]
+        token = self.call("devices", "enroll", device, *(["--tap", str(tap)] if tap else []))["token"]
         must("tapline-agent", ["enroll", self.central.url, "--state-dir", state], stdin=token + "\n", env=env)
         self.start(agent)
         return agent

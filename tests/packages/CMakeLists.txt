@@ -5,19 +5,15 @@ if(TAPLINE_LONG)
         set(scripts container tutorial new_bar recovery breakages compose)
         if(release STREQUAL bookworm)
             # The old programs need this release's libraries.
-            list(APPEND scripts old_upgrade.067108c3 old_upgrade.fd73ca45 old_upgrade.ec4d1831 old_upgrade.2e3f6555
-                old_upgrade.6153e336 recording_upgrade)
+            list(APPEND scripts old_upgrade recording_upgrade)
         endif()
         foreach(script IN LISTS scripts)
-            string(REPLACE . ";" parts ${script})
-            list(POP_FRONT parts file)
-            list(TRANSFORM parts PREPEND TAPLINE_OLD_RELEASE=)
             add_test(NAME packages.${script}.${release}
-                COMMAND ${TAPLINE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/${file}.py)
+                COMMAND ${TAPLINE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/${script}.py)
             # Each removes the half-made trees that it finds, so they must not overlap.
             set_tests_properties(packages.${script}.${release} PROPERTIES
                 LABELS packages TIMEOUT 3600 RESOURCE_GROUPS halves:2 RESOURCE_LOCK booted_trees
-                ENVIRONMENT "${environment};TAPLINE_DEBIAN=${release};${parts}")
+                ENVIRONMENT "${environment};TAPLINE_DEBIAN=${release}")
         endforeach()
         # Adopts the journals of each release of the tap's program and sends their pours, and looks at the machine.
         foreach(kind IN ITEMS arm64 armhf armv6)

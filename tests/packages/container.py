@@ -50,6 +50,9 @@ first_retry_spread_s = 0
 retry_cap_ms = 4000
 """
 SETTLED = "SELECT (SELECT count(*) FROM pours) + (SELECT count(*) FROM tapline.quarantine)"
+# The previous release has today's newest revision too, but it also serves on the one before.
+LEAVE_A_REVISION_PENDING = ("environment dev --confirm bar-PROD-OK", "downgrade t0024_values --lineage tapline",
+                            "environment production")
 UNMARKED = "SELECT count(*) FROM pours WHERE status IN ('new', 'held')"
 
 
@@ -67,9 +70,9 @@ def find_packages():
     return found
 
 
-def old_packages(release, directory):
-    """Returns an earlier release's packages, with the libraries that a machine lacks, because it has no network."""
-    output(f"{ROOT}/tests/packages/old_packages", release, directory)
+def old_packages(directory):
+    """Returns the previous release's packages, with the libraries that a machine lacks, because it has no network."""
+    output(f"{ROOT}/tests/packages/old_packages", directory)
     output("apt-get", "install", "-y", "--download-only", "--no-install-recommends",
            f"-oDir::State::status={TREE}/var/lib/dpkg/status", f"-oDir::Cache={directory}",
            f"-oDir::State::extended_states={directory}/states", f"-oDir::Cache::archives={directory}",
@@ -160,10 +163,11 @@ class Machine(lab.machine.Machine):
         self.run(*WHOLE_REPORT)
 
     def install(self, *files, env=None):
+        """Returns what apt and the packages' scripts have printed."""
         for file in files:
             shutil.copy(file, self.path("/root"))
-        self.run("apt-get", "install", "-y", "--no-install-recommends", "--reinstall", "--allow-downgrades",
-                 *(f"/root/{os.path.basename(file)}" for file in files), env=env)
+        apt = 'apt-get install -y --no-install-recommends --reinstall --allow-downgrades "$@" 2>&1'
+        return self.run("sh", "-c", apt, "sh", *(f"/root/{os.path.basename(file)}" for file in files), env=env)
 
     def install_variant(self, name, suffix, edit=lambda tree: None, env=None):
         """Installs the package with a suffix on its version, after `edit` has changed its files."""
@@ -295,7 +299,7 @@ class ServedCase(Case):
 
     @classmethod
     def invite(cls):
-        return json.loads(cls.machine.run("tapline-central", "controllers", "enroll", "bar-1", "--tap", "1", "--json", "--tls",
+        return json.loads(cls.machine.run("tapline-central", "devices", "enroll", "bar-1", "--tap", "1", "--json", "--tls",
                                           "/etc/tapline/tls", env={"DATABASE_URL": DATABASE_URL}))["token"]
 
     @classmethod
@@ -310,7 +314,7 @@ class ServedCase(Case):
         machine.write("/etc/tapline/agent.toml", SETTINGS)
         machine.run("tapline-agent", "enroll", "https://localhost:8443", stdin=cls.invite() + "\n")
         # No old server and no old loop are here that it could prove to be off: tests/e2e/handover/handover.py.
-        machine.run("tapline-agent", "journal", "handover", JOURNAL, "--wait", "1", "--unproven")
+        machine.run("tapline-agent", "journal", "handover", JOURNAL, "--timeout", "1", "--unproven")
         cls.oracle.expect_quarantine("test_pour")
 
     @classmethod
@@ -533,7 +537,8 @@ class Replaced(ServedCase):
             self.later_package("tapline-central", "later2")
             self.assertEqual(machine.show(CENTRAL, "MainPID"), old, "it serves until the database is upgraded")
             cursor.execute("UPDATE tapline.alembic_version SET version_num = %s", [head])
-        machine.run("systemctl", "restart", CENTRAL)
+        machine.run("tapline-central", "deploy")
+        self.assertNotEqual(machine.show(CENTRAL, "MainPID"), old)
 
         machine.run("systemctl", "stop", AGENT)
         self.later_package("tapline-agent", "later2")
@@ -565,7 +570,7 @@ class FirstBoot(ServedCase):
         self.settled_once()
         machine.run("systemctl", "stop", AGENT)
         machine.run("find", "/var/lib/tapline", "-mindepth", "1", "-delete")
-        text = machine.run("tapline-central", "controllers", "token", "create", "https://localhost:8443", "--devices", "1", env=env)
+        text = machine.run("tapline-central", "devices", "token", "create", "https://localhost:8443", "--devices", "1", env=env)
         machine.write("/boot/firmware/tapline.toml", text + '\nname = "copy"\n', 0o600)
         machine.run("systemctl", "start", AGENT)
         wait_until(lambda: self.one("SELECT count(*) FROM tapline.journal WHERE controller = 'copy'"), PATIENCE_S,

@@ -1,59 +1,101 @@
-"""apt upgrades the packages of an earlier release while a tap pours. Needs what container.py needs."""
+"""apt upgrades the previous release's packages while a tap pours. Needs what container.py needs."""
 
+import functools
+import os
 import tempfile
 import unittest
 
 import container
-from container import AGENT, CENTRAL, DATABASE_URL, PATIENCE_S, SETTLED, output
+from container import AGENT, CENTRAL, LEAVE_A_REVISION_PENDING, PATIENCE_S, SETTLED, UNMARKED
 from lab import report, wait_until
 from lab.existing_bar import HEAD
-from lab.old_release import OLD_RELEASE
 
-SETTINGS = "/etc/tapline/central.toml"
-KEPT = (SETTINGS, "/etc/tapline/agent.toml", "/etc/tapline/tls/ca.key")
+KEPT = ("/etc/tapline/central.toml", "/etc/tapline/agent.toml", "/etc/tapline/tls/ca.key")
+OWN_REVISION = "SELECT version_num FROM tapline.alembic_version"
+OUTDATED = "/run/tapline-central.outdated"
 setUpModule = container.setUpModule
+
+
+@functools.cache
+def old_packages():
+    return container.old_packages(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
 
 
 class OldUpgrade(container.ServedCase):
     @classmethod
     def packages(cls):
-        directory = cls.enterClassContext(tempfile.TemporaryDirectory())
-        return [*container.old_packages(OLD_RELEASE, directory), container.PACKAGES["tapline-tools"]]
+        return [*old_packages(), container.PACKAGES["tapline-tools"]]
 
-    def central(self, *words):
-        return self.machine.run("tapline-central", *words, env={"DATABASE_URL": DATABASE_URL})
+    def central(self, *words, **options):
+        return self.machine.run("tapline-central", *words, **options)
 
-    def assert_settling_with(self, *versions):
-        """The versions are those of the running central and agent, whose files may have been replaced."""
+    def running_program(self, unit):
+        """The digest tells two builds apart even if they have one version."""
+        return self.machine.run("sha256sum", f"/proc/{self.machine.show(unit, 'MainPID')}/exe").split()[0]
+
+    def outdated_units(self):
+        return {unit for unit, digest in self.old_programs.items() if self.running_program(unit) == digest}
+
+    def assert_settling(self, outdated):
         before = self.one(SETTLED)
         wait_until(lambda: self.one(SETTLED) > before + 20, 3 * PATIENCE_S, "more pours settle")
-        programs = [f"/proc/{self.machine.show(unit, 'MainPID')}/exe" for unit in (CENTRAL, AGENT)]
-        self.assertEqual(tuple(self.machine.run(program, "--version") for program in programs), versions)
+        self.assertEqual(self.outdated_units(), outdated)
+
+    def migrate(self):
+        self.assertNotEqual(self.one(OWN_REVISION), HEAD)
+        self.central("deploy", "--confirm", "bar-PROD-OK")
+        self.assertEqual(self.one(OWN_REVISION), HEAD)
 
     def test_every_pour_settles_once_through_the_upgrade(self):
         machine, packages = self.machine, container.PACKAGES
-        old = {"067108c3": "0.1.0", "fd73ca45": "0.2.0", "ec4d1831": "0.3.0", "2e3f6555": "0.4.0",
-               "6153e336": "0.5.0"}[OLD_RELEASE]
-        new = output("dpkg-deb", "-f", packages["tapline-central"], "Version")
         # A rollback must be able to end the oracle's session, which is a superuser's.
         machine.run("psql", "--command=ALTER ROLE beer_user SUPERUSER", user="postgres")
-        machine.write(SETTINGS, machine.read(SETTINGS) + '[change]\none_person = true\ncontacts = ["on call"]\n')
-        self.central("environment", "production")
-        kept = list(map(machine.read, KEPT))
+        for command in LEAVE_A_REVISION_PENDING:
+            self.central(*command.split())
+        machine.run("systemctl", "restart", CENTRAL)
+        self.old_programs = {unit: self.running_program(unit) for unit in (CENTRAL, AGENT)}
+        kept, pid = list(map(machine.read, KEPT)), machine.show(CENTRAL, "MainPID")
         with self.pouring():
-            self.assert_settling_with(old, old)
-            machine.install(packages["tapline-central"])
-            self.assert_settling_with(new, old)
-            self.central("change", "apply", "--confirm", "bar-PROD-OK")
-            self.assertEqual(self.one("SELECT version_num FROM tapline.alembic_version"), HEAD)
-            machine.run("systemctl", "restart", CENTRAL)
-            self.assert_settling_with(new, old)
+            self.assert_settling(outdated={CENTRAL, AGENT})
+            self.assertIn("sudo tapline-central deploy", machine.install(packages["tapline-central"]))
+            self.assert_settling(outdated={CENTRAL, AGENT})
+            self.assertEqual(machine.show(CENTRAL, "MainPID"), pid)
+            self.migrate()
+            self.assert_settling(outdated={AGENT})
             machine.install(packages["tapline-agent"])
-            self.assert_settling_with(new, new)
+            self.assert_settling(outdated=set())
+        self.assertFalse(os.path.exists(machine.path(OUTDATED)))
         self.assertEqual(list(map(machine.read, KEPT)), kept)
         self.central("check")
         self.nothing_failed()
-        report(f"{self.oracle.written} pours through the upgrade from {old} to {new}")
+        report(f"{self.oracle.written} pours through the upgrade")
+
+
+class RebootBeforeTheMigration(OldUpgrade):
+    def is_listening(self):
+        return f" 00000000:{8443:04X} 00000000:0000 0A " in self.machine.run("cat", "/proc/net/tcp")
+
+    def reboot_server(self):
+        """The machine is also the Pi, whose tap must go on. So only the server's services and its file in /run end."""
+        self.machine.run("systemctl", "stop", CENTRAL)
+        os.remove(self.machine.path(OUTDATED))
+        self.machine.run("systemctl", "restart", "postgresql")
+        self.connect()
+        self.machine.run("systemctl", "is-enabled", CENTRAL)
+        self.machine.run("systemctl", "start", CENTRAL)
+
+    def migrate(self):
+        self.assertTrue(self.is_listening())
+        self.reboot_server()
+        pid, settled = self.machine.show(CENTRAL, "MainPID"), self.one(SETTLED)
+        wait_until(lambda: int(self.journal(UNMARKED)) > 100, PATIENCE_S, "pours wait on the Pi")
+        self.assertEqual((self.machine.show(CENTRAL, "ActiveState"), self.outdated_units()), ("active", {AGENT}))
+        self.assertEqual((self.is_listening(), self.one(SETTLED)), (False, settled))
+        self.assertIn("tapline-central deploy", self.machine.show(CENTRAL, "StatusText"))
+        self.assertIn("tapline-central deploy", self.central("status", "--json", code=None))
+        super().migrate()
+        self.assert_settling(outdated={AGENT})
+        self.assertEqual(self.machine.show(CENTRAL, "MainPID"), pid)
 
 
 if __name__ == "__main__":

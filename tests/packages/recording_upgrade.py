@@ -1,4 +1,7 @@
-"""A recording bar of 0.4.0 with an added column follows docs/upgrading.md. Needs what container.py needs."""
+"""The previous release's recording bar, with an added column, follows docs/upgrading.md.
+
+Needs what container.py needs.
+"""
 
 import contextlib
 import json
@@ -21,10 +24,10 @@ JOURNAL = "/var/lib/tap/local_journal.db"
 class RecordingUpgrade(new_bar.ExampleTapCase):
     @classmethod
     def packages(cls):
-        return container.old_packages("2e3f6555", cls.enterClassContext(tempfile.TemporaryDirectory()))
+        return container.old_packages(cls.enterClassContext(tempfile.TemporaryDirectory()))
 
     def open_old_bar(self):
-        """The guide of 0.4.0 had the same commands, apart from the keg."""
+        """Follows the guide, apart from the keg, and leaves a revision of tapline pending."""
         _, role, database, set_up_central, _, set_up_agent, start, _, *column = new_bar.COMMANDS
         install_git, _, *deploy, edit, restart = column
         self.at_terminal(role, *new_bar.ANSWERS[:2])
@@ -38,6 +41,9 @@ class RecordingUpgrade(new_bar.ExampleTapCase):
         self.at_terminal(edit)
         self.at_terminal(restart)
         self.pour(2)
+        for command in container.LEAVE_A_REVISION_PENDING:
+            self.machine.run("tapline-central", *command.split())
+        self.machine.run("systemctl", "restart", container.CENTRAL)
 
     @contextlib.contextmanager
     def pouring(self):
@@ -72,13 +78,12 @@ class RecordingUpgrade(new_bar.ExampleTapCase):
 
     def test_the_bar_gets_kegs_and_keeps_its_column_while_its_tap_pours(self):
         self.open_old_bar()
-        self.assertEqual(self.machine.run("tapline-central", "--version"), "0.4.0")
         heads = self.query("SELECT version_num FROM alembic_version")
         with self.pouring():
             self.wait_for_trade()
             self.machine.install(container.PACKAGES["tapline-central"])
             self.wait_for_trade()
-            self.at_terminal("sudo tapline-central change apply", CONFIRMATION)
+            self.at_terminal("sudo tapline-central deploy", CONFIRMATION)
             self.wait_for_trade()
             self.at_terminal("sudo systemctl start tapline-backup")
             self.at_terminal("sudo tapline-central kegs tap 1 --beer Pilsner --volume 50l")

@@ -5,7 +5,6 @@ With TAPLINE_RECOVERY_POURS, one more case takes the figures of bench/README.md 
 
 import os
 import re
-import tempfile
 import unittest
 
 import container
@@ -50,24 +49,6 @@ class LostServer(BootedBar):
         self.open_bar(charges=False)
         self.rebuild_lost_server()
         self.assertIn("lost_deployment", self.problems_before_deploying)
-        self.go_on_with_a_new_column()
-
-    def go_back_to_0_4_0(self):
-        for command in ("environment dev --confirm bar-PROD-OK", "downgrade t0024_values --lineage tapline",
-                        "environment production"):
-            self.type(f"sudo tapline-central {command}")
-        with tempfile.TemporaryDirectory() as directory:
-            files = container.old_packages("2e3f6555", directory)
-            self.server.install(*[file for file in files if "tapline-agent" not in file])
-
-    @unittest.skipUnless(container.RELEASE == "bookworm", "the old programs need Debian 12's libraries")
-    def test_with_a_backup_of_0_4_0(self):
-        """That release has no `settings`, so it takes over for the deployment and the backup."""
-        self.before_column = self.go_back_to_0_4_0
-        self.open_bar(charges=True)
-        self.assertNotIn("settings", self.server.run("tapline-central", "help", "--all").split())
-        self.nightly_backup()
-        self.rebuild_lost_server()
         self.go_on_with_a_new_column()
 
 

@@ -48,8 +48,7 @@ class FakeCentral final : public sync::Transport {
     Seq cursor = 0;
     RowHash hash{};
     Seq prunable_through = 0;
-    // What a request for an epoch is answered; neither: 404, as a central that doesn't know the
-    // call.
+    // What a request for an epoch is answered; with neither, the agent is told to wait.
     std::optional<wire::EpochGrant> grant;
     std::optional<wire::Problem> grant_refusal;
     bool lose_grant = false;  ///< the next answer to such a request
@@ -150,7 +149,7 @@ class FakeCentral final : public sync::Transport {
             return response;
         }
         if (!grant) {
-            return problem(404, "not_found", "wait");
+            return problem(409, "two_alive", "wait");
         }
         cursor = grant->cursor;
         hash = grant->hash;

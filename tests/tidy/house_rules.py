@@ -29,9 +29,13 @@ FENCES = {
                             "central/db/sql/parse_tree", "central/db/sql/newer_tree", "central/schema/migration/", "central/schema/alembic_import/", "central/web/data/exports", "bench/"),
 }
 
-# The runner creates its own tables, and the other two write scripts that psql runs later.
+# The runner creates its own tables, two write scripts that psql runs later, and `setup` reads the settling rules before
+# it installs tapline.
 MAY_PROBE_LEVEL = ("central/db/level/", "central/schema/revision/ledger.cpp", "central/db/access/environment.cpp",
-                   "central/ops/change/impact/money_unit.cpp")
+                   "central/ops/change/impact/money_unit.cpp", "central/db/settling_rules/choose.cpp")
+# These run only behind the gate.
+ONLY_AT_HEAD = ("central/ingest/settle/", "central/ingest/pours/", "central/ingest/reconcile/", "central/web/",
+                "central/metrics/", "central/ops/alerts/", "central/ops/health/")
 
 
 def strip(text):
@@ -58,6 +62,8 @@ def level_rule(path, text):
     probe = r"""to_regclass\('tapline\.\w+'\)( IS|")|has_table\(\w+, "tapline\."""
     if re.search(probe, text) and not str(path).startswith(MAY_PROBE_LEVEL):
         yield f"{path}: probes for one of tapline's tables; ask central/db/level"
+    if "central/db/level/" in text and str(path).startswith(ONLY_AT_HEAD):
+        yield f"{path}: runs only with tapline's schema at head, so it mustn't ask what the database has"
 
 
 def long_rule(scripts):
@@ -118,6 +124,7 @@ def self_test():
     assert not list(detached_rule("x", strip("co_spawn(io, f(), rethrow);  // not asio::detached")))
     assert list(include_rule(pathlib.PurePosixPath("agent/sync/x.cpp"), "#include <libpq-fe.h>\n"))
     assert list(level_rule("x", "to_regclass('tapline.gap') IS NULL")) and list(level_rule("x", 'has_table(s, "tapline.gap")'))
+    assert list(level_rule("central/web/x.cpp", '#include "central/db/level/schema_level.hpp"'))
     assert not list(level_rule("x", "has_table_privilege(to_regclass('tapline.gap'), 'SELECT')"))
     assert list(include_rule(pathlib.PurePosixPath("central/ops/x.cpp"), "#include <iostream>\n"))
     test_module_rules()

@@ -53,7 +53,8 @@ class Configured(Case):
         for generator in ("Unix Makefiles", "Ninja"):
             self.output("cmake", "--fresh", "-B", self.work / "build", "-G", generator)
             self.output("bash", "-euc", script, self.work)
-            self.assertIn("mixed", self.output("ctest", "--test-dir", self.work / "build", "--print-labels").split())
+            labels = self.output("ctest", "--test-dir", self.work / "build", "--print-labels").split()
+            self.assertLessEqual({"e2e", "packages"}, set(labels))
 
     def test_the_manual_installs_hardened_programs_without_test_hooks(self):
         manual = (ROOT / "docs/reference/install.md").read_text(encoding="utf-8")

@@ -168,9 +168,7 @@ void add_record_verb(Command& app, int& exit_code) {
     add_config_flag(*verb, arguments->flags);
     verb->add_option("--tap", arguments->tap, "The tap number (default: that of the newest pour)")
         ->in_range(std::int64_t{0}, highest_tap);
-    verb->add_option(
-            "--timeout,--wait", arguments->wait_s, "How long to wait for central (default 10)"
-    )
+    verb->add_option("--timeout", arguments->wait_s, "How long to wait for central (default 10)")
         ->duration(std::chrono::seconds(1))
         ->in_range(std::int64_t{0}, longest_wait_s);
     verb->add_flag("--json", arguments->json, "Print one JSON object");

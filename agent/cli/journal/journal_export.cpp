@@ -135,7 +135,7 @@ void add_journal_export(Command& journal_verbs, int& exit_code) {
             "-o,--output", arguments->output, "The output file; .gz is compressed; - for stdout"
     )
         ->required();
-    auto* from = verb->add_option("--from-seq,--from", arguments->from, "Begin at this seq")
+    auto* from = verb->add_option("--from-seq", arguments->from, "Begin at this seq")
                      ->in_range(std::int64_t{1}, highest_seq);
     verb->add_flag("--all", arguments->all, "Include pours that central already has, unless pruned")
         ->excludes(from);

@@ -126,10 +126,7 @@ void add_handover_options(Command& command, HandoverArguments& arguments) {
     command
         .add_option("--state-dir", order.flags.state_dir, "Directory for the key and certificate")
         ->type_name("DIR");
-    command
-        .add_option(
-            "--timeout,--wait", arguments.wait_s, "How long to wait for the tap (default 45)"
-        )
+    command.add_option("--timeout", arguments.wait_s, "How long to wait for the tap (default 45)")
         ->duration(std::chrono::seconds(1))
         ->in_range(std::int64_t{1}, longest_handover_s);
     auto* backend = command

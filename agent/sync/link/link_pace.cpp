@@ -13,7 +13,7 @@ constexpr auto full_batch_rows = static_cast<std::int64_t>(wire::max_batch_rows)
 constexpr std::int64_t small_batch_rows = 32;
 /// Below this, only the row itself could be cut.
 constexpr std::int64_t fewest_bytes = std::int64_t{16} * 1024;
-/// Half of the 10 s that an older central allows for a request.
+/// A batch that takes longer makes the next ones smaller.
 constexpr std::chrono::milliseconds target_batch_time{5'000};
 constexpr std::chrono::milliseconds longest_low_cost_pause{30'000};
 

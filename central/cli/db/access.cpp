@@ -246,7 +246,7 @@ void add_grants_verb(Command& app, Context& context) {
     )
         ->needs(page_role)
         ->excludes("--guest-names");
-    verb->add_flag("--dry-run,--sql", options->dry_run, "print the SQL without running it");
+    verb->add_flag("--dry-run", options->dry_run, "print the SQL without running it");
     verb->add_flag("--revoke", options->revoke, "revoke the privileges that this command grants");
     verb->footer(
         {.examples =

@@ -143,7 +143,7 @@ void add_trial_options(Command* verb, Context& context, bool store) {
     add_volume_option(
         *verb,
         context,
-        "--volume,--ml",
+        "--volume",
         options->pour.volume_ml,
         "the volume of each of the two test pours"
     )

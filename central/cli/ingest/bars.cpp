@@ -13,9 +13,7 @@
 
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
-#include "central/db/level/capabilities.hpp"
 #include "central/db/pg/time_zone.hpp"
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/actions/device_actions.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/pours/store.hpp"
@@ -42,15 +40,6 @@ struct BarOptions {
     std::string since;
     fleet::BarUpdate update;
 };
-
-pg::Session connect_for_bars(const Context& context) {
-    pg::Session session(context.connect_options());
-    // A downgrade that refuses to lose the hours stops at t0015_bars. They must be editable there.
-    if (!level::may(session, "bar")) {
-        bar::require_rollout_tables(session);
-    }
-    return session;
-}
 
 std::optional<std::string> bar_hours_text(const fleet::Bar& record) {
     return record.hours ? std::optional(fleet::format_opening_hours(*record.hours)) : std::nullopt;
@@ -92,7 +81,7 @@ void print_bar(const Context& context, const fleet::Bar& record) {
 }
 
 void run_bars_list(const Context& context) {
-    pg::Session session = connect_for_bars(context);
+    pg::Session session(context.connect_options());
     auto list = nlohmann::ordered_json::array();
     std::string text;
     for (const fleet::Bar& record : fleet::list_bars(session)) {
@@ -107,7 +96,7 @@ void run_bars_list(const Context& context) {
 }
 
 void run_bars_set(const Context& context, const BarOptions& options) {
-    pg::Session session = connect_for_bars(context);
+    pg::Session session(context.connect_options());
     const std::vector<fleet::Bar> bars = fleet::list_bars(session);
     const std::string note = confirm_new_bar(Confirmation().asks(context), session, options.name);
     const fleet::Bar record =
@@ -280,7 +269,7 @@ void add_bars_commands(Command& app, Context& context) {
     rename->add_option("name", options->name, "the bar's name")->required();
     rename->add_option("new_name", options->new_name, "its new name")->required();
     rename->callback([&context, options] {
-        pg::Session session = connect_for_bars(context);
+        pg::Session session(context.connect_options());
         print_bar(
             context, fleet::rename_bar(session, options->name, options->new_name, revision::who())
         );
@@ -289,7 +278,7 @@ void add_bars_commands(Command& app, Context& context) {
     Command* remove = add_verb(*family, context, "remove", "remove a bar that has no devices");
     remove->add_option("name", options->name, "the bar's name")->required();
     remove->callback([&context, options] {
-        pg::Session session = connect_for_bars(context);
+        pg::Session session(context.connect_options());
         fleet::remove_bar(session, options->name, revision::who());
         print(context, {{"removed", options->name}}, "removed " + printable(options->name) + "\n");
     });

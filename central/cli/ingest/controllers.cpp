@@ -1,4 +1,4 @@
-// controllers: which devices there are, and who let them in.
+// devices: which devices there are, and who let them in.
 #include "central/ingest/fleet/devices/controllers.hpp"
 
 #include <iostream>
@@ -452,8 +452,6 @@ void add_token_commands(Command& controllers, Context& context) {
 
 void add_controllers_verbs(Command& app, Context& context) {
     Command* family = add_verb(app, context, "devices", "list, add and manage the Pis");
-    family->alias("controllers");
-    family->alias("fleet");
     add_fleet_verbs(*family, context);
     family->footer(
         {.examples =
@@ -468,11 +466,10 @@ void add_controllers_verbs(Command& app, Context& context) {
         verb->callback([&context, flags, run] { run(context, *flags); });
         return verb;
     };
-    Command* enrolling =
+    Command* verb =
         add("enroll", "add a Pi: print its token, and the command to run on it", enroll);
-    enrolling->alias("enrol");
-    add_enroll_options(*enrolling, *flags);
-    Command* verb = add("revoke", "revoke a device's access", revoke_controller);
+    add_enroll_options(*verb, *flags);
+    verb = add("revoke", "revoke a device's access", revoke_controller);
     flags->add_to(*verb, add_reason_option(*verb, flags->reason));
 
     verb = add("retire", "remove a device for good", retire);

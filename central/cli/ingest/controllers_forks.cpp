@@ -245,7 +245,7 @@ void add_forks_verbs(Command& family, Context& context) {
     verb->add_option("bar", moved->to)->hidden()->check([](const std::string&) {
         return "to move a device to a bar, run `tapline-central devices bar BAR DEVICE`";
     });
-    verb->add_option("--device,--to", moved->to, "the device that has the journal's SD card now")
+    verb->add_option("--device", moved->to, "the device that has the journal's SD card now")
         ->required()
         ->type_name("NAME");
     add_reason_option(*verb, moved->reason);

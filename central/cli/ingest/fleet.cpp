@@ -1,4 +1,5 @@
-// fleet: the controllers as they last reported, and who a contract would wait for.
+// devices list and devices compat: the controllers as they last reported, and who a contract would
+// wait for.
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -15,7 +16,6 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/compat/blockers.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
-#include "central/ingest/fleet/devices/controllers.hpp"
 #include "central/ingest/fleet/overview.hpp"
 #include "central/ingest/fleet/silence.hpp"
 #include "central/ingest/hold/hold.hpp"
@@ -35,19 +35,6 @@
 
 namespace tapline::fleet {
 
-TAPLINE_TO_JSON(
-    ListedController,
-    name,
-    status,
-    reason,
-    by,
-    taps,
-    agent_version,
-    last_seen,
-    certificate_until,
-    pending_certificates,
-    code_until
-)
 TAPLINE_TO_JSON(WrongClock, controller, offset_ms)
 
 }  // namespace tapline::fleet
@@ -280,29 +267,6 @@ std::string wrong_clocks_text(const std::vector<fleet::WrongClock>& clocks) {
     return lines.empty() ? "" : "\nwrong clock:\n" + lines;
 }
 
-/// What `controllers list` has always printed. It needs fewer rights than the listing below.
-void print_controllers(const Context& context) {
-    pg::Session session(context.connect_options());
-    const auto controllers = fleet::list_controllers(session);
-    const TextTable table({{"name", 20}, {"status", 9}, {"taps", 17}, {"notes"}});
-    std::string text;
-    for (const auto& controller : controllers) {
-        std::string notes = "last seen " + controller.last_seen.value_or("never");
-        if (controller.certificate_until) {
-            notes += "  certificate until " + *controller.certificate_until;
-        }
-        if (controller.code_until) {
-            notes += "  code until " + *controller.code_until;
-        }
-        if (controller.pending_certificates > 0) {
-            notes += "  a device waits for approval: run `devices approve`";
-        }
-        const std::string taps = controller.taps.empty() ? "all" : joined(controller.taps, ",");
-        text += table.row(controller.name, controller.status, "taps " + taps, notes);
-    }
-    print(context, {{"controllers", controllers}}, text.empty() ? "no controllers\n" : text);
-}
-
 std::string devices_headline(const std::vector<health::Problem>& problems) {
     const auto critical =
         std::ranges::count(problems, ProblemSeverity::critical, health::severity_of);
@@ -400,13 +364,7 @@ void compat_of(Context& context, CompatOptions options) {
 
 void add_fleet_verbs(Command& family, Context& context) {
     const auto only_bar = std::make_shared<std::optional<std::string>>();
-    const auto list = [&context, only_bar] {
-        if (context.typed_command == "controllers" && !*only_bar) {
-            print_controllers(context);
-        } else {
-            list_fleet(context, *only_bar);
-        }
-    };
+    const auto list = [&context, only_bar] { list_fleet(context, *only_bar); };
     family.allow_subcommand();
     // `devices --bar X approve --all` must not look as if it were limited to that bar.
     const auto take_bar = [&family, only_bar](const std::string& name) {

@@ -43,7 +43,6 @@ Json import_json(const offline::ImportResult& result, bool dry_run) {
         {"already_there", result.known_rows},
         {dry_run ? "would_settle" : "taken", result.fresh_rows},
         {"values_completed", result.completed_rows},
-        {"receipts_added", result.added_receipts},
         {"quarantined", result.quarantined},
         {"dry_run", dry_run}};
 }
@@ -70,13 +69,6 @@ void print_import(const offline::ImportResult& result, bool dry_run) {
             "{} the missing added values of {}\n",
             dry_run ? "would store" : "stored",
             counted(result.completed_rows, "pour")
-        );
-    }
-    if (result.added_receipts > 0) {
-        std::cout << fmt::format(
-            "{} the missing receipts of {} that the bar had stored itself\n",
-            dry_run ? "would write" : "wrote",
-            counted(result.added_receipts, "pour")
         );
     }
     for (const auto& [code, rows] : result.quarantined) {
@@ -108,7 +100,7 @@ void run_import(const Context& context, const ImportFlags& flags) {
         );
         flags.require(context, [] { return "Its pours would be charged to guests.\n"; });
     };
-    check_before_import(options.database_url);
+    check_before_serving(options.database_url);
     const auto result = offline::import_pours(flags.file, options);
     context.audit_result = fmt::format("pours: {}", result.fresh_rows);
     if (context.json) {
@@ -127,7 +119,7 @@ void add_import_pours_verb(Command& app, Context& context) {
     );
     verb->add_option("file", flags->file, "the export file, compressed or not")->required();
     verb->add_option(
-            "--device,--controller",
+            "--device",
             flags->controller,
             "the journal's controller, if central doesn't know the journal"
     )

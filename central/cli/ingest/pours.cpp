@@ -180,7 +180,6 @@ void mark_pours_seen(const Context& context, const PoursSeenOptions& options) {
         request.flags = parse_flag_options(options.flags);
     }
     pg::Session session(context.connect_options());
-    pours::require_charge_records(session);
     std::int64_t marked = 0;
     std::string text;
     if (options.gap_id) {
@@ -194,7 +193,7 @@ void mark_pours_seen(const Context& context, const PoursSeenOptions& options) {
         marked = pours::mark_seen(session, request);
         text = fmt::format("Marked {} as seen.\n", counted(marked, "pour"));
     }
-    const auto flags = pours::count_unseen(session).value_or(pours::UnseenFlags());
+    const auto flags = pours::count_unseen(session);
     const auto gaps = settle::list_gaps(session, settle::GapFilter::unseen);
     auto json = pours_output::unseen_json(flags, gaps);
     json["marked"] = marked;

@@ -68,17 +68,9 @@ std::string code_of(QuarantineOptions options) {
     return options.code;
 }
 
-pg::Session connect(const Context& context) {
-    pg::Session session(context.connect_options());
-    settle::require_quarantine(session);
-    return session;
-}
-
 /// Times for people are in the bar's zone.
 pg::Session connect_for_display(const Context& context) {
-    pg::Session session = context.json ? connect(context) : connect_in_zone(context, "");
-    settle::require_quarantine(session);
-    return session;
+    return context.json ? pg::Session(context.connect_options()) : connect_in_zone(context, "");
 }
 
 void list_waiting(const Context& context, const QuarantineOptions& options) {
@@ -182,7 +174,7 @@ void retry(Context& context, const QuarantineOptions& options) {
             "see `quarantine retry --help`"
         );
     }
-    pg::Session session = connect(context);
+    pg::Session session(context.connect_options());
     const auto word = word_of(context, options);
     if (!many) {
         print_results(context, session, {actions::decide(session, options.id, {.word = word})});
@@ -262,7 +254,7 @@ void resolve_lost(Context& context, const QuarantineOptions& options) {
             "`tapline-central quarantine list` prints a command for each lost guest and keg"
         );
     }
-    pg::Session session = connect(context);
+    pg::Session session(context.connect_options());
     const auto word = word_of(context, options);
     const settle::Replacement replacement{
         options.id,
@@ -301,7 +293,7 @@ void resolve_lost(Context& context, const QuarantineOptions& options) {
 }
 
 void decide(Context& context, const QuarantineOptions& options, actions::Verdict verdict) {
-    pg::Session session = connect(context);
+    pg::Session session(context.connect_options());
     const auto word = word_of(context, options);
     const actions::Decision decision{verdict, word, override_of(session, options, word)};
     const auto preview = [&] { return actions::preview(session, options.id, decision); };

@@ -265,7 +265,7 @@ void add_repair_options(Command* verb, const std::shared_ptr<ReconcileOptions>& 
     verb->add_option("--changes", options->changes_directory, "the directory of the change records")
         ->type_name("DIR");
     verb->add_flag(
-        "--accept-repair,--accept", options->accept, "accept the differences of a deliberate repair"
+        "--accept-repair", options->accept, "accept the differences of a deliberate repair"
     );
     verb->add_option(
             "--reason",

@@ -418,7 +418,7 @@ std::string late_pours_text(const reconcile::LatePours& late, std::int64_t limit
     if (late.unaccepted > 0) {
         text +=
             "Add them to your accounts by hand, then run `tapline-central reconcile --z-reports "
-            "--accept --reason WHY`.\n";
+            "--accept-repair --reason WHY`.\n";
     }
     return text;
 }
@@ -510,13 +510,6 @@ std::string coverage_text(
     const reconcile::Report& report, const reconcile::ReportRequest& request
 ) {
     std::string text;
-    if (!report.unreadable_tables.empty()) {
-        text += fmt::format(
-            "Differences may be false, because this role lacks SELECT on these tables of schema "
-            "tapline: {}\n",
-            joined(report.unreadable_tables)
-        );
-    }
     if (report.closed_through && !report.taps) {
         text += fmt::format(
             "Checked since {}, the end of the last closed period\n", *report.closed_through
@@ -613,9 +606,6 @@ Json reconcile_json(const reconcile::Report& report, const reconcile::ReportRequ
     }
     if (report.closed_through) {
         json["closed_through"] = *report.closed_through;
-    }
-    if (!report.unreadable_tables.empty()) {
-        json["unreadable_tables"] = report.unreadable_tables;
     }
     return json;
 }

@@ -144,7 +144,6 @@ void run_rollout_command(Context& context, const RolloutOptions& options, Rollou
     const auto timeout =
         read_duration(options.timeout, std::chrono::seconds(1), std::chrono::days(7));
     pg::Session session(context.connect_options());
-    bar::require_rollout_tables(session);
     if (action != nullptr) {
         action(session, options);
     }
@@ -162,7 +161,6 @@ void run_rollout_command(Context& context, const RolloutOptions& options, Rollou
 
 void run_rollout_log(const Context& context, std::int64_t limit) {
     pg::Session session(context.connect_options());
-    bar::require_rollout_tables(session);
     const auto events = rollout::read_events(session, limit);
     const rollout::Plan plan = rollout::read_plan(session);
     TextTable table{

@@ -1,4 +1,4 @@
-// The overview of a rollout as text and JSON, for `rollout` and `fleet`.
+// The overview of a rollout as text and JSON, for `rollout` and `devices`.
 #pragma once
 
 #include <string>

@@ -191,9 +191,7 @@ void add_takings_command(Command& app, Context& context) {
     command.add_option("--from", request.from, "the first day; by default 30 days are shown")
         ->type_name("DAY");
     command
-        .add_option(
-            "--through,--to", request.until, "the last day, such as 2026-11-20; default: today"
-        )
+        .add_option("--through", request.until, "the last day, such as 2026-11-20; default: today")
         ->type_name("DAY");
     const auto one_day = [&request](const std::string& day) { request.from = request.until = day; };
     command.add_option_function("--day", one_day, "only this day")

@@ -188,18 +188,19 @@ void announce_central(const Context& context, const TlsFlags& flags) {
         print(context, Json{{"announced", nullptr}}, "No address is announced.\n");
         return;
     }
-    const char* advice =
-        fleet::read_device_trust(session)
-            ? "Keep the old address until `tapline-central devices` shows no device behind."
-            : "Keep the old address: without the revision t0018_fleet, `devices` can't show which "
-              "devices have moved.";
     print(
-        context, Json{{"announced", url}}, fmt::format("Central announces {}.\n{}\n", url, advice)
+        context,
+        Json{{"announced", url}},
+        fmt::format(
+            "Central announces {}.\n"
+            "Keep the old address until `tapline-central devices` shows no device behind.\n",
+            url
+        )
     );
 }
 
 void add_tls_directory(Command& verb, TlsFlags& flags) {
-    verb.add_option("--tls,--dir", flags.directory, "the directory of the certificates and keys")
+    verb.add_option("--tls", flags.directory, "the directory of the certificates and keys")
         ->type_name("DIR")
         ->show_default(fmt::format("tls.dir, or {}", default_tls_directory));
 }

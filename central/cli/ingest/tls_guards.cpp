@@ -38,7 +38,7 @@ std::optional<pg::Session> connect_for_guard(const Context& context, const std::
 
 KnownDevices find_known_devices(const Context& context, const std::string& directory) {
     auto session = connect_for_guard(context, directory);
-    return session ? fleet::read_device_trust(*session) : std::nullopt;
+    return session ? KnownDevices(fleet::read_device_trust(*session)) : std::nullopt;
 }
 
 /// A token's root isn't stored. But `--finish` issues a server certificate, so a token that is
@@ -76,14 +76,13 @@ void require_of_all_devices(
             ErrorKind::refused,
             "devices_unknown",
             "can't check whether this would cut off a device",
-            "set DATABASE_URL; the database needs the revision t0018_fleet, and the role its "
-            "grants. --force skips the check"
+            "set DATABASE_URL. --force skips the check"
         );
     }
     std::vector<std::string> behind;
     for (const auto& device : *devices) {
         if (!is_ready(device)) {
-            behind.push_back(device.controller + (device.old_agent ? " (older agent)" : ""));
+            behind.push_back(device.controller);
         }
     }
     if (!behind.empty()) {
@@ -105,8 +104,7 @@ void require_of_all_devices(
 }
 
 constexpr std::string_view rotation_remedy =
-    "restart central if you haven't since the last step, and wait until each device has connected. "
-    "An older agent must renew its certificate or be upgraded.";
+    "restart central if you haven't since the last step, and wait until each device has connected.";
 
 }  // namespace
 
@@ -118,8 +116,7 @@ std::string require_new_root(const Context& context, const std::string& director
     const auto devices = find_known_devices(context, directory);
     const auto current = trust::load(trust::paths_in(directory)).authority;
     if (!devices && current && trust::cross_sign(*current, next->root)) {
-        return "The devices were not checked, which needs DATABASE_URL and the revision "
-               "t0018_fleet.\n"
+        return "The devices were not checked, which needs DATABASE_URL.\n"
                "Those that lack the new root still connect, because the old CA has cross-signed "
                "it.\n";
     }
@@ -141,7 +138,7 @@ void require_new_certificates(const Context& context, const std::string& directo
     };
     auto session = connect_for_guard(context, directory);
     require_of_all_devices(
-        session ? fleet::read_device_trust(*session) : std::nullopt,
+        session ? KnownDevices(fleet::read_device_trust(*session)) : std::nullopt,
         has_renewed,
         "may still have a certificate from the old CA",
         rotation_remedy
@@ -172,8 +169,7 @@ void require_unused_names(
         stays_covered,
         "may still connect to " + joined(changes.remove, " or "),
         "move the devices with `tapline-central tls announce URL`, and wait until each has "
-        "connected. "
-        "An older agent needs `central` in its agent.toml, or an upgrade."
+        "connected."
     );
 }
 

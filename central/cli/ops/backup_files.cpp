@@ -214,8 +214,11 @@ void restore(const Context& context, const BackupFileOptions& options) {
     backup::Work work = backup_work(context);
     work.connect = backup::reachable_database(work.connect);
     const std::string& name = options.into;
-    const auto [has_gap, notes] =
+    auto [has_gap, notes, obstacle] =
         change::restore_backup(store, manifest, work, {name, options.common.jobs(context)});
+    if (!obstacle.empty()) {
+        notes.push_back(fmt::format("in {}, {}", name, obstacle));
+    }
     for (const std::string& note : notes) {
         std::cerr << note << '\n';
     }

@@ -9,7 +9,7 @@
 namespace tapline::cli {
 
 void BackupOptions::add_directory_to(Command& verb) {
-    verb.add_option("--backups,--dir", directory, "the backup directory")
+    verb.add_option("--backups", directory, "the backup directory")
         ->type_name("DIR")
         ->show_default(default_backup_directory);
 }

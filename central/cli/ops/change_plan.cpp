@@ -82,7 +82,7 @@ void add_plan_options(Command& verb, change::PlanRequest& request) {
     add_title_and_window_options(verb, request);
     verb.add_option("--to", request.target, "the target: an id, a branch label or heads")
         ->type_name("REVISION");
-    add_dir_option(verb, request.files, Revisions::postgres, "--dir,--revisions");
+    add_dir_option(verb, request.files, Revisions::postgres);
     verb.add_option_function(
             "--lineage",
             [&request](const std::string&) { request.keep_alembic = true; },

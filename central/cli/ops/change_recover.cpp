@@ -11,6 +11,7 @@
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
+#include "central/db/access/current_schema.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/core/decide.hpp"
@@ -21,6 +22,7 @@
 #include "central/ops/change/status_text.hpp"
 #include "central/ops/change/undo.hpp"
 #include "central/ops/deploy/recorded_files.hpp"
+#include "central/ops/rollback/restore_backup.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
@@ -145,7 +147,12 @@ ChargesReport report_charges(
     command += fmt::format(" --reason '{} was rolled back'", record.id());
     try {
         pg::Session session(context.connect_options());
-        if (!level::has(session, level::Feature::price_history) || bar::only_records(session)) {
+        if (!level::has(session, level::Feature::settling) ||
+            change::is_own_upgrade(change::fold(record).planned())) {
+            return {"", nullptr};
+        }
+        access::require_current_schema(session);
+        if (bar::only_records(session)) {
             return {"", nullptr};
         }
         constexpr std::int64_t max_guests = 20;
@@ -207,6 +214,9 @@ std::string downgrade_outcome_text(const change::Record& record, const change::C
         differing = undone.rehearsal->leftovers;
         std::ranges::copy(undone.rehearsal->downgrade_loses, std::back_inserter(differing));
     }
+    if (change::undone_part(undone).planned().steps != plan.steps) {
+        differing.emplace_back("tapline's own revisions");
+    }
     return fmt::format(
         "{} is as it was before {}{}\n",
         plan.database,
@@ -253,6 +263,10 @@ void finish_rollback(
     text += change::lost_files_text(record) + pending_revisions_text(plan);
     if (settled > 0) {
         text += fmt::format("settled {} that the change had refused\n", counted(settled, "pour"));
+    }
+    pg::Session session(context.connect_options());
+    if (const std::string obstacle = change::obstacle_text(session); !obstacle.empty()) {
+        text += obstacle + '\n';
     }
     const ChargesReport charges = report_charges(context, options, record);
     print(

@@ -108,7 +108,7 @@ void MigrationFlags::add_to(Command& verb) {
     )
         ->duration(std::chrono::seconds(1))
         ->in_range(1, 3'600);
-    verb.add_option("--monitor,--watch", watch, "monitor this long before the change is closed")
+    verb.add_option("--monitor", watch, "monitor this long before the change is closed")
         ->duration();
     verb.add_option(
             "--despite",

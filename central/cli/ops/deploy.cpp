@@ -3,6 +3,8 @@
 #include <iostream>
 #include <memory>
 
+#include <unistd.h>
+
 #include <boost/algorithm/string/replace.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -18,10 +20,14 @@
 #include "central/cli/support/journal_check.hpp"
 #include "central/cli/support/project.hpp"
 #include "central/cli/support/typed_word.hpp"
+#include "central/db/access/current_schema.hpp"
+#include "central/ops/deploy/own_upgrade.hpp"
 #include "central/ops/deploy/recorded_files.hpp"
 #include "central/ops/deploy/run.hpp"
 #include "central/ops/deploy/undo.hpp"
 #include "central/ops/plan/record_sync.hpp"
+#include "central/ops/setup/systemd.hpp"
+#include "central/service/start_checks.hpp"
 #include "common/command_line.hpp"
 #include "common/quantity.hpp"
 #include "common/strings.hpp"
@@ -32,6 +38,9 @@
 namespace tapline::cli {
 
 namespace {
+
+/// The package's installation leaves this file if it couldn't restart the service yet.
+constexpr const char* outdated_service_stamp = "/run/tapline-central.outdated";
 
 struct DeployOptions : deploy::Request {
     ApplyOptions apply;
@@ -84,8 +93,8 @@ class TerminalOperator final : public deploy::Operator {
                              : !context_.text_to_stderr && Confirmation().asks(context_);
     }
 
-    bool allows_contract(const std::string& sql) override {
-        return is_asked(false) && ask_yes_or_no(sql + "Run this contract now? [y/N]") == true;
+    bool agrees(const std::string& question) override {
+        return is_asked(false) && ask_yes_or_no(question + " [y/N]") == true;
     }
 
     void require_word(const std::string& database, const std::string& what) override {
@@ -122,6 +131,24 @@ class TerminalOperator final : public deploy::Operator {
             apply_.common.confirm = word_for(result.change.planned().database);
         }
         return result;
+    }
+
+    void restart_outdated_service() override {
+        std::error_code ignored;
+        if (!std::filesystem::exists(outdated_service_stamp, ignored)) {
+            return;
+        }
+        // Another database says nothing about that of the service.
+        if (::geteuid() != 0 || !site().is_service_database) {
+            warn("note: `sudo tapline-central deploy` restarts this machine's outdated central\n");
+            return;
+        }
+        if (pg::Session session(context_.connect_options()); obstacle_in_schema(session)) {
+            return;  // It would stop a bar that the rest of this deployment may mend.
+        }
+        setup::restart_running_service("/");
+        std::filesystem::remove(outdated_service_stamp, ignored);
+        warn("restarted central, which still ran the earlier package\n");
     }
 
     void undo_change(const std::string& id, const deploy::Request& request) override {
@@ -252,7 +279,48 @@ Error naming_checkout(const Error& error, const std::string& copy, const std::st
         error.sqlstate()};
 }
 
+bool names_database(const Context& context) {
+    return context.find_database(context.settings()) || context.stored_database();
+}
+
+/// Returns what it has changed, as sentences, or nothing if the command ends here. It has an
+/// operator of its own, because the word for this change doesn't confirm the bar's revisions.
+std::optional<std::vector<std::string>> deploy_own_schema(
+    Context& context, const DeployOptions& options
+) {
+    TerminalOperator person(context, options);
+    deploy::Deployment deployment{options, person, person.site()};
+    deployment.request.plan = options.apply.plan;
+    deploy::Result stop = deploy::upgrade_own_schema(deployment);
+    if (pg::Session session = deployment.connect(); !stop && options.directory.empty() &&
+                                                    !options.is_recorded &&
+                                                    !access::find_schema_obstacle(session)) {
+        stop = deploy::Stop{
+            "",
+            joined(deployment.own_changes, " ") + (deployment.own_changes.empty() ? "" : " ") +
+                "tapline's own schema is current. No migrations directory is known here, so no "
+                "revision of yours was looked at.",
+            0};
+    }
+    if (stop) {
+        print_outcome(context, deployment, *stop);
+        return std::nullopt;
+    }
+    return deployment.own_changes;
+}
+
 void run_deploy(Context& context, DeployOptions options) {
+    options.timeout = read_duration(options.timeout_text, {}, std::chrono::days(7));
+    std::optional<std::vector<std::string>> own_changes(std::in_place);
+    if (options.undo && (options.is_recorded || !options.directory.empty())) {
+        pg::Session session(context.connect_options());
+        access::require_current_schema(session);
+    } else if (!options.undo && names_database(context)) {
+        own_changes = deploy_own_schema(context, options);
+    }
+    if (!own_changes) {
+        return;
+    }
     if (options.is_recorded) {
         options.directory = unpack_recorded(context, options);
     }
@@ -266,11 +334,11 @@ void run_deploy(Context& context, DeployOptions options) {
         std::cerr << stored;
         options.directory = stored.empty() ? options.directory : completed->path().string();
     }
-    options.timeout = read_duration(options.timeout_text, {}, std::chrono::days(7));
     options.stages = context.settings().deploy_stages;
     options.plan = options.apply.plan;
     TerminalOperator person(context, options);
     deploy::Deployment deployment{static_cast<const deploy::Request&>(options), person};
+    deployment.own_changes = *own_changes;
     if (options.is_recorded && options.directory.empty()) {
         deployment.site = person.site();
         print_outcome(context, deployment, deploy::run_without_files(deployment));
@@ -278,8 +346,7 @@ void run_deploy(Context& context, DeployOptions options) {
     }
     if (!options.directory.empty()) {
         tell_passed_over(options.directory);
-        if (!options.dry_run || options.undo || context.find_database(context.settings()) ||
-            context.stored_database()) {
+        if (!options.dry_run || options.undo || names_database(context)) {
             deployment.site = person.site();
         }
     }
@@ -323,7 +390,7 @@ void add_deploy_command(Command& app, Context& context) {
         app,
         context,
         "deploy",
-        "take PostgreSQL and the Pis to your newest revisions",
+        "take PostgreSQL and the Pis to tapline's and your newest revisions",
         {.examples =
              {"tapline-central deploy",
               "tapline-central deploy --dry-run",
@@ -358,6 +425,13 @@ void add_deploy_command(Command& app, Context& context) {
         options->contract,
         "you are watching, so a contract may start without a question"
     );
+    command
+        .add_flag(
+            "--end-utc-mode",
+            options->end_utc_mode,
+            "run old SQL in the database's time zone, although its results may change"
+        )
+        ->excludes(undo);
     command
         .add_option("--assume-applied", options->assume_applied, "the bar's Alembic is past these")
         ->type_name("REV");

@@ -13,6 +13,7 @@
 #include "central/cli/support/interrupt.hpp"
 #include "central/ops/rebuild/report.hpp"
 #include "central/ops/rebuild/settings.hpp"
+#include "central/ops/rollback/restore_backup.hpp"
 #include "central/ops/setup/systemd.hpp"
 #include "central/service/service.hpp"
 #include "common/log.hpp"
@@ -134,13 +135,21 @@ std::string rebuild_notes(const rebuild::Progress& progress) {
     return text;
 }
 
+struct RebuiltService {
+    std::string command;   ///< that starts central; empty if it has been started
+    std::string obstacle;  ///< what it waits for; mostly empty
+
+    [[nodiscard]] bool is_serving() const { return command.empty() && obstacle.empty(); }
+};
+
 void print_rebuilt(
     const Context& context,
     const rebuild::Layout& layout,
     const rebuild::Progress& progress,
     const rebuild::Report& report,
-    const std::string& serve_command
+    const RebuiltService& service
 ) {
+    const auto& [serve_command, obstacle] = service;
     std::string text =
         rebuild_notes(progress) + fmt::format(
                                       "\nThe {} of {} was rebuilt from the backup {}.\n",
@@ -161,8 +170,19 @@ void print_rebuilt(
         );
     }
     text += rebuild::report_text(report, progress);
-    text += serve_command.empty() ? "\nCentral is serving, and nightly backups are on.\n"
-                                  : fmt::format("\nStart central with:\n  {}\n", serve_command);
+    if (!serve_command.empty()) {
+        text += fmt::format("\nStart central with:\n  {}\n", serve_command);
+    } else {
+        text += fmt::format(
+            "\nCentral is {}, and nightly backups are on.\n",
+            obstacle.empty() ? "serving" : "waiting"
+        );
+    }
+    std::vector<std::string> notes = progress.notes;
+    if (!obstacle.empty()) {
+        text += fmt::format("\nnext: {}\n", obstacle);
+        notes.push_back(obstacle);
+    }
     const Json lost{
         {"from", report.lost_from},
         {"until", report.lost_until},
@@ -172,13 +192,13 @@ void print_rebuilt(
     const Json json{
         {"backup", progress.backup},
         {"database", progress.database},
-        {"notes", progress.notes},
+        {"notes", notes},
         {"roles", progress.roles},
         {"lost", report.lost_from.empty() ? Json() : lost},
         {"returned", report.returned},
         {"absent", report.absent},
         {"pending", report.pending},
-        {"serving", serve_command.empty()},
+        {"serving", service.is_serving()},
         {"serve_command", serve_command.empty() ? Json() : Json(serve_command)}};
     print(context, json, terminal_columns() ? with_local_times(text, false) : text);
 }
@@ -213,10 +233,14 @@ void run_rebuild(Context& context, const RebuildOptions& options) {
     const Settings& settings = context.settings();
     server.adopt_records(change::change_author(settings.change));
     server.require_service_login();
-    check_before_serving(server.database().url);
-    const std::string command = start_rebuilt(settings, options, request.layout);
-    const rebuild::Report report = wait_for_devices(server, command.empty() ? options.wait_s : 0);
-    print_rebuilt(context, request.layout, progress, report, command);
+    pg::Session session(server.database());
+    RebuiltService service{"", change::obstacle_text(session)};
+    if (service.obstacle.empty()) {
+        check_before_serving(server.database().url);
+    }
+    service.command = start_rebuilt(settings, options, request.layout);
+    const auto report = wait_for_devices(server, service.is_serving() ? options.wait_s : 0);
+    print_rebuilt(context, request.layout, progress, report, service);
 }
 
 }  // namespace
@@ -236,7 +260,7 @@ void add_rebuild_command(Command& app, Context& context) {
          .notes = "It overwrites nothing. Repeat it to continue after an interruption. See "
                   "docs/runbooks/lost-server.md."}
     );
-    verb->add_option("--source,--from", options->from, "the off-site copy, or a backup directory")
+    verb->add_option("--source", options->from, "the off-site copy, or a backup directory")
         ->type_name("PATH")
         ->required();
     verb->add_option("--recovery-key", options->key_file, "the recovery key")->type_name("FILE");
@@ -257,7 +281,7 @@ void add_rebuild_command(Command& app, Context& context) {
     verb->add_option("--jobs", request.jobs, "number of parallel restore connections")
         ->in_range(1, 32)
         ->show_default("2");
-    verb->add_option("--timeout,--wait", options->wait_s, "how long to wait for the devices")
+    verb->add_option("--timeout", options->wait_s, "how long to wait for the devices")
         ->duration(std::chrono::seconds(1))
         ->in_range(0, 3'600)
         ->show_default("90");

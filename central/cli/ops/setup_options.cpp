@@ -53,7 +53,7 @@ void add_setup_options(Command& command, SetupOptions& options) {
     command.add_flag("--one-person", options.one_person, "one person holds all roles of a change");
     command.add_flag("--team", options.team, "stop after the rehearsal until others approve")
         ->excludes("--one-person");
-    command.add_option("--device,--controller", options.controller, "the name of the Pi to invite")
+    command.add_option("--device", options.controller, "the name of the Pi to invite")
         ->type_name("NAME")
         ->capture_default_str();
     add_new_bar_options(command, options);

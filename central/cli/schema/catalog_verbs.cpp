@@ -13,7 +13,6 @@
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/project.hpp"
 #include "central/cli/support/revision_options.hpp"
-#include "central/cli/support/settings_advice.hpp"
 #include "central/db/pg/private_server.hpp"
 #include "central/schema/autogenerate/model/name.hpp"
 #include "central/schema/autogenerate/repair.hpp"
@@ -57,8 +56,7 @@ void report_findings(
     Context& context,
     const std::vector<catalog::Finding>& findings,
     const std::set<std::string>& excluded,
-    const migration::Drift* drift = nullptr,
-    const std::string& settings_advice = {}
+    const migration::Drift* drift = nullptr
 ) {
     const bool only_tapline = drift != nullptr && drift->only_tapline;
     if (context.json) {
@@ -72,9 +70,6 @@ void report_findings(
         if (only_tapline) {
             json["compared"] = {"tapline"};
             json["not_compared"] = {"app"};
-        }
-        if (!settings_advice.empty()) {
-            json["sql_settings_advice"] = settings_advice;
         }
         std::cout << json_text(json) << '\n';
     } else {
@@ -113,8 +108,8 @@ pg::ConnectOptions options_for(
 }
 
 void run_diff(Context& context, const CatalogOptions& options) {
-    const pg::ConnectOptions from = options_for(context, "--from", options.from);
-    const pg::ConnectOptions to = options_for(context, "--to", options.to);
+    const pg::ConnectOptions from = options_for(context, "--reference", options.from);
+    const pg::ConnectOptions to = options_for(context, "--compare", options.to);
     std::set<std::string> excluded = excluded_in(from);
     excluded.merge(excluded_in(to));
     const catalog::Catalog expected = catalog::read_catalog(from);
@@ -189,7 +184,6 @@ void run_check(Context& context, const CatalogOptions& options) {
     const migration::Scope scope = options.files.scope(context);
     const auto result = migration::check_drift(scope, options.sql);
     pg::Session session(scope.connect);
-    const std::string advice = sql_settings_advice(session);
     const std::vector<catalog::Finding>& findings = result.findings;
     if (options.sql) {
         print(
@@ -199,7 +193,7 @@ void run_check(Context& context, const CatalogOptions& options) {
         );
     } else {
         const auto excluded = pg::read_exclusions(session).names;
-        report_findings(context, findings, {excluded.begin(), excluded.end()}, &result, advice);
+        report_findings(context, findings, {excluded.begin(), excluded.end()}, &result);
     }
     context.exit_code =
         std::ranges::all_of(findings, catalog::is_comment_only) ? 0 : negative_finding;
@@ -213,9 +207,6 @@ void run_check(Context& context, const CatalogOptions& options) {
     }
     std::cerr << pg::unmatched_patterns_text(session);
     tell_about_owners(findings, result.owners);
-    if (!advice.empty()) {
-        std::cerr << "note: " << advice << '\n';
-    }
     if (result.accepted > 0) {
         std::cerr << fmt::format(
             "{} ignored; `tapline-central accepted` lists them\n",
@@ -284,13 +275,11 @@ void add_catalog_verbs(Command& app, Context& context) {
     add_json_option(*diff, context);
     diff->add_option("--config", context.config_path, "configuration file")->type_name("FILE");
     diff->add_option(
-            "--reference,--from", options->from, "URL of the reference database, without a password"
+            "--reference", options->from, "URL of the reference database, without a password"
     )
         ->type_name("URL")
         ->required();
-    diff->add_option(
-            "--compare,--to", options->to, "URL of the database to compare, without a password"
-    )
+    diff->add_option("--compare", options->to, "URL of the database to compare, without a password")
         ->type_name("URL")
         ->required();
     diff->footer(

@@ -157,17 +157,16 @@ void add_import_verb(Command& app, Context& context) {
         ->required()
         ->type_name("DIR");
     Option* to = verb->add_option(
-        "--dir,--to", options->to, "a new directory for the revisions, or that of an earlier import"
+        "--dir", options->to, "a new directory for the revisions, or that of an earlier import"
     );
-    Option* checked = verb->add_option(
-        "--verify,--check", options->check, "only verify the files in this directory"
-    );
+    Option* checked =
+        verb->add_option("--verify", options->check, "only verify the files in this directory");
     to->type_name("DIR")->excludes(checked);
     checked->type_name("DIR");
     verb->add_option("--alembic", options->project.program, "the project's Alembic executable")
         ->type_name("PROGRAM");
     verb->add_option(
-            "--alembic-ini,--config", options->project.config, "the ini file; default: found in DIR"
+            "--alembic-ini", options->project.config, "the ini file; default: found in DIR"
     )
         ->type_name("FILE");
     verb->add_option(

@@ -165,7 +165,7 @@ void add_lint_verb(Command& app, Context& context) {
             "--schema", options->schema, "SQL of the existing schema; its tables count as non-empty"
     )
         ->type_name("FILE.sql");
-    verb->add_option("--applied,--before", options->before, "SQL of revisions applied before")
+    verb->add_option("--applied", options->before, "SQL of revisions applied before")
         ->type_name("FILE.sql");
     verb->add_flag(
         "--no-transaction",
@@ -179,7 +179,7 @@ void add_lint_verb(Command& app, Context& context) {
     );
     add_writer_sql_option(*verb, options->writer_sql);
     Option* since = verb->add_option_function(
-        "--base-ref,--since",
+        "--base-ref",
         [options](const std::string& ref) { options->since = ref; },
         "check the revisions that are new or changed since the branch left this git ref"
     );

@@ -387,7 +387,7 @@ class Rekey {
 };
 
 Option* add_rekey_type(Command& verb, RekeyOptions& options) {
-    return verb.add_option("--type,--to", options.to, "the new type; default: uuid")
+    return verb.add_option("--type", options.to, "the new type; default: uuid")
         ->one_of({"uuid", "bigint"});
 }
 
@@ -421,9 +421,7 @@ void add_rekey_write_options(Command& verb, RekeyOptions& options) {
             "let `upgrade` run it, however long it locks the tables"
     )
         ->needs(in_place);
-    verb.add_option(
-            "--batch,--rows", options.paging.rows, "keys to fill per transaction; default: 1000"
-    )
+    verb.add_option("--batch", options.paging.rows, "keys to fill per transaction; default: 1000")
         ->in_range(1, revision::max_batch_rows)
         ->excludes(in_place);
     verb.add_option("--pause-ms", options.paging.pause_ms, "a fixed pause after each page of rows")
@@ -500,9 +498,7 @@ void add_rekey_commands(Command& app, Context& context) {
         "--monitor 10m",
         &Rekey::status)
         .add_option(
-            "--monitor,--listen",
-            options->listen,
-            "watch this long for reads of old columns, then report"
+            "--monitor", options->listen, "watch this long for reads of old columns, then report"
         )
         ->duration();
     add("verify", "check rows, maps, keys, indexes and functions", "--json", &Rekey::verify);

@@ -238,12 +238,6 @@ void RekeyOutput::add_plan(
         rekey::find_hazards(session, conversion, rekey::Method::phased),
         rekey::soft_references(session, schema, conversion)};
     add_hazard_lists(*this, conversion, rekey::Method::phased, lists, verbose);
-    // Scripts for earlier versions look for these among the notes.
-    for (const ordered_json& blocker : remarks_json(lists.hazards.blockers)) {
-        if (blocker.at("code") == "whole_row") {
-            json["notes"].push_back(blocker);
-        }
-    }
 }
 
 void RekeyOutput::add_hazards(

@@ -326,8 +326,7 @@ void add_draft_options(Command& command, NewOptions& options) {
         options.autogenerate,
         "draft it from the difference between the database and the head"
     );
-    command
-        .add_option("--from-schema,--from", options.from, "draft from this SQL file; - is stdin")
+    command.add_option("--from-schema", options.from, "draft from this SQL file; - is stdin")
         ->type_name("FILE");
     command.add_flag(
         "--accept-proposals",
@@ -425,7 +424,7 @@ void add_revision_verb_itself(Command& app, Context& context) {
     verb->add_flag("--splice", options->splice, "allow a --head that already has children");
     verb->add_option("--phase", options->phase, "expand, migrate or contract")->type_name("PHASE");
     verb->add_option(
-            "--upgrade-sql,--sql",
+            "--upgrade-sql",
             options->sql_file,
             "SQL of the upgrade, or of both sections; - is stdin"
     )

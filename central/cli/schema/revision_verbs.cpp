@@ -1,11 +1,9 @@
 // upgrade, downgrade, stamp, ensure-version: Alembic's words, on both lineages.
 #include "central/cli/schema/revision_verbs.hpp"
 
-#include <algorithm>
 #include <future>
 #include <iostream>
 #include <memory>
-#include <string_view>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -35,30 +33,6 @@ namespace {
 
 using revision::Direction;
 using revision::LineageSet;
-
-// The roles that `grants` has set up are recognised by what they may write.
-constexpr std::string_view outdated_roles_sql = R"sql(
-SELECT r.rolname, CASE WHEN has_any_column_privilege(r.oid, to_regclass('tapline.cursor'), 'INSERT') THEN 'gateway' ELSE 'page' END
-FROM pg_roles r
-WHERE r.rolname !~ '^pg_'
-AND NOT has_table_privilege(r.oid,
-    coalesce(to_regclass('tapline.central'), to_regclass('tapline.device_trust'), to_regclass('tapline.rollout'),
-        to_regclass('tapline.correction')), 'SELECT')
-AND (has_any_column_privilege(r.oid, to_regclass('tapline.cursor'), 'INSERT')
-    OR has_any_column_privilege(r.oid, to_regclass('tapline.page_event'), 'INSERT'))
-ORDER BY 1
-)sql";
-
-void warn_of_outdated_roles(pg::Session& session) {
-    for (const pg::Row role : session.run(outdated_roles_sql)) {
-        std::cerr << fmt::format(
-            "warning: the role {0} can't use the new tables until you run "
-            "`tapline-central grants --{1}-role {0}`\n",
-            role.text(0),
-            role.text(1)
-        );
-    }
-}
 
 /// --current says where a database would be; it must not steer what runs on a real one.
 void check_current(const RevisionOptions& options) {
@@ -278,15 +252,15 @@ void add_ensure_version_verb(Command& app, Context& context) {
     verb->callback([&context, options] { ensure_version(context, *options); });
 }
 
-/// Grants what new settling rules need. The revisions are already committed, so a failure is only a
-/// warning.
+/// Grants what tapline's tables and the settling rules now need. The revisions are already
+/// committed, so a failure is only a warning.
 void update_settling_roles(const Context& context, pg::Session& used, bool migrated) {
     try {
         // A revision may have changed the database's search_path, which only a new session sees.
         std::optional<pg::Session> fresh;
         pg::Session& session = migrated ? fresh.emplace(context.connect_options()) : used;
         for (const std::string& role : access::grant_rights_of_rules(session)) {
-            std::cerr << fmt::format("granted {} what the settling rules now need\n", role);
+            std::cerr << fmt::format("renewed the grants of {}\n", role);
         }
     } catch (const Error& error) {
         std::cerr << fmt::format(
@@ -331,15 +305,6 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
     const revision::RunReport report = job->run(std::move(set));
     print(context, report_json(report), report_text(job->lineages(), report));
     update_settling_roles(context, job->session(), !report.steps.empty());
-    const auto needs_grants = [](const revision::StepDone& step) {
-        return step.id == "t0014_periods" || step.id == "t0017_pour_values" ||
-               step.id == "t0018_fleet" || step.id == "t0019_server" ||
-               step.id == "t0021_bar_days" || step.id == "t0023_checks" ||
-               step.id == "t0024_values" || step.id == "t0025_kegs";
-    };
-    if (direction == Direction::upgrade && std::ranges::any_of(report.steps, needs_grants)) {
-        warn_of_outdated_roles(job->session());
-    }
 }
 
 void add_revision_verbs(Command& app, Context& context) {

@@ -237,7 +237,7 @@ void add_verify_verb(Command& app, Context& context) {
     add_database_options(*verb, context);
     add_writer_sql_option(*verb, options->writer_sql);
     verb->add_option(
-            "--first,--from", options->from, "first revision to test; earlier ones are only applied"
+            "--first", options->from, "first revision to test; earlier ones are only applied"
     )
         ->type_name("REVISION");
     verb->add_flag(

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/support/credentials.hpp"
+#include "central/db/access/current_schema.hpp"
 #include "central/db/pg/exclusions.hpp"
 #include "central/db/pg/idle_connections.hpp"
 #include "common/error.hpp"
@@ -111,6 +112,7 @@ pg::ConnectOptions Context::connect_options() const {
     options.application_name = program_name;
     options.unlimited = true;
     options.idle = idle_connections;
+    options.admit = is_gated ? access::require_current_schema : nullptr;
     return pg::excluding(options, settings().exclude);
 }
 

@@ -77,8 +77,8 @@ struct Settings {
 
 struct Context {
     std::string database_url_flag;
-    std::string config_path;    ///< empty: default_config_path, which need not exist
-    std::string typed_command;  ///< the first argument, which may be an alias
+    std::string config_path;  ///< empty: default_config_path, which need not exist
+    bool is_gated = false;    ///< connect_options() admit only a database whose schema is current
     bool json = false;
     bool text_to_stderr = false;  ///< it is a step of a command whose stdout is JSON
     int exit_code = 0;
@@ -140,7 +140,6 @@ void add_reconcile_verb(Command& app, Context& context);
 void add_verify_verb(Command& app, Context& context);
 void add_lint_verb(Command& app, Context& context);
 void add_environment_verb(Command& app, Context& context);
-void add_sql_settings_commands(Command& app, Context& context);
 /// rules list, show, check, add, start.
 void add_rules_commands(Command& app, Context& context);
 /// maintainers, grants.

@@ -103,8 +103,6 @@ void verify_with_agent(
         const nlohmann::json report = parse_json(end.out);
         if (!report.contains("error")) {
             add_agent_report(check, report);
-        } else if (report.at("error").at("kind") == "usage") {
-            note_untested(check, agent.string() + " is too old", directory);
         } else if (report.at("error").at("kind") == "config") {
             note_untested(check, "the agent can't read its settings here", directory);
         } else {

@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "central/cli/support/project.hpp"
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ops/deploy/store.hpp"
 #include "central/schema/revision/lineages/journal_lineage.hpp"
 #include "common/error.hpp"
@@ -17,7 +16,7 @@ namespace tapline::cli {
 namespace {
 
 bool would_repeat_undone(pg::Session& session, const rollout::Publication& files) {
-    if (!bar::has_rollout_tables(session)) {
+    if (!deploy::has_rollouts(session)) {
         return false;
     }
     const deploy::LastDeployment last = deploy::last_deployment(session);

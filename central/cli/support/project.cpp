@@ -144,11 +144,11 @@ bool is_project_directory(const std::string& directory) {
     }
 }
 
-Option* add_dir_option(
-    Command& command, std::string& directory, Revisions wanted, const char* names
-) {
+Option* add_dir_option(Command& command, std::string& directory, Revisions wanted) {
     return command
-        .add_option(names, directory, "the revision files; by default those that `init` remembered")
+        .add_option(
+            "--dir", directory, "the revision files; by default those that `init` remembered"
+        )
         ->type_name("DIR")
         ->fallback([wanted] { return project_directory(wanted); });
 }

@@ -22,9 +22,7 @@ enum class Revisions { postgres, any };
 [[nodiscard]] bool is_project_directory(const std::string& directory);
 
 /// --dir, which defaults to project_directory().
-Option* add_dir_option(
-    Command& command, std::string& directory, Revisions wanted, const char* names = "--dir"
-);
+Option* add_dir_option(Command& command, std::string& directory, Revisions wanted);
 
 /// Writes the file into the working directory, or into `directory` if that is elsewhere. An
 /// existing file is kept and a failure is only reported, unless `replaces` is set. Returns a line

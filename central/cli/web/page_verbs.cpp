@@ -121,7 +121,7 @@ void list_people(const Context& context, pg::Session& session, const PeopleFlags
 
 void print_audit_log(const Context& context, pg::Session& session, const PeopleFlags& flags) {
     use_bar_wording(session);
-    const auto [entries, unread] =
+    const auto entries =
         access::read_audit_log(session, {0, flags.limit, flags.shows_previews || context.json});
     const TextTable table({{.gap = 2}, {"", 16}, {"", 15}, {"", 20}, {"", 16}, {}});
     std::string text;
@@ -132,10 +132,6 @@ void print_audit_log(const Context& context, pg::Session& session, const PeopleF
                       '\n'
                 : table.row(one.at, one.who, one.address, one.action, one.outcome, one.detail);
         text += terminal_text(terminal_columns() ? with_local_times(line, false) : line);
-    }
-    if (!unread.empty()) {
-        std::cerr << "Decisions may be missing, because this role may not read " << joined(unread)
-                  << ".\n";
     }
     print(context, {{"events", entries}}, text.empty() ? "nothing is recorded\n" : text);
 }
@@ -159,7 +155,6 @@ void add_people_verbs(Command& app, Context& context) {
         Command* verb = add_verb(*family, context, name, help);
         verb->callback([&context, flags, run] {
             pg::Session session(context.connect_options());
-            page::require_page_tables(session);
             run(context, session, *flags);
         });
         return verb;

@@ -1,1 +1,3 @@
-tapline_library(tapline_access SMALL SOURCES audit_log.cpp environment.cpp gateway_grants.cpp grants.cpp maintainers.cpp LINK tapline_bar tapline_pg)
+tapline_library(tapline_access SMALL
+    SOURCES audit_log.cpp current_schema.cpp environment.cpp gateway_grants.cpp grants.cpp maintainers.cpp own_rights.cpp
+    LINK tapline_bar tapline_pg)

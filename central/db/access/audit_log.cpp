@@ -1,10 +1,7 @@
 #include "central/db/access/audit_log.hpp"
 
-#include <algorithm>
-
 #include <fmt/format.h>
 
-#include "central/db/level/capabilities.hpp"
 #include "central/db/pg/decode.hpp"
 #include "common/log.hpp"
 
@@ -19,7 +16,6 @@ constexpr std::string_view outcome_sql =
     "UPDATE tapline.page_event SET outcome = $2 WHERE event_id = $1";
 
 struct DecisionHistory {
-    const char* table;
     const char* sql;  ///< at, who, action, subject, reason
     const char* outcome = "done";
 };
@@ -27,35 +23,34 @@ struct DecisionHistory {
 // A void or an amendment also marks its pour as seen, which isn't a decision of its own. The
 // marks of one command share their transaction.
 constexpr DecisionHistory decision_histories[] = {
-    {"correction", R"sql(
+    {R"sql(
 SELECT created_at, who, CASE kind WHEN 'void' THEN '/charge/void' ELSE '/charge/amend' END,
     'id: ' || concat_ws('.', journal_id, epoch, seq), reason FROM tapline.correction)sql"},
-    {"quarantine_decision", R"sql(
+    {R"sql(
 SELECT decided_at, who, '/quarantine/' || replace(action, '_', '-'), 'id: ' || quarantine_id, reason
 FROM tapline.quarantine_decision WHERE outcome <> 'waiting')sql"},
     // Naming a lost guest or keg changes also those of its pours that go on waiting.
-    {"quarantine_decision",
-     R"sql(
+    {R"sql(
 SELECT decided_at, who, '/quarantine/resolve', 'id: ' || quarantine_id, reason
 FROM tapline.quarantine_decision WHERE outcome = 'waiting' AND action = 'resolve')sql",
      "still_waiting"},
-    {"flag_seen", R"sql(
+    {R"sql(
 SELECT max(seen_at), who, CASE count(DISTINCT pour) WHEN 1 THEN '/charge/seen' ELSE '/pours/seen' END,
     CASE count(DISTINCT pour) WHEN 1 THEN 'id: ' || min(pour) END, NULL
 FROM tapline.flag_seen s, concat_ws('.', journal_id, epoch, seq) AS pour
 WHERE NOT EXISTS (SELECT FROM tapline.correction k WHERE (k.journal_id, k.epoch, k.seq, k.who) = (s.journal_id, s.epoch, s.seq, s.who)
     AND s.seen_at BETWEEN k.created_at AND k.created_at + interval '1 minute')
 GROUP BY who, s.xmin::text, date_trunc('minute', seen_at))sql"},
-    {"gap", R"sql(
+    {R"sql(
 SELECT seen_at, seen_by, '/gap/seen', 'id: ' || gap_id, NULL FROM tapline.gap WHERE seen_at IS NOT NULL)sql"},
-    {"controller_event", R"sql(
+    {R"sql(
 SELECT e.at, e.who, a.action, 'name: ' || e.controller || CASE WHEN a.label <> '' THEN '; ' || a.label || ': ' || e.detail ELSE '' END, NULL
 FROM tapline.controller_event e JOIN (VALUES
     ('invited', '/enrol', ''), ('approved', '/device/approve', ''), ('revoked', '/device/revoke', 'reason'),
     ('bar', '/device/move', 'bar'), ('taps', 'devices taps', 'taps'), ('retired', 'devices retire', 'reason'),
     ('clock_seen', '/device/clock-seen', ''), ('journal_moved', 'devices move', 'journal'), ('fork_decided', 'devices forks', 'decision')
 ) AS a (event, action, label) ON a.event = e.action)sql"},
-    {"rollout_event", R"sql(
+    {R"sql(
 SELECT e.at, e.who, a.action, CASE WHEN e.action <> 'paused' THEN concat_ws('; ', nullif(e.detail, ''), 'revision: ' || e.revision) END,
     CASE WHEN e.action = 'paused' THEN e.detail END
 FROM tapline.rollout_event e JOIN (VALUES
@@ -89,11 +84,10 @@ SELECT who, address, action, detail, outcome, row_number() OVER (), to_char(at, 
     ORDER BY at DESC, detail DESC OFFSET $1 LIMIT $2) AS e
 )sql";
 
-// A command has stored "anna", "anna@host" or "root@host (anna)". {} is an account's login.
+// A command has stored "anna", "anna@host" or "root@host (anna)".
 constexpr std::string_view person_sql = R"sql(
-CASE WHEN e.address = '' THEN coalesce(substring(e.who FROM '[(](.*)[)]$'), split_part(e.who, '@', 1)) ELSE coalesce({}, e.who) END)sql";
-constexpr std::string_view login_sql =
-    "(SELECT nullif(a.server_user, '') FROM tapline.page_account a WHERE a.name = e.who)";
+CASE WHEN e.address = '' THEN coalesce(substring(e.who FROM '[(](.*)[)]$'), split_part(e.who, '@', 1))
+ELSE coalesce((SELECT nullif(a.server_user, '') FROM tapline.page_account a WHERE a.name = e.who), e.who) END)sql";
 
 // The page's entry precedes its transactions, and the page handles one form at a time.
 constexpr std::string_view amount_sql = R"sql(
@@ -142,31 +136,15 @@ void record_outcome(pg::Session& session, std::int64_t id, const std::string& ou
     session.query(outcome_sql, id, outcome);
 }
 
-AuditLog read_audit_log(pg::Session& session, const AuditFilter& filter) {
-    AuditLog log;
-    const level::Capabilities tables(session);
+std::vector<AuditEntry> read_audit_log(pg::Session& session, const AuditFilter& filter) {
     std::string decisions;
-    for (const auto& [table, sql, outcome] : decision_histories) {
-        const level::Access access = tables.access(table);
-        if (access == level::Access::usable) {
-            decisions += fmt::format(command_decisions_sql, outcome, sql);
-        } else if (const std::string name = "tapline." + std::string(table);
-                   access == level::Access::denied && !std::ranges::contains(log.unread, name)) {
-            log.unread.push_back(name);
-        }
+    for (const auto& [sql, outcome] : decision_histories) {
+        decisions += fmt::format(command_decisions_sql, outcome, sql);
     }
-    const std::string sql = fmt::format(
-        audit_entries_sql,
-        decisions,
-        fmt::format(person_sql, tables.may("page_account") ? login_sql : "NULL"),
-        tables.may("correction") && tables.may("quarantine_decision") && tables.may("receipt")
-            ? amount_sql
-            : "NULL::bigint"
-    );
-    log.entries = pg::decode_all<AuditEntry>(
+    const std::string sql = fmt::format(audit_entries_sql, decisions, person_sql, amount_sql);
+    return pg::decode_all<AuditEntry>(
         session.query(sql, filter.skipped, filter.limit, filter.has_previews, command_prefix)
     );
-    return log;
 }
 
 }  // namespace tapline::access

@@ -39,11 +39,9 @@ struct AuditFilter {
     bool has_previews = false;
 };
 
-struct AuditLog {
-    std::vector<AuditEntry> entries;  ///< the newest first
-    std::vector<std::string> unread;  ///< the tables that this role may not read
-};
-
-[[nodiscard]] AuditLog read_audit_log(pg::Session& session, const AuditFilter& filter);
+/// Returns the newest first.
+[[nodiscard]] std::vector<AuditEntry> read_audit_log(
+    pg::Session& session, const AuditFilter& filter
+);
 
 }  // namespace tapline::access

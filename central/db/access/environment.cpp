@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/capabilities.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 

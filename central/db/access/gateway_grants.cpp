@@ -1,13 +1,13 @@
 #include <algorithm>
 #include <chrono>
 #include <set>
-#include <span>
 
 #include <strings.h>
 
 #include <fmt/format.h>
 
 #include "central/db/access/grants.hpp"
+#include "central/db/access/own_rights.hpp"
 #include "central/db/access/role.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
@@ -16,129 +16,6 @@
 namespace tapline::access {
 
 namespace {
-
-/// What `serve` reads and writes beside the bar's tables: settling, hello, enrolling, renewing,
-/// /readyz, /metrics. Columns where a table holds more than that. A new statement of theirs needs
-/// its line here, and tests/e2e/gateway/gateway_role.py fails without it.
-struct Right {
-    const char* table;
-    const char* rights;
-    const char* needs = nullptr;  ///< it is granted only if this table exists
-};
-
-constexpr const char* since_t0014 = "tapline.period";
-constexpr const char* since_t0016 = "tapline.rollout";
-constexpr const char* since_t0017 = "tapline.pour_value";
-constexpr const char* since_t0018 = "tapline.alert";
-constexpr const char* since_t0019 = "tapline.central";
-constexpr const char* since_t0021 = "tapline.former_bar";
-constexpr const char* since_t0023 = "tapline.check_result";
-constexpr const char* since_t0024 = "tapline.value_problem";
-constexpr const char* since_t0025 = "tapline.keg";
-
-constexpr Right rights[] = {
-    {"tapline.alembic_version", "SELECT"},
-    {"tapline.revision_log", "SELECT"},
-    {"tapline.setting", "SELECT"},
-    {"tapline.hold", "SELECT (hold_id, reason, opened_at, ends_at, closed_at, spread_s)"},
-    {"tapline.controller", "SELECT, INSERT, UPDATE"},
-    {"tapline.controller_tap", "SELECT"},
-    {"tapline.controller_event", "INSERT (controller, action, who, detail)"},
-    {"tapline.certificate", "SELECT, INSERT, UPDATE (state, revoked_at, revoked_reason)"},
-    // The hash of a code is compared by the program, in constant time; it is no way to the code.
-    {"tapline.enrollment", "SELECT, UPDATE (attempts, used_at, used_key, fingerprint)"},
-    {"tapline.journal", "SELECT, INSERT, UPDATE"},
-    {"tapline.cursor", "SELECT, INSERT, UPDATE"},
-    {"tapline.journal_side", "SELECT, INSERT, UPDATE, DELETE"},
-    {"tapline.epoch_grant", "SELECT, INSERT, UPDATE (taken_at)"},
-    {"tapline.wire_window", "SELECT"},
-    {"tapline.journal_revision", "SELECT"},
-    {"tapline.journal_minimum", "SELECT"},
-    {"tapline.receipt", "SELECT, INSERT"},
-    {"tapline.quarantine", "SELECT, INSERT"},
-    {"tapline.quarantine_decision", "SELECT (journal_id, epoch, seq, row_hash, outcome)"},
-    {"tapline.release", "SELECT"},
-    {"tapline.sample", "SELECT, INSERT, UPDATE (raw, taken_at)"},
-    {"tapline.tap_keg_history", "SELECT"},
-    {"tapline.card_guest_history", "SELECT"},
-    {"tapline.price_history", "SELECT"},
-    {"tapline.settling_rules", "SELECT (place, name, body)"},
-    {"tapline.evidence_key, tapline.correction", "SELECT", since_t0014},
-    {"tapline.flag_seen, tapline.flag_watermark", "SELECT", since_t0014},
-    {"tapline.gap, tapline.gap_journal", "SELECT, INSERT, UPDATE", since_t0014},
-    {"tapline.backup", "SELECT (begun_at)", since_t0014},
-    {"tapline.quarantine", "UPDATE (resend_flags, first_charge)", since_t0014},
-    {"tapline.bar, tapline.user_revision, tapline.user_journal_minimum", "SELECT", since_t0016},
-    {"tapline.rollout, tapline.journal_report", "SELECT", since_t0016},
-    {"tapline.rollout", "UPDATE (successes, paused_at, pause_reason, failed_device)", since_t0016},
-    {"tapline.journal_report", "INSERT, UPDATE", since_t0016},
-    {"tapline.rollout_event", "INSERT (action, revision, who, detail)", since_t0016},
-    {"tapline.pour_value", "SELECT, INSERT, UPDATE (added)", since_t0017},
-    {"tapline.alert, tapline.alert_outbox", "SELECT, INSERT, UPDATE, DELETE", since_t0018},
-    {"tapline.alert_check", "SELECT, INSERT, UPDATE, DELETE", since_t0018},
-    {"tapline.image_token", "SELECT, UPDATE (used_devices)", since_t0018},
-    {"tapline.image_token_use, tapline.controller_tap", "SELECT, INSERT", since_t0018},
-    {"tapline.device_trust, tapline.served_trust", "SELECT, INSERT, UPDATE", since_t0018},
-    {"tapline.certificate", "UPDATE (root_ids, issuer_id)", since_t0018},
-    {"tapline.backup", "SELECT (verified_at)", since_t0018},
-    {"tapline.controller_event", "SELECT (event_id, controller, action, detail)", since_t0018},
-    {"tapline.backup", "SELECT (copied_at)", since_t0019},
-    {"tapline.central", "SELECT, INSERT, UPDATE, DELETE", since_t0019},
-    {"tapline.check_result", "SELECT, INSERT, UPDATE, DELETE", since_t0023},
-    {"tapline.backup", "SELECT (backup_id, host, directory, fault)", since_t0023},
-    {"tapline.backup", "UPDATE (host, directory, fault)", since_t0023},
-    {"tapline.backup_cursor", "SELECT", since_t0023},
-    {"tapline.history_watch", "SELECT, INSERT, UPDATE", since_t0023},
-    {"tapline.controller_tap", "DELETE", since_t0023},
-    {"tapline.value_problem", "SELECT, INSERT, UPDATE", since_t0024},
-    {"tapline.keg", "SELECT", since_t0025},
-};
-
-/// What the page reads, and what the verbs behind its forms write. It can't create an account, or
-/// remove a line of its record. tests/e2e/page/page_people.py runs every form as this role.
-constexpr Right page_rights[] = {
-    {"tapline.revision_log, tapline.setting, tapline.hold, tapline.backup", "SELECT"},
-    {"tapline.certificate, tapline.cursor, tapline.journal_side, tapline.epoch_grant", "SELECT"},
-    {"tapline.tap_keg_history, tapline.card_guest_history, tapline.price_history", "SELECT"},
-    {"tapline.settling_rules", "SELECT"},
-    {"tapline.page_account", "SELECT, UPDATE (password_hash)"},
-    {"tapline.controller",
-     "SELECT, INSERT, UPDATE (status, status_reason, status_by, status_at, bar)"},
-    {"tapline.certificate", "UPDATE (state, revoked_at, revoked_reason)"},
-    {"tapline.controller_tap, tapline.page_session", "SELECT, INSERT, DELETE"},
-    {"tapline.enrollment", "SELECT, INSERT, UPDATE (cancelled_at)"},
-    // Locking a row needs UPDATE of some column.
-    {"tapline.journal", "SELECT, UPDATE (last_release)"},
-    {"tapline.quarantine", "SELECT, UPDATE (code, detail, state), DELETE"},
-    {"tapline.receipt, tapline.quarantine_decision", "SELECT, INSERT"},
-    {"tapline.release, tapline.controller_event", "SELECT, INSERT"},
-    {"tapline.page_event", "SELECT, INSERT, UPDATE (outcome)"},
-    {"tapline.change_copy", "SELECT, INSERT, UPDATE"},
-    {"tapline.correction, tapline.flag_seen, tapline.write_off", "SELECT, INSERT", since_t0014},
-    {"tapline.flag_watermark", "SELECT, UPDATE", since_t0014},
-    {"tapline.quarantine", "UPDATE (first_charge)", since_t0014},
-    {"tapline.gap", "SELECT, UPDATE (seen_by, seen_at)", since_t0014},
-    {"tapline.gap_journal, tapline.accepted_pour", "SELECT", since_t0014},
-    {"tapline.period, tapline.archive_file", "SELECT", since_t0014},
-    {"tapline.bar, tapline.user_revision, tapline.user_journal_minimum", "SELECT", since_t0016},
-    {"tapline.rollout, tapline.journal_report", "SELECT", since_t0016},
-    {"tapline.pour_value", "SELECT, INSERT, UPDATE (added)", since_t0017},
-    {"tapline.device_trust, tapline.served_trust, tapline.image_token_use", "SELECT", since_t0018},
-    {"tapline.rollout",
-     "UPDATE (paused_at, paused_by, pause_reason, failed_device, resumed_at, skipped)",
-     since_t0016},
-    {"tapline.rollout_event", "INSERT (action, revision, who, detail)", since_t0016},
-    {"tapline.image_token", "SELECT (token_id, revoked_at)", since_t0018},
-    {"tapline.alert_outbox, tapline.alert_check", "SELECT", since_t0018},
-    {"tapline.central", "SELECT", since_t0019},
-    {"tapline.former_bar, tapline.former_controller", "SELECT", since_t0021},
-    {"tapline.archived_takings", "SELECT", since_t0021},
-    {"tapline.planned_window", "DELETE", since_t0021},
-    {"tapline.check_result", "SELECT", since_t0023},
-    {"tapline.history_watch, tapline.rollout_event", "SELECT", since_t0023},
-    {"tapline.value_problem", "SELECT, INSERT, UPDATE", since_t0024},
-    {"tapline.keg", "SELECT, INSERT, UPDATE", since_t0025},
-};
 
 constexpr std::string_view columns_read_sql = R"sql(
 SELECT c.relnamespace::regnamespace::text, quote_ident(c.relname), string_agg(DISTINCT quote_ident(a.attname), ', ')
@@ -169,13 +46,8 @@ constexpr std::string_view granted_schemas_sql =
     " aclexplode(c.relacl) a WHERE a.grantee = $1::regrole";
 constexpr std::string_view kind_sql =
     "SELECT kind FROM tapline.granted_role WHERE role = $1 AND kind <> $2";
-constexpr std::string_view may_read_granted_roles_sql = R"sql(
-SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE n.nspname = 'tapline' AND c.relname = 'granted_role'
-AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')
-)sql";
 constexpr std::string_view settling_roles_sql = R"sql(
-SELECT quote_ident(r.rolname) FROM tapline.granted_role g JOIN pg_roles r ON r.rolname = g.role
+SELECT quote_ident(r.rolname), g.kind, g.role FROM tapline.granted_role g JOIN pg_roles r ON r.rolname = g.role
 WHERE g.kind IN ($1, $2) ORDER BY 1
 )sql";
 // $1 quoted role, $2 table, $3 privilege, $4 quoted column or '' for the whole table
@@ -291,16 +163,13 @@ std::vector<bar::Right> bar_rights_of_page(
     std::vector<bar::Right> all = rules.rights;
     add_rights_to_read(session, rules.pours, all);
     add_rights_to_read(session, rules.on_tap, all);
-    // The gauges use a keg's size where the bar has one. It isn't in `on tap`, which must go on
-    // working with older grants.
+    // The gauges use a keg's size where the bar has one.
     if (!session.run(has_keg_size_sql).empty()) {
         all.push_back({"public.kegs", "SELECT (initial_volume_ml)"});
     }
-    if (level::has(session, level::Feature::periods)) {
-        all.insert(all.end(), rules.operator_rights.begin(), rules.operator_rights.end());
-        add_rights_to_read(session, rules.search, all);
-        add_rights_to_read(session, rules.kegs, all);
-    }
+    all.insert(all.end(), rules.operator_rights.begin(), rules.operator_rights.end());
+    add_rights_to_read(session, rules.search, all);
+    add_rights_to_read(session, rules.kegs, all);
     if (guest_names == GuestNames::readable && rules.guests.empty()) {
         throw Error(
             ErrorKind::refused,
@@ -350,9 +219,8 @@ GrantPlan plan_settling_grants(
         return plan;
     }
     const bar::Rules& rules = *bar::choose_rules(session).rules;
-    const bool is_page = kind == page_kind;
     const auto theirs =
-        is_page ? bar_rights_of_page(session, rules, role, guest_names) : rules.rights;
+        kind == page_kind ? bar_rights_of_page(session, rules, role, guest_names) : rules.rights;
     std::set<std::string> schemas{"public", "tapline"};
     for (const auto& [table, right] : theirs) {
         schemas.insert(schema_of(table));
@@ -373,10 +241,9 @@ GrantPlan plan_settling_grants(
     if (session.run(version_table_sql)[0].boolean(0)) {
         out.push_back(fmt::format("GRANT SELECT ON public.alembic_version TO {}", names.role));
     }
-    for (const auto& [table, privileges, needs] :
-         is_page ? std::span<const Right>(page_rights) : rights) {
-        if (needs == nullptr || !session.query("SELECT to_regclass($1)", needs)[0].is_null(0)) {
-            out.push_back(fmt::format("GRANT {} ON {} TO {}", privileges, table, names.role));
+    for (const OwnRight& right : read_own_rights(session, kind, names.role)) {
+        if (right.exists) {
+            out.push_back(right.statement);
         }
     }
     for (const bar::Right& one : theirs) {
@@ -385,11 +252,21 @@ GrantPlan plan_settling_grants(
     return plan;
 }
 
-std::vector<std::string> missing_rule_grants(
-    pg::Session& session, const bar::Rules& rules, const std::string& role
+/// Returns the statements that give `role` (quoted) what it lacks of tapline's tables and `theirs`.
+std::vector<std::string> missing_grants(
+    pg::Session& session,
+    std::string_view kind,
+    const std::string& role,
+    const std::vector<bar::Right>& theirs
 ) {
     std::vector<std::string> statements;
-    for (const bar::Right& right : rules.rights) {
+    for (const OwnRight& right : read_own_rights(session, kind, role)) {
+        if (right.exists && !right.is_granted) {
+            statements.push_back("GRANT USAGE ON SCHEMA tapline TO " + role);
+            statements.push_back(right.statement);
+        }
+    }
+    for (const bar::Right& right : theirs) {
         const bar::ParsedRight parsed = bar::parse_right(right);
         const auto is_granted = [&](const std::string& column) {
             return session.query(role_has_right_sql, role, right.table, parsed.privilege, column)[0]
@@ -405,46 +282,71 @@ std::vector<std::string> missing_rule_grants(
     return statements;
 }
 
+/// Returns no rows if this session's role may not read them.
+pg::Result recorded_roles(pg::Session& session) {
+    return level::may(session, "granted_role")
+               ? session.query(settling_roles_sql, gateway_kind, page_kind)
+               : pg::Result();
+}
+
+void grant_missing(
+    pg::Session& session,
+    std::string_view kind,
+    const std::string& role,
+    const std::vector<bar::Right>& theirs
+) {
+    pg::Transaction transaction(session);
+    session.set_local_timeouts(std::chrono::seconds(10), std::chrono::seconds(30));
+    for (const std::string& statement : missing_grants(session, kind, role, theirs)) {
+        session.query(statement);
+    }
+    // PostgreSQL only warns about a GRANT that has no effect.
+    if (!missing_grants(session, kind, role, theirs).empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "missing_grants",
+            fmt::format("this role can't grant {} the privileges that it needs", role),
+            "repeat this command as the database's owner"
+        );
+    }
+    transaction.commit();
+}
+
 }  // namespace
 
-std::vector<std::string> grant_rights_of_rules(pg::Session& session) {
-    if (session.run(may_read_granted_roles_sql).empty()) {
-        return {};
+std::vector<std::string> roles_with_stale_grants(pg::Session& session) {
+    std::vector<std::string> stale;
+    for (const pg::Row row : recorded_roles(session)) {
+        if (!missing_grants(session, row.text(1), std::string(row.text(0)), {}).empty()) {
+            stale.emplace_back(row.text(2));
+        }
     }
-    const pg::Result roles = session.query(settling_roles_sql, gateway_kind, page_kind);
+    return stale;
+}
+
+std::vector<std::string> grant_rights_of_rules(pg::Session& session) {
+    const pg::Result roles = recorded_roles(session);
     if (roles.empty()) {
         return {};
     }
     const bar::Situation situation = bar::inspect_schema(session);
     const auto fit = bar::usable(situation.rules, situation.schema);
-    if (!fit) {
-        return {};
-    }
-    const bar::Rules& rules = **fit;
-    pg::Transaction transaction(session);
-    session.set_local_timeouts(std::chrono::seconds(10), std::chrono::seconds(30));
     std::vector<std::string> changed;
     for (const pg::Row row : roles) {
         const std::string role(row.text(0));
-        const auto statements = missing_rule_grants(session, rules, role);
-        if (statements.empty()) {
-            continue;
+        const std::string_view kind = row.text(1);
+        std::vector<bar::Right> theirs;
+        if (fit) {
+            const std::string name(row.text(2));
+            theirs = kind == page_kind
+                         ? bar_rights_of_page(session, **fit, name, GuestNames::hidden)
+                         : (*fit)->rights;
         }
-        for (const std::string& statement : statements) {
-            session.query(statement);
+        if (!missing_grants(session, kind, role, theirs).empty()) {
+            grant_missing(session, kind, role, theirs);
+            changed.push_back(role);
         }
-        // PostgreSQL only warns about a GRANT that has no effect.
-        if (!missing_rule_grants(session, rules, role).empty()) {
-            throw Error(
-                ErrorKind::refused,
-                "missing_grants",
-                fmt::format("this role can't grant {} what the settling rules need", role),
-                "as the database's owner, repeat `tapline-central grants` for that role"
-            );
-        }
-        changed.push_back(role);
     }
-    transaction.commit();
     return changed;
 }
 
@@ -464,11 +366,7 @@ GrantPlan plan_gateway_grants(pg::Session& session, const std::string& role, boo
 GrantPlan plan_page_grants(
     pg::Session& session, const std::string& role, bool revoke, GuestNames guest_names
 ) {
-    GrantPlan plan = plan_settling_grants(session, role, revoke, page_kind, guest_names);
-    if (!revoke && !level::has(session, level::Feature::page)) {
-        level::throw_missing(level::Feature::page, "the page's role");
-    }
-    return plan;
+    return plan_settling_grants(session, role, revoke, page_kind, guest_names);
 }
 
 }  // namespace tapline::access

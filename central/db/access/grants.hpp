@@ -33,7 +33,7 @@ struct GrantPlan {
 );
 
 /// The same for the role that `serve` logs in with: what it has beyond the list in
-/// gateway_grants.cpp is taken, what is on it is given, column by column. Throws the same, and
+/// own_rights.cpp is taken, what is on it is given, column by column. Throws the same, and
 /// Error{refused, "is_app_role"} for a role that `--app-role` was given for.
 [[nodiscard]] GrantPlan plan_gateway_grants(
     pg::Session& session, const std::string& role, bool revoke = false
@@ -43,7 +43,7 @@ struct GrantPlan {
 enum class GuestNames { unchanged, readable, hidden };
 
 /// The same for the role of the page. Outside a transaction only. Throws Error{refused,
-/// "behind_head"} before t0009_page, and Error{refused, "role_in_use"} for the gateway's role.
+/// "role_in_use"} for the gateway's role.
 [[nodiscard]] GrantPlan plan_page_grants(
     pg::Session& session,
     const std::string& role,
@@ -55,9 +55,13 @@ enum class GuestNames { unchanged, readable, hidden };
 /// and changes nothing when the role could still create tables, by membership in another one.
 void run_grants(pg::Session& session, const GrantPlan& plan, bool revoke = false);
 
-/// Gives the recorded gateway and page roles the privileges that the settling rules in use need and
-/// they lack. It revokes nothing, and returns the roles that got some. Throws Error{refused,
-/// "missing_grants"} if this session's role can't grant them.
+/// Returns the recorded gateway and page roles that lack a privilege on tapline's own tables. It is
+/// empty if this session's role may not read that record.
+[[nodiscard]] std::vector<std::string> roles_with_stale_grants(pg::Session& session);
+
+/// Gives the recorded gateway and page roles what they lack on tapline's tables and for the
+/// settling rules in use. It revokes nothing, and returns the roles that got some. Call it outside
+/// a transaction. Throws Error{refused, "missing_grants"} if this session's role can't grant them.
 [[nodiscard]] std::vector<std::string> grant_rights_of_rules(pg::Session& session);
 
 /// The statements that take every privilege from the recorded gateway and page roles.

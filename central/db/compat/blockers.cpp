@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
-#include "central/db/level/capabilities.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
@@ -90,8 +89,8 @@ AND (s.journal_id IS NULL OR s.now_place IS NULL OR s.now_place < w.place
 ORDER BY c.name, s.journal_id
 )sql";
 
-// Each journal that counts, with its last report about user revisions. A central of an earlier
-// release takes hellos without recording that report, which is then out of date.
+// Each journal that counts, with its last report about user revisions. That report is out of date
+// if a later hello had none, or was answered without the rollout.
 constexpr std::string_view user_reports_sql = R"sql(
 , chain AS (
     SELECT u.revision, u.ordinal, u.chain_digest FROM tapline.user_revision u UNION ALL SELECT '', 0, ''
@@ -99,7 +98,7 @@ constexpr std::string_view user_reports_sql = R"sql(
     SELECT c.name, c.status, c.agent_version, s.journal_id, s.reported_at, s.behind, s.depth,
         coalesce(r.attempt_changed_at, s.created_at, c.status_at, c.first_seen) AS since,
         r.supported, r.head, r.oldest_unacked, r.attempt_state,
-        r.reported_at IS NULL OR (s.epoch IS NULL AND r.reported_at < s.reported_at) AS is_outdated,
+        r.supported IS NOT TRUE OR (s.epoch IS NULL AND r.reported_at < s.reported_at) AS is_outdated,
         h.chain_digest IS DISTINCT FROM r.chain_digest AS has_other_chain,
         h.ordinal AS head_ordinal, coalesce(o.ordinal, 0) AS oldest_ordinal, t.ordinal AS ordered_ordinal
     FROM tapline.controller c
@@ -126,18 +125,17 @@ SELECT r.name, r.status, coalesce(r.agent_version, ''),
     EXISTS (SELECT FROM tapline.journal j WHERE j.journal_id = r.journal_id AND @replaced(j))
 FROM report r JOIN tapline.user_revision w ON w.revision = $1,
 LATERAL (SELECT CASE WHEN r.journal_id IS NULL THEN 0
-    WHEN NOT r.supported THEN 4
-    WHEN r.is_outdated THEN 5
-    WHEN r.has_other_chain THEN 6
+    WHEN r.is_outdated THEN 4
+    WHEN r.has_other_chain THEN 5
     WHEN r.head_ordinal < w.ordinal THEN 1
     WHEN r.behind > 0 AND r.oldest_ordinal < w.ordinal THEN 2
-    WHEN r.ordered_ordinal < w.ordinal OR EXISTS (SELECT FROM in_force f WHERE f.is_rollback AND f.ordinal < w.ordinal) THEN 7
-    WHEN r.attempt_state = 'running' THEN 8
+    WHEN r.ordered_ordinal < w.ordinal OR EXISTS (SELECT FROM in_force f WHERE f.is_rollback AND f.ordinal < w.ordinal) THEN 6
+    WHEN r.attempt_state = 'running' THEN 7
     WHEN $2 = '' THEN NULL
     WHEN EXISTS (SELECT FROM (SELECT pour_id FROM tapline.receipt WHERE journal_id = r.journal_id AND volume_ml > 0
-        ORDER BY epoch DESC, seq DESC LIMIT $3) p JOIN tapline.pour_value v ON v.pour_id = p.pour_id::text WHERE v.added ? $2) THEN 9
+        ORDER BY epoch DESC, seq DESC LIMIT $3) p JOIN tapline.pour_value v ON v.pour_id = p.pour_id::text WHERE v.added ? $2) THEN 8
     WHEN least(r.depth, r.behind) > 0 AND EXISTS (SELECT FROM tapline.journal j
-        WHERE j.journal_id = r.journal_id AND (@silent(j) OR @replaced(j))) THEN 10 END AS reason) b
+        WHERE j.journal_id = r.journal_id AND (@silent(j) OR @replaced(j))) THEN 9 END AS reason) b
 WHERE b.reason IS NOT NULL ORDER BY r.name, r.journal_id
 )sql";
 
@@ -181,8 +179,6 @@ const char* to_string(Reason reason) noexcept {
             return "holds_old";
         case Reason::unknown:
             return "unknown";
-        case Reason::old_agent:
-            return "old_agent";
         case Reason::not_reported:
             return "not_reported";
         case Reason::other_chain:
@@ -223,10 +219,8 @@ std::string why(const Blocker& blocker) {
                 blocker.revision.empty() ? "no revision" : blocker.revision,
                 blocker.oldest_unacked.empty() ? "no revision" : blocker.oldest_unacked
             );
-        case Reason::old_agent:
-            return "has an agent that is too old for user revisions";
         case Reason::not_reported:
-            return "hasn't reported its user revision to a central of this release";
+            return "hasn't reported its user revision";
         case Reason::other_chain:
             return fmt::format(
                 "is at {}, but its revisions aren't the published ones", blocker.revision

@@ -22,13 +22,12 @@ enum class Reason {
     holds_old = 2,   ///< raised already, with un-acked pours from before
     unknown = 3,     ///< its journal is at a revision that this database doesn't know
     // The rest concern user revisions only.
-    old_agent = 4,
-    not_reported = 5,
-    other_chain = 6,
-    rolling_back = 7,
-    migrating = 8,
-    writes_retired = 9,     ///< one of its last pours has a value of the retired column
-    may_hold_retired = 10,  ///< it went silent while pours waited
+    not_reported = 4,
+    other_chain = 5,
+    rolling_back = 6,
+    migrating = 7,
+    writes_retired = 8,    ///< one of its last pours has a value of the retired column
+    may_hold_retired = 9,  ///< it went silent while pours waited
 };
 
 [[nodiscard]] const char* to_string(Reason reason) noexcept;

@@ -14,7 +14,8 @@ struct FleetTerm {
     std::string_view sql;
 };
 
-// Columns that older revisions lack are read through JSON.
+// `hold`, `uninstall`, contracts and the undo of a change use these terms before tapline's schema
+// is at its head, so the later columns are read through JSON.
 constexpr FleetTerm fleet_terms[] = {
     // It comes first, because it is made of later terms.
     {"@gone(", R"sql(

@@ -1,1 +1,1 @@
-tapline_library(tapline_level SOURCES capabilities.cpp schema_level.cpp LINK tapline_pg)
+tapline_library(tapline_level SOURCES schema_level.cpp LINK tapline_pg)

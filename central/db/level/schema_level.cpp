@@ -1,88 +1,45 @@
 #include "central/db/level/schema_level.hpp"
 
-#include <algorithm>
-
-#include <fmt/format.h>
-
-#include "common/error.hpp"
+#include <array>
 
 namespace tapline::level {
 
 namespace {
 
-struct Marker {
-    Feature feature;
-    std::string_view revision;
-    std::string_view object;  ///< a table, an index, or a function with its parentheses
-};
+// A table or a function for each Feature, in that order.
+constexpr auto markers = std::to_array<std::string_view>(
+    {"receipt",
+     "hold_reason",
+     "certificate",
+     "epoch_grant",
+     "backup",
+     "price_history",
+     "period",
+     "settling_rules",
+     "revision_log",
+     "revision_progress",
+     "accepted_difference"}
+);
 
-constexpr Marker markers[] = {
-    {Feature::settling, "t0001_settling", "receipt"},
-    {Feature::maintainers, "t0002_maintainers", "maintainer"},
-    {Feature::balance_history, "t0003_balances", "balance_change"},
-    {Feature::holds, "t0004_holds", "hold_reason()"},
-    {Feature::certificates, "t0005_trust", "certificate"},
-    {Feature::epochs, "t0007_epochs", "epoch_grant"},
-    {Feature::backups, "t0007_epochs", "backup"},
-    {Feature::price_history, "t0008_rules", "price_history"},
-    {Feature::page, "t0009_page", "page_account"},
-    {Feature::gaps, "t0012_gaps", "gap_journal"},
-    {Feature::corrections, "t0013_corrections", "correction"},
-    {Feature::periods, "t0014_periods", "period"},
-    {Feature::bars, "t0015_bars", "bar"},
-    {Feature::rollouts, "t0016_rollouts", "rollout"},
-    {Feature::fleet_upkeep, "t0018_fleet", "image_token"},
-    {Feature::centrals, "t0019_server", "central"},
-    {Feature::bar_days, "t0021_bar_days", "former_bar"},
-    {Feature::bookings, "t0022_bookings", "receipt_outage_idx"},
-    {Feature::stored_checks, "t0023_checks", "check_result"},
-    {Feature::value_problems, "t0024_values", "value_problem"},
-    {Feature::kegs, "t0025_kegs", "keg"},
-    {Feature::stored_rules, "t0008_rules", "settling_rules"},
-    {Feature::pour_values, "t0017_pour_values", "pour_value"},
-    {Feature::revision_log, "", "revision_log"},
-    {Feature::revision_progress, "", "revision_progress"},
-    {Feature::accepted_drift, "", "accepted_difference"},
-};
+// to_regclass would fail for a role that may not use the schema.
+constexpr std::string_view has_sql = R"sql(
+SELECT EXISTS (SELECT FROM pg_class WHERE relname = $1::name AND relnamespace = to_regnamespace('tapline'))
+    OR EXISTS (SELECT FROM pg_proc WHERE proname = $1::name AND pronamespace = to_regnamespace('tapline'))
+)sql";
 
-const Marker& marker_of(Feature feature) {
-    const auto* marker = std::ranges::find(markers, feature, &Marker::feature);
-    TAPLINE_CHECK(marker != std::end(markers));
-    return *marker;
-}
+constexpr std::string_view may_sql = R"sql(
+SELECT FROM pg_class WHERE relname = $1::name AND relnamespace = to_regnamespace('tapline')
+    AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, $2::text)
+)sql";
 
 }  // namespace
 
-std::string_view revision_of(Feature feature) {
-    return marker_of(feature).revision;
-}
-
-std::string has_sql(Feature feature) {
-    const std::string_view object = marker_of(feature).object;
-    const char* lookup = object.ends_with(')') ? "to_regprocedure" : "to_regclass";
-    return fmt::format("({}('tapline.{}') IS NOT NULL)", lookup, object);
-}
-
 bool has(pg::Session& session, Feature feature) {
-    return session.boolean("SELECT " + has_sql(feature));
+    return session.boolean(has_sql, markers.at(static_cast<std::size_t>(feature)));
 }
 
-void throw_missing(Feature feature, std::string_view subject) {
-    throw Error(
-        ErrorKind::refused,
-        "behind_head",
-        fmt::format(
-            "{} needs the revision {}, which this database lacks", subject, revision_of(feature)
-        ),
-        "if DATABASE_URL names the right database, run `tapline-central upgrade`, or in production "
-        "`tapline-central change apply`"
-    );
-}
-
-void require(pg::Session& session, Feature feature, std::string_view subject) {
-    if (!has(session, feature)) {
-        throw_missing(feature, subject);
-    }
+bool may(pg::Session& session, std::string_view table, std::string_view privilege) {
+    return !session.query(may_sql, table, privilege).empty();
 }
 
 }  // namespace tapline::level

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -9,6 +10,7 @@
 namespace tapline::pg {
 
 class IdleConnections;
+class Session;
 
 struct ConnectOptions {
     /// A libpq URI or "key=value" string; several hosts allowed (see central/db/pg/url.hpp).
@@ -27,6 +29,8 @@ struct ConnectOptions {
     std::map<std::string, std::string> variables{};
     /// Sessions reuse these connections for as long as somebody owns them.
     std::weak_ptr<IdleConnections> idle{};
+    /// Gets each new connection's session first, and may throw to refuse the database.
+    std::function<void(Session&)> admit{};
 };
 
 /// Narrows several hosts to the current primary, by connecting. PostgreSQL's own programs need

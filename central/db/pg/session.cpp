@@ -46,6 +46,9 @@ Session::Session(const ConnectOptions& options) {
         connection_ = std::make_shared<Connection>(options);
         check_first_login(*connection_);
         connection_->apply_session_defaults();
+        if (options.admit) {
+            options.admit(*this);
+        }
     }
 }
 

@@ -6,16 +6,12 @@
 #include <map>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "central/db/level/capabilities.hpp"
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/pipeline.hpp"
-#include "central/db/pg/sqlstate.hpp"
 #include "central/db/settling_rules/added_columns.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/fit.hpp"
@@ -90,6 +86,9 @@ JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND a.attnotnull
 WHERE c.relname = $2 AND (n.nspname = $1 OR $1 = '' AND pg_table_is_visible(c.oid))
 )sql";
 
+// `setup` and the checks of a change read the rules before tapline's schema has this table.
+constexpr std::string_view can_store_sql =
+    "SELECT to_regclass('tapline.settling_rules') IS NOT NULL";
 constexpr std::string_view stored_sql =
     "SELECT name, body FROM tapline.settling_rules ORDER BY place LIMIT $1";
 constexpr std::string_view has_charged_sql = R"sql(
@@ -161,27 +160,14 @@ std::string mark_for(pg::Session& session, const Rules& rules, const std::string
 
 struct RuleCandidates {
     std::vector<const Rules*> newest_first;
-    std::set<std::string> legacy;                      ///< the names of those that keep UTC
     std::map<std::string, std::string> added_columns;  ///< of the column rules
-
-    [[nodiscard]] Rules with_own_settings(Rules rules) const {
-        rules.keeps_utc = legacy.contains(rules.name);
-        return rules;
-    }
 };
 
 RuleCandidates read_candidates(pg::Session& session) {
-    const pg::Result ours = session.run(fmt::format(
-        "SELECT {}, {}",
-        level::has_sql(level::Feature::price_history),
-        level::has_sql(level::Feature::stored_rules)
-    ));
-    const auto& built_in = ours[0].boolean(0) ? built_in_rules() : built_in_rules_without_prices();
     std::vector<const Rules*> newest_first;
-    std::vector<StoredRules> stored;
     std::map<std::string, std::string> added_columns;
-    if (ours[0].boolean(1)) {
-        stored = pg::decode_all<StoredRules>(session.query(stored_sql, max_stored_rules + 1));
+    if (session.boolean(can_store_sql)) {
+        auto stored = pg::decode_all<StoredRules>(session.query(stored_sql, max_stored_rules + 1));
         if (std::ssize(stored) > max_stored_rules) {
             throw Error(
                 ErrorKind::data,
@@ -191,30 +177,24 @@ RuleCandidates read_candidates(pg::Session& session) {
             );
         }
         added_columns = take_column_rules(stored);
-        for (const Rules& rules : stored_rules(stored, built_in)) {
+        for (const Rules& rules : stored_rules(stored)) {
             newest_first.insert(newest_first.begin(), &rules);
         }
     }
-    for (const Rules& rules : built_in) {
+    for (const Rules& rules : built_in_rules()) {
         newest_first.push_back(&rules);
     }
     // A missing column must never turn charging off, or on.
     std::erase_if(newest_first, [charges = newest_first.front()->charges()](const Rules* rules) {
         return rules->charges() != charges;
     });
-    return {std::move(newest_first), find_legacy_rules(session, stored), std::move(added_columns)};
+    return {std::move(newest_first), std::move(added_columns)};
 }
 
 /// Runs `fits` or `rounds price`. The built-in ones only read the catalog.
-pg::Result ask_once(
-    pg::Session& session,
-    const RuleCandidates& candidates,
-    const Rules& rules,
-    const SqlStatement& section
-) {
-    return built_in_text(rules.name).empty()
-               ? query(session, candidates.with_own_settings(rules), section.sql)
-               : session.run(section.sql);
+pg::Result ask_once(pg::Session& session, const Rules& rules, const SqlStatement& section) {
+    return built_in_text(rules.name).empty() ? query(session, section.sql)
+                                             : session.run(section.sql);
 }
 
 Schema read_schema(pg::Session& session, const RuleCandidates& candidates) {
@@ -232,8 +212,7 @@ Schema read_schema(pg::Session& session, const RuleCandidates& candidates) {
         }
     }
     for (const Rules* each : candidates.newest_first) {
-        if (!each->fits.empty() &&
-            !ask_once(session, candidates, *each, each->fits)[0].boolean(0)) {
+        if (!each->fits.empty() && !ask_once(session, *each, each->fits)[0].boolean(0)) {
             schema.unfit.insert(each->name);
         }
     }
@@ -290,7 +269,8 @@ void refuse_missing_rights(pg::Session& session, const Rules& rules) {
             missing[0].text(2)
         ),
         fmt::format(
-            "as the database's owner, run `tapline-central grants --gateway-role {}`",
+            "as the database's owner, run `tapline-central deploy`, or for a new role "
+            "`tapline-central grants --gateway-role {}`",
             missing[0].text(0)
         )
     );
@@ -329,7 +309,7 @@ const Rules* adapt_to_database(
     const Rules& general,
     const Schema& schema
 ) {
-    Rules rules = adapted(candidates.with_own_settings(general), schema);
+    Rules rules = adapted(general, schema);
     // Pours must still settle without such a column. Its values stay in tapline.pour_value.
     auto columns = candidates.added_columns;
     for (const auto& [name, expression] : candidates.added_columns) {
@@ -341,32 +321,18 @@ const Rules* adapt_to_database(
     add_columns(rules, columns);
     rules.read_values = values_read_by(rules);
     if (!rules.rounds_price.empty()) {
-        const pg::Result answer = ask_once(session, candidates, rules, rules.rounds_price);
+        const pg::Result answer = ask_once(session, rules, rules.rounds_price);
         if (answer.rows() != 1 || answer.columns() != 1) {
             refuse_text(rules.rounds_price, "the query must return one boolean");
         }
         rules.price_is_rounded = answer[0].boolean(0);
     }
-    const level::Capabilities tables(session);
-    rules.has_charge_records = tables.charge_records() == level::Access::usable;
-    rules.has_rollout_tables = tables.rollouts() == level::Access::usable;
-    rules.has_value_problems = tables.may("value_problem", level::Right::update);
-    rules.has_stored_lapses = tables.may("history_watch");
-    rules.charge_records_denied = tables.charge_records() == level::Access::denied;
     std::string variant = fmt::format(
-        "{};{};{};{};{};{};{};{};{};{};{};{};{}",
-        rules.has_value_problems,
+        "{};{};{};{};{}",
         rules.copy_added.name,
         joined(rules.missing_columns),
-        rules.keeps_utc,
         rules.price_is_rounded,
-        rules.has_rollout_tables,
-        rules.has_stored_lapses,
-        rules.has_charge_records,
-        rules.charge_records_denied,
-        rules.has_price_history,
         joined(rules.unfilled_columns),
-        joined(rules.denied_sections),
         joined(rules.denied_operator_sections)
     );
     const std::string prefix = find_pour_insert(rules).table.text() + ".";
@@ -394,21 +360,6 @@ const Rules* adapt_to_database(
 void warn_of_limits(const Rules& rules) {
     for (const std::string& column : rules.missing_columns) {
         spdlog::warn("settle: a column rule fills {}, but the pours have no such column", column);
-    }
-    if (rules.charge_records_denied) {
-        spdlog::warn(
-            "settle: this role lacks privileges on the tables of corrections and gaps, so a pour "
-            "that is resent after a restore may be charged differently; as the database's owner, "
-            "run `tapline-central grants --gateway-role ROLE`, or --page-role for the page's role"
-        );
-    }
-    if (!rules.denied_sections.empty()) {
-        spdlog::warn(
-            "settle: this role lacks privileges for the sections {} of the settling rules, so they "
-            "are off; "
-            "as the database's owner, repeat `tapline-central grants` for this role",
-            joined(rules.denied_sections)
-        );
     }
     if (!rules.unfilled_columns.empty()) {
         spdlog::warn(
@@ -450,29 +401,6 @@ Chosen choose_by_mark(
 
 }  // namespace
 
-bool has_charge_records(pg::Session& session) {
-    return level::Capabilities::of_settling(session).charge_records() == level::Access::usable;
-}
-
-bool has_rollout_tables(pg::Session& session) {
-    return level::Capabilities::of_settling(session).rollouts() == level::Access::usable;
-}
-
-void require_rollout_tables(pg::Session& session) {
-    const level::Access access = level::Capabilities::of_settling(session).rollouts();
-    if (access == level::Access::absent) {
-        level::throw_missing(level::Feature::pour_values, "this command");
-    }
-    if (access == level::Access::denied) {
-        throw Error(
-            ErrorKind::refused,
-            "missing_grants",
-            "this role has no privileges on the tables of bars, rollouts and added values",
-            "as the database's owner, repeat `tapline-central grants` for this role"
-        );
-    }
-}
-
 bool only_records(pg::Session& session) {
     return !read_candidates(session).newest_first.front()->charges();
 }
@@ -499,14 +427,10 @@ Chosen choose_rules(pg::Session& session) {
 
 Chosen use_rules(pg::Session& session) {
     TAPLINE_CHECK(session.in_transaction());
-    static const std::string text =
-        fmt::format("SELECT ({}), {}", bar_mark().sql, last_settings_sql());
-    const pg::Result last = session.exec({"mark_and_settings", text});
-    Chosen chosen = choose_by_mark(session, std::string(last[0].text(0)));
-    if (last[0].is_null(1) || last[0].boolean(1) != chosen.rules->keeps_utc) {
-        apply_settings(session, *chosen.rules);
-    }
-    session.memo(last_mark_memo) = last[0].text(0);
+    static const std::string text = fmt::format("SELECT ({}), {}", bar_mark().sql, settings_sql);
+    const pg::Result mark = session.exec({"mark_and_settings", text});
+    Chosen chosen = choose_by_mark(session, std::string(mark[0].text(0)));
+    session.memo(last_mark_memo) = mark[0].text(0);
     return chosen;
 }
 
@@ -520,20 +444,9 @@ std::optional<Chosen> assume_rules(pg::Session& session) {
     return Chosen{entry->rules, entry->mark, true};
 }
 
-void queue_settings(pg::Session& session, const Rules& rules) {
-    static const std::string text = fmt::format("SELECT {}", last_settings_sql());
-    const auto check = [keeps_utc = rules.keeps_utc](const pg::Result& last) {
-        if (last[0].is_null(0) || last[0].boolean(0) != keeps_utc) {
-            throw Error(
-                ErrorKind::pg,
-                "schema_changes",
-                "the settling rules need other settings than before",
-                "no action is needed: the pour is sent again",
-                pg::sqlstate::serialization_failure
-            );
-        }
-    };
-    pg::enqueue(session, {"last_settings", text}).then(check);
+void queue_settings(pg::Session& session) {
+    static const std::string text = fmt::format("SELECT {}", settings_sql);
+    pg::enqueue(session, {"settings_of_rules", text});
 }
 
 bool rules_expire_soon() {

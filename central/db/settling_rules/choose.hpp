@@ -22,22 +22,12 @@ struct Situation {
     std::vector<const Rules*> rules;
 };
 
+/// It also works without tapline's schema, and at each of its revisions, but the rules run only at
+/// its head.
 [[nodiscard]] Situation inspect_schema(pg::Session& session);
 
 /// Whether the newest rules only record pours. It is much cheaper than inspect_schema().
 [[nodiscard]] bool only_records(pg::Session& session);
-
-/// Whether the revisions t0011 to t0014 are applied, and this role may use their tables. It asks
-/// the catalog; Rules::has_charge_records caches the answer.
-[[nodiscard]] bool has_charge_records(pg::Session& session);
-
-/// Whether the revisions t0015 to t0017 (bars, rollouts, added values) are applied, and this role
-/// may use their tables. It implies has_charge_records(). It asks the catalog;
-/// Rules::has_rollout_tables caches the answer.
-[[nodiscard]] bool has_rollout_tables(pg::Session& session);
-
-/// Throws Error{refused, "behind_head" | "missing_grants"} unless has_rollout_tables().
-void require_rollout_tables(pg::Session& session);
 
 struct Chosen {
     const Rules* rules = nullptr;
@@ -54,16 +44,15 @@ struct Chosen {
 [[nodiscard]] Chosen choose_rules(pg::Session& session);
 
 /// Like choose_rules(), for a caller that will run them. It also gives the open transaction their
-/// settings (settings.hpp), normally in the same round trip.
+/// settings (settings.hpp), in the same round trip.
 [[nodiscard]] Chosen use_rules(pg::Session& session);
 
 /// The rules that this session used last, if they are still cached. It runs no statement, so the
 /// caller must compare the mark of `facts`, and start again with use_rules() if that differs.
 [[nodiscard]] std::optional<Chosen> assume_rules(pg::Session& session);
 
-/// Queues the settings of assumed rules (pg/pipeline.hpp). The queue throws Error{pg,
-/// "schema_changes"} if the session last used other settings.
-void queue_settings(pg::Session& session, const Rules& rules);
+/// Queues the settings of assumed rules (pg/pipeline.hpp).
+void queue_settings(pg::Session& session);
 
 /// Whether cached rules expire within 4 s.
 [[nodiscard]] bool rules_expire_soon();

@@ -91,11 +91,11 @@ void remove_rights_on_dropped_columns(Rules& rules, const Schema& schema) {
 
 Rules adapted(Rules rules, const Schema& schema) {
     remove_rights_on_dropped_columns(rules, schema);
-    rules.has_price_history = schema.columns.contains("tapline.price_history.changed_at");
     for (SqlStatement* section : optional_sections(rules)) {
         const Availability state = availability(*section, schema);
         const bool for_operators = is_operator_section(*section);
-        if (state == Availability::available) {
+        // Settling's own sections stay on, so that choose_rules() asks for their privileges.
+        if (state == Availability::available || (state == Availability::denied && !for_operators)) {
             auto& rights = for_operators ? rules.operator_rights : rules.rights;
             // The owner decides who may read the guests' names.
             if (section != &rules.guests) {
@@ -104,8 +104,7 @@ Rules adapted(Rules rules, const Schema& schema) {
             continue;
         }
         if (state == Availability::denied) {
-            auto& denied = for_operators ? rules.denied_operator_sections : rules.denied_sections;
-            denied.emplace_back(section->section);
+            rules.denied_operator_sections.emplace_back(section->section);
         }
         *section = {};
     }

@@ -39,8 +39,8 @@ struct Schema {
     const std::vector<const Rules*>& newest_first, const Schema& schema
 );
 
-/// Returns `rules` as they apply to `schema`. Optional sections whose columns or privileges are
-/// missing are emptied, and the others add their privileges to `rights`.
+/// Returns `rules` as they apply to `schema`. Optional sections are emptied if their columns are
+/// missing, and people's sections also if their privileges are. The others add to the rights.
 [[nodiscard]] Rules adapted(Rules rules, const Schema& schema);
 
 /// The newest rules whose needs are met: they read the tables, also where no pour can be settled

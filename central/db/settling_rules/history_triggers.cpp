@@ -1,8 +1,5 @@
 #include "central/db/settling_rules/history_triggers.hpp"
 
-#include <fmt/format.h>
-
-#include "central/db/level/capabilities.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 
@@ -10,7 +7,7 @@ namespace tapline::bar {
 
 namespace {
 
-// Defines `state`, with a row for each history. {} is the stored rows or their stand-in.
+// Defines `state`, with a row for each history.
 //
 // A trigger is known by the function that it calls, because the bar may rename its tables or write
 // its own triggers. Those of t0010_triggers must exist wherever their table does. The bar's own are
@@ -18,7 +15,8 @@ namespace {
 //
 // A version is the xmin of a trigger's catalog row. It reveals that the trigger was disabled and
 // enabled, or dropped and created, between two checks. A restore or a migration changes it too, so
-// it counts only if the stored row is no copy and no revision has run since.
+// it counts only if the stored row is no copy and no revision has run since. pg_upgrade keeps the
+// xmin of rows but creates the catalog anew, which that of a function reveals.
 constexpr std::string_view history_state_sql = R"sql(
 WITH history (prefix, subject, history) AS (
     VALUES ('card', 'cards', 'card_guest_history'), ('tap', 'kegs', 'tap_keg_history'), ('price', 'prices', 'price_history')),
@@ -55,18 +53,13 @@ state AS (
     FROM history h
     CROSS JOIN LATERAL (SELECT array_agg(version ORDER BY oid) AS versions FROM found f
         WHERE f.prefix = h.prefix AND f.tgparentid = 0) n
-    LEFT JOIN ({}) w (subject, definitions, versions, is_off, unrecorded_until, is_comparable) ON w.subject = h.subject)
+    LEFT JOIN (
+        SELECT subject, definitions, versions, is_off, unrecorded_until,
+            xmin::text || ' ' || (SELECT xmin::text FROM pg_proc WHERE oid = to_regprocedure('tapline.note_return()')) = stored_by
+            AND last_log_id = (SELECT coalesce(max(log_id), 0) FROM tapline.revision_log)
+        FROM tapline.history_watch
+    ) w (subject, definitions, versions, is_off, unrecorded_until, is_comparable) ON w.subject = h.subject)
 )sql";
-
-// pg_upgrade keeps the xmin of rows but creates the catalog anew, which that of a function reveals.
-constexpr std::string_view stored_watch_sql = R"sql(
-SELECT subject, definitions, versions, is_off, unrecorded_until,
-    xmin::text || ' ' || (SELECT xmin::text FROM pg_proc WHERE oid = to_regprocedure('tapline.note_return()')) = stored_by
-    AND last_log_id = (SELECT coalesce(max(log_id), 0) FROM tapline.revision_log)
-FROM tapline.history_watch
-)sql";
-constexpr std::string_view no_stored_watch_sql =
-    "SELECT '', '', ARRAY[''], false, now(), false WHERE false";
 
 constexpr std::string_view select_lapses_sql = R"sql(
 SELECT subject, history, repair, was_off IS TRUE,
@@ -92,17 +85,9 @@ ON CONFLICT (subject) DO UPDATE SET definitions = coalesce(excluded.definitions,
 
 }  // namespace
 
-bool has_stored_lapses(pg::Session& session) {
-    return level::may(session, "history_watch");
-}
-
-pg::Pending queue_history_lapses(pg::Session& session, bool stored) {
-    static const std::string with_stored =
-        fmt::format(history_state_sql, stored_watch_sql).append(select_lapses_sql);
-    static const std::string catalog_only =
-        fmt::format(history_state_sql, no_stored_watch_sql).append(select_lapses_sql);
-    return stored ? pg::enqueue(session, {"history_lapses", with_stored})
-                  : pg::enqueue(session, {"history_lapses_t0008", catalog_only});
+pg::Pending queue_history_lapses(pg::Session& session) {
+    static const std::string text = std::string(history_state_sql).append(select_lapses_sql);
+    return pg::enqueue(session, {"history_lapses", text});
 }
 
 std::vector<HistoryLapse> lapses_for_rules(const pg::Result& found, const Rules& rules) {
@@ -114,9 +99,7 @@ std::vector<HistoryLapse> lapses_for_rules(const pg::Result& found, const Rules&
 }
 
 void store_history_lapses(pg::Session& session) {
-    if (level::may(session, "history_watch", level::Right::update)) {
-        session.run(fmt::format(history_state_sql, stored_watch_sql).append(store_lapses_sql));
-    }
+    session.run(std::string(history_state_sql).append(store_lapses_sql));
 }
 
 }  // namespace tapline::bar

@@ -24,11 +24,8 @@ struct HistoryLapse {
     std::optional<std::int64_t> until_us;
 };
 
-/// Whether t0023_checks is applied, and this role may read the lapses that it stores.
-[[nodiscard]] bool has_stored_lapses(pg::Session& session);
-
-/// Reads the catalog, and with `stored` also past lapses. It takes no lock on the bar's tables.
-[[nodiscard]] pg::Pending queue_history_lapses(pg::Session& session, bool stored);
+/// Reads the catalog and the stored lapses. It takes no lock on the bar's tables.
+[[nodiscard]] pg::Pending queue_history_lapses(pg::Session& session);
 
 /// Decodes that result, and keeps the histories that the section `facts` of these rules reads.
 [[nodiscard]] std::vector<HistoryLapse> lapses_for_rules(
@@ -36,7 +33,7 @@ struct HistoryLapse {
 );
 
 /// Stores what the catalog shows now, so that a lapse is still known when the triggers are back. It
-/// writes only after a change, and does nothing without t0023_checks and its grants.
+/// writes only after a change.
 void store_history_lapses(pg::Session& session);
 
 }  // namespace tapline::bar

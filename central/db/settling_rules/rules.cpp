@@ -250,16 +250,6 @@ std::vector<std::string> tables_of(const std::vector<std::string>& columns) {
     return tables;
 }
 
-SqlStatement without_prices(const SqlStatement& text) {
-    constexpr std::string_view nothing =
-        "(SELECT NULL::uuid AS beverage_id, now() AS changed_at, 0 AS change_id, 0 AS "
-        "old_price_per_liter"
-        " WHERE false)";
-    return make_statement(
-        text.section, sql::replace_name(text.sql, {"tapline", "price_history"}, nothing)
-    );
-}
-
 Rules read_one(const RulesFile& file, const std::vector<Rules>& known) {
     auto rest = file.body;
     auto mark = std::min(rest.find(section_mark), rest.size());
@@ -431,25 +421,10 @@ std::string wrong_parameters(const SqlStatement& text, int found) {
     );
 }
 
-const std::vector<Rules>& built_in_rules_without_prices() {
-    static const std::vector<Rules> rules = [] {
-        auto copies = built_in_rules();
-        for (Rules& one : copies) {
-            one.facts = without_prices(one.facts);
-            one.keg = without_prices(one.keg);
-        }
-        return copies;
-    }();
-    return rules;
-}
-
-const std::vector<Rules>& stored_rules(
-    const std::vector<StoredRules>& stored, const std::vector<Rules>& built_in
-) {
+const std::vector<Rules>& stored_rules(const std::vector<StoredRules>& stored) {
     static std::mutex mutex;
     static std::map<std::string, std::vector<Rules>> read;
-    // Rules are based on others, so the same body may mean something else.
-    std::string key = built_in.front().facts.name;
+    std::string key;
     std::vector<RulesFile> files;
     for (const auto& each : stored) {
         key += each.name + '\0' + each.body + '\0';
@@ -460,7 +435,7 @@ const std::vector<Rules>& stored_rules(
     if (known != read.end()) {
         return known->second;
     }
-    auto made = read_rules(files, built_in);
+    auto made = read_rules(files, built_in_rules());
     for (Rules& rules : made) {
         add_mark(rules);
     }

@@ -116,21 +116,13 @@ struct Rules {
 
     // These describe one database and role, and are set by `inspect_schema` (choose.hpp).
     bool price_is_rounded = false;
-    bool keeps_utc = false;  ///< instead of the database's settings (settings.hpp)
     /// "pours.kind": NOT NULL columns that `book` leaves out, so only pending rows can be filled.
     std::vector<std::string> unfilled_columns;
     std::vector<std::string> missing_columns;                     ///< that a column rule names
     std::map<std::string, ColumnType, std::less<>> pour_columns;  ///< that take added values
     std::set<std::string, std::less<>> read_values;  ///< see values_read_by() in added_columns.hpp
-    std::vector<std::string> denied_sections;        ///< switched off only for lack of a privilege
-    std::vector<std::string> denied_operator_sections;  ///< the same, of those that people use
+    std::vector<std::string> denied_operator_sections;  ///< off only for lack of a privilege
     std::vector<Right> operator_rights;  ///< what the page's role needs in addition to `rights`
-    bool has_price_history = true;       ///< false before t0008
-    bool has_charge_records = false;     ///< see has_charge_records() in choose.hpp
-    bool charge_records_denied = false;  ///< they are off only for lack of privileges
-    bool has_rollout_tables = false;     ///< see has_rollout_tables() in choose.hpp
-    bool has_value_problems = false;     ///< this role may write to tapline.value_problem
-    bool has_stored_lapses = false;      ///< see history_triggers.hpp
 
     /// Without the section `charge`, pours are only recorded, and cost nothing.
     [[nodiscard]] bool charges() const noexcept { return !charge.empty(); }
@@ -155,8 +147,6 @@ struct ParsedRight {
 
 /// The newest first. Made once; lives as long as the program.
 [[nodiscard]] const std::vector<Rules>& built_in_rules();
-/// For a database from before t0008, which keeps no history of prices: today's are charged.
-[[nodiscard]] const std::vector<Rules>& built_in_rules_without_prices();
 
 /// The text of built-in rules as their file has it; empty: there are none of that name.
 [[nodiscard]] std::string_view built_in_text(std::string_view name);
@@ -179,9 +169,7 @@ struct StoredRules {
     std::string body;
 };
 
-[[nodiscard]] const std::vector<Rules>& stored_rules(
-    const std::vector<StoredRules>& stored, const std::vector<Rules>& built_in
-);
+[[nodiscard]] const std::vector<Rules>& stored_rules(const std::vector<StoredRules>& stored);
 
 /// A column rule has only `Added Column` lines. It adds them to whichever rules are in use.
 [[nodiscard]] bool is_column_rule(std::string_view body);

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/capabilities.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/fleet/devices/code.hpp"
 #include "central/ingest/fleet/devices/device_trust.hpp"
@@ -147,7 +146,6 @@ std::map<std::string, std::int64_t> move_to_bar(
     move.bar = fleet::bar_spelling(session, move.bar);
     std::optional<fleet::Backdating> backdating;
     if (!move.since.empty()) {
-        fleet::require_bar_days(session, "--since");
         backdating = read_backdating(session, move);
     }
     return fleet::assign_to_bar(session, move.devices, move.bar, who, backdating);
@@ -155,8 +153,7 @@ std::map<std::string, std::int64_t> move_to_bar(
 
 NewBar check_new_bar(pg::Session& session, const std::string& name) {
     const std::string wanted(trimmed(name, " "));
-    // Older revisions keep neither zones nor hours.
-    if (wanted.empty() || !pours::is_storable(wanted) || !level::may(session, "bar") ||
+    if (wanted.empty() || !pours::is_storable(wanted) ||
         !session
              .query("SELECT FROM tapline.bar WHERE name = $1", fleet::bar_spelling(session, wanted))
              .empty()) {

@@ -55,7 +55,7 @@ SELECT b.backup_id, to_char(b.begun_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI
     (SELECT count(*) FROM tapline.backup_cursor k WHERE k.backup_id = b.backup_id)
 FROM tapline.backup b ORDER BY b.begun_at DESC LIMIT 100
 )sql";
-// The column exists since t0019.
+// A backup is also taken before an upgrade, and the column exists only since t0019.
 constexpr std::string_view verified_backup_sql =
     "SELECT to_jsonb(b) ? 'copied_at' FROM tapline.backup b "
     "WHERE b.backup_id = $1 AND b.verified_at IS NOT NULL";
@@ -87,9 +87,8 @@ std::int64_t allow_pruning(pg::Session& session, const std::string& id) {
 }  // namespace
 
 bool records_backups(pg::Session& session) {
-    return session
-        .run("SELECT NOT pg_is_in_recovery() AND " + level::has_sql(level::Feature::backups))[0]
-        .boolean(0);
+    return level::has(session, level::Feature::backups) &&
+           session.boolean("SELECT NOT pg_is_in_recovery()");
 }
 
 BegunBackup begin_backup(pg::Session& session, const std::string& note, const std::string& who) {

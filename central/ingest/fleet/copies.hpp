@@ -3,7 +3,7 @@
 //
 // A copy's id is a UUID of version 8 that ends in the same 8 bytes as the original's. The ids alone
 // thus tell which journals may share rows, even after a restore or a salvage.
-// Calls with a session need t0018 and are parts of a hello's transaction.
+// Calls with a session are parts of a hello's transaction.
 #pragma once
 
 #include <optional>

@@ -8,7 +8,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/devices/controller_rows.hpp"
 #include "central/ingest/fleet/devices/problems.hpp"
@@ -53,8 +52,7 @@ constexpr pg::Statement find_open_grant{
     " AND c.cursor = c.start_seq ORDER BY g.epoch DESC LIMIT 1"};
 
 // $1 journal_id, $2 and $3 the asker's points, $4 its epoch, $5 the last seq that it has as
-// acknowledged. {archived} says whether the archived receipt at point i of epoch c has that hash,
-// and is NULL if there is none.
+// acknowledged.
 //
 // Returns the highest point that some epoch has settled. If somebody has deleted all receipts up to
 // the acknowledged point, the asker is believed unless a record contradicts it: the cursor has
@@ -71,7 +69,7 @@ WITH point AS MATERIALIZED (
             WHERE q.journal_id = c.journal_id AND q.epoch = c.epoch AND q.seq = i.seq),
         (SELECT bool_or(true) FROM tapline.quarantine_decision d
             WHERE d.journal_id = c.journal_id AND d.row_hash = i.hash AND d.epoch = c.epoch AND d.seq = i.seq),
-        {archived}) AS matches
+        tapline.archived_hash_prefix(c.journal_id, c.epoch, i.seq) = tapline.hash_prefix(i.hash)) AS matches
     FROM unnest($2::bigint[], $3::bytea[]) AS i(seq, hash)
     JOIN tapline.cursor c ON c.journal_id = $1::uuid AND i.seq BETWEEN c.start_seq AND c.cursor)
 SELECT p.seq, p.hash, p.epoch, least(p.prunable_through, p.seq) FROM point p
@@ -80,9 +78,6 @@ WHERE p.matches OR (p.epoch = $4::bigint AND p.seq = $5::bigint AND p.seq > p.st
     AND NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.journal_id = $1::uuid AND r.epoch = $4::bigint AND r.seq <= $5::bigint))
 ORDER BY p.seq DESC, p.prunable_through DESC, p.epoch LIMIT 1
 )sql";
-
-constexpr std::string_view archived_point_sql =
-    "tapline.archived_hash_prefix(c.journal_id, c.epoch, i.seq) = tapline.hash_prefix(i.hash)";
 
 constexpr pg::Statement count_recent{
     "epoch_recent",
@@ -155,12 +150,9 @@ Start find_start(
         hashes.bytes(settle::hash_bytes(point.hash));
     }
     Start start;
-    const std::string_view archived =
-        level::has(session, level::Feature::periods) ? archived_point_sql : "NULL";
-    const std::string sql =
-        fmt::format(fmt::runtime(common_point_sql), fmt::arg("archived", archived));
-    for (const auto row :
-         session.query(sql, journal_id, seqs, hashes, request.epoch, request.last_common_seq)) {
+    for (const auto row : session.query(
+             common_point_sql, journal_id, seqs, hashes, request.epoch, request.last_common_seq
+         )) {
         wire::EpochGrant& grant = start.grant;
         pg::decode_into(row, grant.cursor, grant.hash, start.parent_epoch, grant.prunable_through);
     }

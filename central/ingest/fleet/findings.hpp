@@ -8,7 +8,7 @@
 
 namespace tapline::fleet {
 
-/// Replaces the earlier ones. false: the controller is unknown, or the database lacks t0009_page.
+/// Replaces the earlier ones. Returns false if the controller is unknown.
 [[nodiscard]] bool store_findings(
     pg::Session& session, const std::string& controller, const wire::Findings& findings
 );

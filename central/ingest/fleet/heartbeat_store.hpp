@@ -19,7 +19,6 @@ struct HelloState {
 };
 
 /// Call it in the hello's transaction, after the report is stored and before anything is decided.
-/// It needs the tables of rollouts.
 [[nodiscard]] HelloState read_hello_state(pg::Session& session, const wire::Hello& hello);
 
 struct Heartbeat {

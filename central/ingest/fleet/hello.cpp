@@ -7,9 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/capabilities.hpp"
 #include "central/db/pg/decode.hpp"
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/compat.hpp"
 #include "central/ingest/fleet/copies.hpp"
 #include "central/ingest/fleet/cursor_reply.hpp"
@@ -48,16 +46,13 @@ constexpr pg::Statement note_controller{
 
 struct HelloJournal {
     std::string controller;
-    bool has_fleet_columns = false;  ///< the database is at t0018 or later
     bool has_copy_mark = false;
     bool never_reported = false;
     std::int64_t heartbeat_s = 0;
 };
 
-// The columns of t0018 are read through JSON, so that this works without them too.
 constexpr pg::Statement find_journal{"hello_journal", R"sql(
-SELECT j.controller, to_jsonb(j) ? 'copied_through', to_jsonb(j) ->> 'copied_through' IS NOT NULL, j.reported_at IS NULL,
-    coalesce((to_jsonb(j) ->> 'heartbeat_s')::bigint, 0)
+SELECT j.controller, j.copied_through IS NOT NULL, j.reported_at IS NULL, coalesce(j.heartbeat_s, 0)::bigint
 FROM tapline.journal j WHERE j.journal_id = $1::uuid FOR NO KEY UPDATE
 )sql"};
 
@@ -106,23 +101,15 @@ HelloJournal lock_hello_journal(
 }
 
 wire::Problem refuse_foreign(
-    pg::Session& session,
-    const std::string& controller,
-    const wire::Hello& hello,
-    const HelloJournal& journal
+    pg::Session& session, const std::string& controller, const wire::Hello& hello
 ) {
     note_foreign(session, controller, hello);
     wire::Problem problem = settle::problems::foreign_journal(hello.journal_id);
-    if (!journal.has_fleet_columns) {
-        problem.detail +=
-            ". A copy gets its own id once `tapline-central upgrade` has applied t0018";
-        return problem;
-    }
     problem.new_journal = offer_new_journal(session, controller, hello);
     if (problem.new_journal) {
         problem.detail = fmt::format(
-            "journal {} is a copy of another controller's. A current tapline-agent gives it its "
-            "own id when it runs; upgrade an older one",
+            "journal {} is a copy of another controller's. tapline-agent gives it its own id when "
+            "it runs",
             hello.journal_id
         );
     }
@@ -242,31 +229,24 @@ std::optional<HelloAnswer> answer_hello(
     note_agent(session, controller, hello);
     const HelloJournal journal = lock_hello_journal(session, controller, hello);
     if (journal.controller != controller) {
-        wire::Problem problem = refuse_foreign(session, controller, hello, journal);
+        wire::Problem problem = refuse_foreign(session, controller, hello);
         finish_hello(transaction, hello);
         return HelloAnswer{std::unexpected(problem)};
     }
-    if (journal.has_fleet_columns) {
-        update_fleet_columns(session, hello, journal);
-    }
-    const auto tables = level::Capabilities::of_settling(session);
-    const bool records_gaps = tables.charge_records() == level::Access::usable;
-    if (records_gaps) {
-        note_clock(session, controller, hello);
-        settle::notice_gap(
-            session, {hello.journal_id, hello.epoch, hello.acked_through, hello.acked_before}
-        );
-    }
+    update_fleet_columns(session, hello, journal);
+    note_clock(session, controller, hello);
+    settle::notice_gap(
+        session, {hello.journal_id, hello.epoch, hello.acked_through, hello.acked_before}
+    );
     auto refused = check_side(session, controller, hello);
     // What a side says that an operator didn't choose isn't the journal's state.
     const bool is_current = !refused || refused->code != "epoch_closed";
     if (is_current) {
         note_report(session, hello);
     }
-    const bool has_rollouts =
-        with_rollout && tables.rollouts() == level::Access::usable && is_current;
+    const bool asks_rollout = with_rollout && is_current;
     std::optional<HelloState> state;
-    if (has_rollouts && journal.has_fleet_columns) {
+    if (asks_rollout) {
         state = try_rollout(controller, [&] { return read_hello_state(session, hello); });
         if (!state) {
             return std::nullopt;
@@ -274,10 +254,7 @@ std::optional<HelloAnswer> answer_hello(
     }
     HelloAnswer answer{compose_reply(session, controller, hello, journals_per_s, refused)};
     auto* reply = answer.outcome ? &*answer.outcome : nullptr;
-    if (reply != nullptr && !records_gaps && hello.acked_through > reply->cursor) {
-        settle::log_gap(hello.journal_id, reply->cursor, hello.acked_through);
-    }
-    if (has_rollouts) {
+    if (asks_rollout) {
         const auto activity =
             try_rollout(controller, [&] { return rollout::handle_hello(session, hello, reply); });
         if (!activity) {

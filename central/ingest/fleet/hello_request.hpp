@@ -18,7 +18,6 @@ struct HelloRequest {
     /// So many journals are let in each second after an outage; 0 is no limit.
     std::int64_t journals_per_s = 0;
     std::optional<Caller> caller{};  ///< only over TLS
-    std::string host{};              ///< the Host header
 };
 
 /// An entry for each request of a group. It is empty if that request needs the full hello.

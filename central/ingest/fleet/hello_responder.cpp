@@ -22,10 +22,9 @@ RowHash hash_of_request(const HelloRequest& request, const ServedTrust& served) 
     hello.acked_hash = {};
     Sha256 hash;
     hash.add(fmt::format(
-        "{}\n{}\n{}\n{}\n{}",
+        "{}\n{}\n{}\n{}",
         wire::encode(hello),
         request.caller ? to_hex(request.caller->fingerprint) : "",
-        request.host,
         joined(served.root_ids),
         served.issuer_id
     ));
@@ -86,7 +85,7 @@ HeartbeatReplies HelloResponder::answer_heartbeats(
     try {
         store_heartbeats(session, heartbeats);
     } catch (const Error& error) {
-        // The full hello finds out what it may still use, and can do without the rollout's tables.
+        // The full hello waits longer for locks, and can answer without the rollout.
         if (error.kind() != ErrorKind::pg) {
             throw;
         }
@@ -117,7 +116,7 @@ wire::Outcome<wire::HelloReply> HelloResponder::answer(
         return reply;
     }
     if (reply && request.caller) {
-        auto exchange = exchange_trust(session, served, *request.caller, said.trust, request.host);
+        auto exchange = exchange_trust(session, served, *request.caller, said.trust);
         reply->trust = std::move(exchange.update);
         // An update may also be held back, until the other centrals agree.
         if (exchange.failed || reply->trust || (said.trust && lags_in_trust(*said.trust, served))) {

@@ -21,10 +21,9 @@ SELECT c.name, c.status, coalesce(c.agent_version, ''),
 FROM tapline.controller c LEFT JOIN tapline.journal j ON j.controller = c.name
 ORDER BY c.name, j.journal_id
 )sql";
-// Read through JSON, because the column doesn't exist before t0012.
 constexpr std::string_view wrong_clocks_sql = R"sql(
-SELECT c.name, k.clock_offset_ms FROM tapline.controller c, jsonb_to_record(to_jsonb(c)) AS k(clock_offset_ms bigint)
-WHERE abs(k.clock_offset_ms::numeric) > $1 AND @in_service(c) ORDER BY c.name
+SELECT c.name, c.clock_offset_ms FROM tapline.controller c
+WHERE abs(c.clock_offset_ms::numeric) > $1 AND @in_service(c) ORDER BY c.name
 )sql";
 constexpr std::string_view known_sql =
     "SELECT r.revision FROM tapline.journal_revision r ORDER BY r.place";

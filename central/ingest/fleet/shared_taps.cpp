@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
-#include "central/db/level/capabilities.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/devices/controllers.hpp"
@@ -81,9 +80,7 @@ std::vector<SharedTap> find_shared_taps(
 }
 
 std::vector<WaitingDevice> waiting_devices(pg::Session& session, std::size_t most) {
-    const bool has_tokens = level::may(session, "image_token", level::Right::select_a_column);
-    const auto from_image =
-        has_tokens ? pending_image_devices(session) : std::vector<std::string>();
+    const auto from_image = pending_image_devices(session);
     std::vector<WaitingDevice> waiting;
     for (const ListedController& device : list_controllers(session)) {
         if (most > 0 && device.pending_certificates > 0 && compat::is_in_service(device.status)) {

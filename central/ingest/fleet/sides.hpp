@@ -1,4 +1,4 @@
-// The stored list of the devices that report a journal (t0007).
+// The stored list of the devices that report a journal.
 #pragma once
 
 #include <chrono>

@@ -3,11 +3,7 @@
 #include <map>
 #include <utility>
 
-#include <fmt/format.h>
-
 #include "central/db/compat/fleet_terms.hpp"
-#include "central/db/level/capabilities.hpp"
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 
 namespace tapline::fleet {
@@ -22,13 +18,13 @@ constexpr pg::Statement insert_agent_change{
     "INSERT INTO tapline.controller_event (controller, action, who, detail)"
     " VALUES ($1::text, 'agent_changed', $1::text, $2::text || ' -> ' || $3::text)"};
 
-// An agent that is busy with a backlog may send pours and no hello. The heartbeat, {}, is that of
-// the latest hello.
+// An agent that is busy with a backlog may send pours and no hello. The heartbeat is that of
+// the latest hello, and at least $2.
 constexpr std::string_view silent_controllers_sql = R"sql(
 SELECT name, agent_version, to_char(heard AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
     extract(epoch FROM now() - heard)::bigint, extract(epoch FROM heard)::bigint, heartbeat_s
 FROM (SELECT c.name, coalesce(c.agent_version, '') AS agent_version,
-        greatest(c.last_seen, max(k.updated_at)) AS heard, (array_agg({} ORDER BY j.reported_at DESC))[1] AS heartbeat_s
+        greatest(c.last_seen, max(k.updated_at)) AS heard, (array_agg(greatest(j.heartbeat_s, $2::int) ORDER BY j.reported_at DESC))[1] AS heartbeat_s
     FROM tapline.controller c
     JOIN tapline.journal j ON j.controller = c.name AND j.reported_at IS NOT NULL
     LEFT JOIN tapline.cursor k ON k.journal_id = j.journal_id
@@ -97,12 +93,6 @@ class AgentHistory {
 
 }  // namespace
 
-std::string heartbeat_sql(pg::Session& session) {
-    return !level::has(session, level::Feature::fleet_upkeep)
-               ? std::to_string(default_heartbeat_s)
-               : fmt::format("greatest(j.heartbeat_s, {})", default_heartbeat_s);
-}
-
 void log_agent_change(
     pg::Session& session, std::string_view controller, std::string_view from, std::string_view to
 ) {
@@ -111,11 +101,13 @@ void log_agent_change(
 
 Silence find_silence(pg::Session& session) {
     Silence silence;
-    silence.history_readable = level::may(session, "controller_event");
-    const std::string sql =
-        compat::fleet_sql(fmt::format(silent_controllers_sql, heartbeat_sql(session)));
-    auto rows =
-        pg::decode_all<SilentRow>(session.query(sql, compat::silent_after_s(default_heartbeat_s)));
+    silence.history_readable =
+        session.boolean("SELECT has_table_privilege('tapline.controller_event', 'SELECT')");
+    auto rows = pg::decode_all<SilentRow>(session.query(
+        compat::fleet_sql(silent_controllers_sql),
+        compat::silent_after_s(default_heartbeat_s),
+        default_heartbeat_s
+    ));
     std::erase_if(rows, [](const SilentRow& row) {
         return row.silent_s < compat::silent_after_s(row.heartbeat_s);
     });

@@ -17,9 +17,6 @@ namespace tapline::fleet {
 
 using compat::default_heartbeat_s;
 
-/// Returns an SQL expression for the heartbeat of the journal `j`, in seconds.
-[[nodiscard]] std::string heartbeat_sql(pg::Session& session);
-
 /// A hello named another version than the one before. A downgrade counts, too.
 struct AgentChange {
     std::string from;

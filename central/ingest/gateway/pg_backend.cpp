@@ -4,7 +4,6 @@
 
 #include <boost/asio/post.hpp>
 
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/devices/admission.hpp"
 #include "central/ingest/fleet/epochs.hpp"
 #include "central/ingest/fleet/findings.hpp"
@@ -238,7 +237,7 @@ asio::awaitable<wire::Outcome<bool>> PgBackend::findings(
 asio::awaitable<wire::Outcome<wire::RevisionFile>> PgBackend::revision_file(std::string id) {
     const std::string what = "journal revision " + id;
     auto work = [id = std::move(id)](pg::Session& session) -> wire::Outcome<wire::RevisionFile> {
-        if (revision::is_revision_id(id) && bar::has_rollout_tables(session)) {
+        if (revision::is_revision_id(id)) {
             if (auto text = rollout::read_published_file(session, id)) {
                 return wire::RevisionFile{id, std::move(*text)};
             }
@@ -256,7 +255,7 @@ void PgBackend::use(std::shared_ptr<const fleet::Issuer> issuer) {
 void PgBackend::use_roots(const fleet::ServedTrust& served) {
     const std::lock_guard lock(mutex_);
     served_trust_ = served;
-    // `fleet` must show who lacks a new root even if no device says hello.
+    // `devices` must show who lacks a new root even if no device says hello.
     asio::post(threads_, [this] {
         try {
             auto session = take_session();

@@ -331,7 +331,6 @@ fleet::HelloRequest Routes::hello_request(
     fleet::HelloRequest asked{std::move(message), rules_.pace.per_second};
     if (request.peer.tls) {
         asked.caller = caller_of(request.peer);
-        asked.host = http::find(request.headers, "Host");
     }
     return asked;
 }

@@ -24,7 +24,6 @@
 #include "central/ingest/settle/core/settle_row.hpp"
 #include "central/ingest/settle/core/statements.hpp"
 #include "central/ingest/settle/core/stored_hash.hpp"
-#include "central/ingest/settle/missing_receipts.hpp"
 #include "central/ingest/settle/recovery/other_epochs.hpp"
 #include "central/ingest/settle/settler.hpp"
 #include "common/error.hpp"
@@ -278,22 +277,18 @@ void add_waiting(pg::Session& session, const wire::Batch& batch, ImportResult& r
     }
 }
 
-/// Reads the file once more, after all of it has been compared with what central has.
+/// Stores the added values that known rows lack. Call it once the whole file has been compared.
 void complete_known_rows(
     const std::filesystem::path& file,
     pg::Session& session,
     const ImportOptions& options,
     ImportResult& result
 ) {
-    settle::DecideOptions deciding;
-    deciding.price_from_journal = options.price_from_journal;
-    deciding.guess_uncertain = options.guess_uncertain;
     ExportReader reader(file);
     for (auto batch = reader.next(); batch && batch->first_seq <= result.cursor;
          batch = reader.next()) {
         const auto has_values = [](const RawPour& row) { return !row.more.empty(); };
-        const bool lacks_receipts = settle::lacks_records(session, *batch, result.cursor);
-        if (!lacks_receipts && std::ranges::none_of(batch->rows, has_values)) {
+        if (std::ranges::none_of(batch->rows, has_values)) {
             continue;
         }
         pg::Transaction transaction(session);
@@ -301,14 +296,6 @@ void complete_known_rows(
             settle::begin_writing(session);
         }
         result.completed_rows += settle::store_missing_values(session, *batch, result.cursor);
-        if (lacks_receipts) {
-            const auto added =
-                settle::store_missing_receipts(session, *batch, result.cursor, deciding);
-            result.added_receipts += added.receipts;
-            if (added.unpaid > 0) {
-                result.quarantined["legacy_unpaid"] += added.unpaid;
-            }
-        }
         if (!options.dry_run) {
             transaction.commit();
         }

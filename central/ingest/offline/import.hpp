@@ -31,7 +31,6 @@ struct ImportResult {
     std::int64_t known_rows = 0;  ///< central had them, whoever brought them, also meanwhile
     std::int64_t fresh_rows = 0;  ///< settled or quarantined now; dry_run: would be, by their ids
     std::int64_t completed_rows = 0;  ///< known rows whose missing added values were stored
-    std::int64_t added_receipts = 0;  ///< for known rows that somebody else had booked
     Seq acked_through = 0;            ///< afterwards
     std::map<std::string, std::int64_t> quarantined;  ///< by code: wait there now
 };

@@ -68,8 +68,7 @@ std::string first_fault(pg::Session& copy, const std::string& journal_id) {
     if (proof == nullptr) {
         return {};
     }
-    const pg::Result faults =
-        bar::query(copy, *bar::choose_rules(copy).rules, proof->sql, journal_id);
+    const pg::Result faults = bar::query(copy, proof->sql, journal_id);
     return faults.empty() ? std::string() : std::string(faults[0].text(0));
 }
 

@@ -404,7 +404,7 @@ void check_voiding(
     const SettleRow& probe,
     Trial& trial
 ) {
-    if (!rules.has_charge_records || !bar::built_in_text(rules.name).empty()) {
+    if (!bar::built_in_text(rules.name).empty()) {
         return;
     }
     const auto balance_cents = [&] {

@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "common/error.hpp"
@@ -15,13 +14,15 @@ namespace tapline::pours {
 
 namespace {
 
-constexpr std::string_view readable_bar_tables_sql = R"sql(
-SELECT quote_literal(coalesce(nullif($1, ''), current_setting('TimeZone'))),
-    CASE WHEN {} THEN has_table_privilege('tapline.controller', 'SELECT') END,
-    has_table_privilege(to_regclass('tapline.bar'), 'SELECT'),
-    has_table_privilege(to_regclass('tapline.former_bar'), 'SELECT')
-        AND has_table_privilege(to_regclass('tapline.former_controller'), 'SELECT')
-)sql";
+constexpr std::string_view quoted_zone_sql =
+    "SELECT quote_literal(coalesce(nullif($1, ''), current_setting('TimeZone')))";
+
+// {0} day_start_minute_sql, {1} the zone of bars that have none -> one row for each bar. It is
+// materialized, so that no plan computes a bar's start again for each pour.
+constexpr std::string_view bar_clocks_sql = R"sql(
+(WITH k (bar, zone, minute) AS MATERIALIZED (
+    SELECT ''::text, NULL::text, 0 UNION ALL SELECT b.name, b.time_zone, {0} FROM tapline.bar b WHERE b.name <> '')
+SELECT k.bar, coalesce(k.zone, {1}) AS zone, k.minute, make_interval(mins => k.minute) AS starts FROM k))sql";
 
 // {0} an instant, {1} the alias of a bar's clock. A day starts at the later reading of a local time
 // that is repeated or skipped, so the wall clock alone may show the new day too early.
@@ -57,46 +58,22 @@ LEFT JOIN (SELECT f.controller, coalesce(f.bar, '') AS bar, f.left_at,
 CROSS JOIN LATERAL (SELECT coalesce(place_stay.bar, place_device.bar, '') AS bar) place
 )sql";
 
-constexpr std::string_view join_present_bar_sql = R"sql(
-LEFT JOIN tapline.journal place_journal ON place_journal.journal_id = {0}
-LEFT JOIN tapline.controller place_device ON place_device.name = place_journal.controller
-CROSS JOIN LATERAL (SELECT coalesce(place_device.bar, '') AS bar) place
-)sql";
-
 }  // namespace
 
-BarDays::BarDays(pg::Session& session, const std::string& zone) : session_(&session) {
-    const pg::Result found = session.query(
-        fmt::format(readable_bar_tables_sql, level::has_sql(level::Feature::page)), zone
-    );
-    pg::decode_into(found[0], quoted_zone_, reads_names_, reads_bars_, reads_history_);
+std::string join_bar_sql(std::string_view journal_id, std::string_view time) {
+    return fmt::format(join_bar_at_sql, journal_id, time);
 }
 
-/// One row for each bar: (bar, zone, minute, starts).
-std::string BarDays::clocks_sql() const {
-    std::string bars = "SELECT ''::text, NULL::text, 0";
-    if (reads_bars_.value_or(false)) {
-        bars += fmt::format(
-            " UNION ALL SELECT b.name, b.time_zone, {} FROM tapline.bar b WHERE b.name <> ''",
-            day_start_minute_sql
-        );
-    } else if (reads_names_.value_or(false)) {
-        bars += " UNION SELECT c.bar, NULL, 0 FROM tapline.controller c WHERE c.bar <> ''";
-    }
-    // Materialized, so that no plan computes a bar's start again for each pour.
-    return fmt::format(
-        "(WITH k (bar, zone, minute) AS MATERIALIZED ({}) SELECT k.bar,"
-        " coalesce(k.zone, {}) AS zone, k.minute, make_interval(mins => k.minute) AS starts FROM "
-        "k)",
-        bars,
-        quoted_zone_
-    );
-}
+BarDays::BarDays(pg::Session& session, const std::string& zone)
+    : session_(&session),
+      clocks_sql_(
+          fmt::format(bar_clocks_sql, day_start_minute_sql, session.text(quoted_zone_sql, zone))
+      ) {}
 
 std::vector<BarDay> BarDays::find(std::string_view text, MinuteRange minutes) const {
     const DayName day = parse_day_name(text);
     return pg::decode_all<BarDay>(session_->query(
-        fmt::format(find_bar_days_sql, clocks_sql(), fmt::format(day_at_sql, "now()", "k")),
+        fmt::format(find_bar_days_sql, clocks_sql_, fmt::format(day_at_sql, "now()", "k")),
         day.date,
         day.days_back,
         day.weekday,
@@ -105,20 +82,12 @@ std::vector<BarDay> BarDays::find(std::string_view text, MinuteRange minutes) co
     ));
 }
 
-std::string BarDays::join_bar(std::string_view journal_id, std::string_view time) const {
-    if (!reads_names_.value_or(false)) {
-        return " CROSS JOIN (SELECT ''::text AS bar) place ";
-    }
-    return has_history() ? fmt::format(join_bar_at_sql, journal_id, time)
-                         : fmt::format(join_present_bar_sql, journal_id);
-}
-
 std::string BarDays::join_day(std::string_view journal_id, std::string_view time) const {
     return fmt::format(
         "{} LEFT JOIN {} place_clock ON place_clock.bar = place.bar CROSS JOIN LATERAL {} "
         "business ",
-        join_bar(journal_id, time),
-        clocks_sql(),
+        join_bar_sql(journal_id, time),
+        clocks_sql_,
         fmt::format(day_at_sql, time, "place_clock")
     );
 }
@@ -128,20 +97,7 @@ bool BarDays::has_own_days() const {
         "SELECT FROM tapline.bar b WHERE b.time_zone IS NOT NULL OR {} <> 0 LIMIT 1",
         day_start_minute_sql
     );
-    return reads_bars_.value_or(false) && !session_->query(sql).empty();
-}
-
-void BarDays::require_grants() const {
-    if (!reads_names_.value_or(true) || !reads_bars_.value_or(true) ||
-        !reads_history_.value_or(true)) {
-        throw Error(
-            ErrorKind::refused,
-            "missing_grants",
-            "this role may not read where the devices were",
-            "repeat `tapline-central grants --page-role ROLE`, or grant SELECT on the tables "
-            "controller, bar, former_bar and former_controller of the schema tapline"
-        );
-    }
+    return !session_->query(sql).empty();
 }
 
 std::vector<BarDay> searched_days(pg::Session& session, const TypedPeriod& period) {

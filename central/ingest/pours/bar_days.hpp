@@ -15,9 +15,9 @@
 namespace tapline::pours {
 
 /// The local minute at which the day of `tapline.bar b` starts: the given one, or else the latest
-/// closing time after midnight. to_jsonb reads a column that is missing before t0021.
+/// closing time after midnight.
 inline constexpr std::string_view day_start_minute_sql = R"sql(
-coalesce((to_jsonb(b) ->> 'day_start_minute')::int,
+coalesce(b.day_start_minute::int,
     (SELECT greatest(0, max(upper(h) - (lower(h) / 1440 + 1) * 1440)) FROM unnest(b.opening_hours) h))
 )sql";
 
@@ -48,8 +48,11 @@ struct BarDay {
     TimeRange time;
 };
 
-/// Works at every revision. Where tables are missing or unreadable, days start at midnight and
-/// pours follow their device. Make one for each command or request; the session must outlive it.
+/// Returns joins that add `place.bar`, the bar in which a journal was at a time. Both arguments are
+/// SQL. The joins neither add nor drop rows, and all their aliases begin with "place".
+[[nodiscard]] std::string join_bar_sql(std::string_view journal_id, std::string_view time);
+
+/// The bars' calendars. The session must outlive it.
 class BarDays {
   public:
     /// `zone` serves the bars that have none. By default it is the session's.
@@ -60,34 +63,15 @@ class BarDays {
     /// "bad_day"}.
     [[nodiscard]] std::vector<BarDay> find(std::string_view text, MinuteRange minutes = {}) const;
 
-    /// Returns joins that add `place.bar`, the bar in which a journal was at a time. Both arguments
-    /// are SQL. The joins neither add nor drop rows, and all their aliases begin with "place".
-    [[nodiscard]] std::string join_bar(std::string_view journal_id, std::string_view time) const;
-
-    /// The same, and `business.day`, the date of the bar's day at that time.
+    /// Returns join_bar_sql(), and adds `business.day`, the date of the bar's day at that time.
     [[nodiscard]] std::string join_day(std::string_view journal_id, std::string_view time) const;
 
     /// Whether any bar has a time zone, or a day that doesn't start at midnight.
     [[nodiscard]] bool has_own_days() const;
 
-    /// Whether tapline.bar, which has the opening hours, exists and is readable.
-    [[nodiscard]] bool has_hours() const noexcept { return reads_bars_.value_or(false); }
-
-    /// Whether the tables of t0021_bar_days exist and are readable.
-    [[nodiscard]] bool has_history() const noexcept { return reads_history_.value_or(false); }
-
-    /// Throws Error{refused, "missing_grants"} if a table exists that this role can't read.
-    void require_grants() const;
-
   private:
-    [[nodiscard]] std::string clocks_sql() const;
-
     pg::Session* session_;
-    std::string quoted_zone_;
-    // Each is absent before the revision that adds it.
-    std::optional<bool> reads_names_;
-    std::optional<bool> reads_bars_;
-    std::optional<bool> reads_history_;
+    std::string clocks_sql_;
 };
 
 /// Either a day, or the days or times between which to search. An empty text leaves that end open.

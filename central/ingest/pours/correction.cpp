@@ -201,7 +201,7 @@ BarRow require_untouched_row(const Store& store, const SettledPour& pour) {
                 pour.pour_id
             ),
             "undo that edit, or finish it by hand and record it with `tapline-central reconcile "
-            "--accept`"
+            "--accept-repair`"
         );
     }
     return *row;
@@ -456,7 +456,7 @@ Effect run_correction(const Store& store, const CorrectionRequest& request) {
     }
     require_correcting_rights(store);
     settle::begin_writing(session);
-    bar::apply_settings(session, store.rules());
+    bar::apply_settings(session);
     // Closing a period and erasing a guest lock this table, so the checks below see their results.
     session.run("INSERT INTO tapline.correction SELECT WHERE false");
     const std::string receipt = to_string(find_pour(store, request.id).receipt);

@@ -79,7 +79,7 @@ std::optional<Tenure> find_visit(const Store& store, const SettledPour& pour) {
     since.timestamp_us(pour.time_us - longest_visit_us);
     std::vector<Tenure> visits;
     pg::Result rows;
-    bar::with_settings(store.session(), store.rules(), [&] {
+    bar::with_settings(store.session(), [&] {
         rows = bar::ask(store.session(), store.rules().visit_times, 3, cards, since);
     });
     for (const pg::Row row : rows) {
@@ -179,11 +179,8 @@ Explanation explain(const Store& store, const std::string& id) {
     add_tenures(store, result);
     drop_unreliable_ends(result.card_tenure, result.pour.time_us, periods);
     drop_unreliable_ends(result.keg_tenure, result.pour.time_us, periods);
-    if (store.rules().has_rollout_tables) {
-        result.added_values =
-            pg::decode_all<AddedValue>(store.session().query(added_values_sql, result.pour.pour_id)
-            );
-    }
+    result.added_values =
+        pg::decode_all<AddedValue>(store.session().query(added_values_sql, result.pour.pour_id));
 
     std::vector<std::string> guest_ids{result.first_charge.guest_id};
     std::vector<std::string> keg_ids{result.first_charge.keg_id};

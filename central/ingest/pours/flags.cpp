@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "central/ingest/settle/core/hold_guard.hpp"
 #include "common/error.hpp"
@@ -155,10 +154,7 @@ std::string_view flag_meaning(settle::Flags flag) noexcept {
     return info == known_flags.end() ? std::string_view() : info->meaning;
 }
 
-std::optional<UnseenFlags> count_unseen(pg::Session& session) {
-    if (!bar::has_charge_records(session)) {
-        return std::nullopt;
-    }
+UnseenFlags count_unseen(pg::Session& session) {
     UnseenFlags unseen;
     for (const std::string& name : flag_names(reported_flags)) {
         unseen.by_flag.push_back({parse_flag(name), name, 0, std::nullopt});
@@ -185,7 +181,6 @@ std::optional<UnseenFlags> count_unseen(pg::Session& session) {
 }
 
 std::int64_t mark_seen(pg::Session& session, const SeenRequest& request) {
-    require_charge_records(session);
     Scope scope(session);
     settle::begin_writing(session);
     std::string condition = recently_flagged_sql();

@@ -45,9 +45,8 @@ struct UnseenFlags {
     std::int64_t through_us = 0;     ///< when the newest was settled
 };
 
-/// Reads only flagged receipts, back to the oldest unseen one. Returns nullopt unless
-/// bar::has_charge_records().
-[[nodiscard]] std::optional<UnseenFlags> count_unseen(pg::Session& session);
+/// Reads only flagged receipts, back to the oldest unseen one.
+[[nodiscard]] UnseenFlags count_unseen(pg::Session& session);
 
 struct SeenRequest {
     std::optional<ReceiptId> receipt;  ///< by default, every pour
@@ -58,7 +57,7 @@ struct SeenRequest {
 };
 
 /// Returns the number of pours that it marked. It is safe to repeat, and may run inside a
-/// transaction. Throws as require_charge_records, and Error{refused, "hold"}.
+/// transaction. Throws Error{refused, "hold"}.
 std::int64_t mark_seen(pg::Session& session, const SeenRequest& request);
 
 }  // namespace tapline::pours

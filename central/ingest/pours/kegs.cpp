@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/capabilities.hpp"
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "common/error.hpp"
@@ -71,21 +69,13 @@ struct LastKeg {
     );
 }
 
-void require_kegs(pg::Session& session, const bar::Rules& rules) {
+void require_kegs(const bar::Rules& rules) {
     if (!keeps_kegs(rules)) {
         throw Error(
             ErrorKind::refused,
             "kegs_elsewhere",
             "this bar's own program keeps its kegs",
             "change the keg there; `tapline-central kegs` lists them"
-        );
-    }
-    if (!level::has(session, level::Feature::kegs)) {
-        throw Error(
-            ErrorKind::refused,
-            "behind_head",
-            "kegs need the revision t0025_kegs",
-            "run `sudo tapline-central change apply`, or `upgrade` outside production"
         );
     }
 }
@@ -112,10 +102,6 @@ bool keeps_kegs(const bar::Rules& rules) {
     return !rules.charges() && rules.on_tap.empty() && rules.draw.empty() && !rules.pours.empty();
 }
 
-bool has_own_kegs(pg::Session& session, const bar::Rules& rules) {
-    return keeps_kegs(rules) && level::may(session, "keg");
-}
-
 std::string join_keg_sql(std::string_view tap, std::string_view time) {
     return fmt::format(
         "LEFT JOIN tapline.keg k ON k.tap_id = {0} AND {1} >= k.tapped_at AND {1} < "
@@ -126,7 +112,7 @@ std::string join_keg_sql(std::string_view tap, std::string_view time) {
 }
 
 void name_own_kegs(const Store& store, std::vector<SettledPour>& pours) {
-    if (!has_own_kegs(store.session(), store.rules())) {
+    if (!keeps_kegs(store.rules())) {
         return;
     }
     pg::ArrayBuilder taps;
@@ -155,7 +141,7 @@ std::string keg_levels_sql(const bar::Rules& rules, std::string_view kegs) {
 }
 
 void carry_kegs_forward(pg::Session& session, const bar::Rules& rules, const std::string& time) {
-    if (has_own_kegs(session, rules)) {
+    if (keeps_kegs(rules)) {
         session.query(
             fmt::format(fold_pours_sql, keg_pours_sql(rules, "k.keg_id = g.keg_id")), time
         );
@@ -163,7 +149,7 @@ void carry_kegs_forward(pg::Session& session, const bar::Rules& rules, const std
 }
 
 void change_keg(pg::Session& session, const bar::Rules& rules, const KegRequest& request) {
-    require_kegs(session, rules);
+    require_kegs(rules);
     session.run("LOCK TABLE tapline.keg IN SHARE ROW EXCLUSIVE MODE");
     const auto found = pg::decode_all<LastKeg>(session.query(last_keg_sql, request.tap_id));
     const LastKeg last = found.empty() ? LastKeg() : found.front();
@@ -202,7 +188,7 @@ void change_keg(pg::Session& session, const bar::Rules& rules, const KegRequest&
 std::vector<RemovedKeg> list_removed_kegs(
     pg::Session& session, const bar::Rules& rules, std::int64_t limit
 ) {
-    if (!has_own_kegs(session, rules)) {
+    if (!keeps_kegs(rules)) {
         return {};
     }
     const std::string sql = fmt::format(
@@ -210,7 +196,7 @@ std::vector<RemovedKeg> list_removed_kegs(
         "ORDER BY removed_at DESC",
         keg_levels_sql(rules, "removed_at IS NOT NULL ORDER BY removed_at DESC LIMIT $1::bigint")
     );
-    return pg::decode_all<RemovedKeg>(bar::query(session, rules, sql, limit));
+    return pg::decode_all<RemovedKeg>(bar::query(session, sql, limit));
 }
 
 }  // namespace tapline::pours

@@ -19,16 +19,14 @@ inline constexpr std::int64_t min_keg_ml = 1'000;
 inline constexpr std::int64_t max_keg_ml = 10'000'000;
 inline constexpr std::size_t max_beer_bytes = 100;
 
-/// Whether tapline keeps this bar's kegs, or will once the database has t0025_kegs.
+/// Whether tapline keeps this bar's kegs itself.
 [[nodiscard]] bool keeps_kegs(const bar::Rules& rules);
-/// The same, and this database has the kegs' table, which this role may read.
-[[nodiscard]] bool has_own_kegs(pg::Session& session, const bar::Rules& rules);
 
 /// Stores each keg's level at this time, so that earlier pours can be archived or deleted. Run it
 /// under the settings of the rules.
 void carry_kegs_forward(pg::Session& session, const bar::Rules& rules, const std::string& time);
 
-/// Fills in the beers if has_own_kegs().
+/// Fills in the beers if keeps_kegs().
 void name_own_kegs(const Store& store, std::vector<SettledPour>& pours);
 
 /// Returns the join that adds `k`, the keg that was on a tap at a time. Both arguments are SQL.
@@ -53,7 +51,7 @@ struct KegRequest {
     Units units = Units::metric;
 };
 
-/// Call it in a transaction. Throws Error{refused, "kegs_elsewhere" | "behind_head"} and
+/// Call it in a transaction. Throws Error{refused, "kegs_elsewhere"} and
 /// Error{usage, "no_keg" | "bad_keg" | "bad_number"}.
 void change_keg(pg::Session& session, const bar::Rules& rules, const KegRequest& request);
 

@@ -67,10 +67,7 @@ NamesByKey to_names(const pg::Result& rows) {
 }
 
 NamesByKey read_names(
-    pg::Session& session,
-    const bar::Rules& rules,
-    const bar::SqlStatement& section,
-    const std::vector<std::string>& keys
+    pg::Session& session, const bar::SqlStatement& section, const std::vector<std::string>& keys
 ) {
     if (section.empty() || keys.empty()) {
         return {};
@@ -81,7 +78,7 @@ NamesByKey read_names(
         relation,
         key_equals("n.key", column_type(session, relation, "n.key"), "i.key")
     );
-    return to_names(bar::query(session, rules, sql, keys));
+    return to_names(bar::query(session, sql, keys));
 }
 
 /// Reads "1a2b…9f3c", "…9f3c" and "9f3c".
@@ -99,7 +96,7 @@ NamesByKey kegs_by_short_key(
         return {};
     }
     const std::string sql = fmt::format(kegs_by_key_ends_sql, names_relation(rules.kegs));
-    return to_names(bar::query(session, rules, sql, key.substr(0, is_whole ? 0 : cut), end));
+    return to_names(bar::query(session, sql, key.substr(0, is_whole ? 0 : cut), end));
 }
 
 }  // namespace
@@ -107,13 +104,13 @@ NamesByKey kegs_by_short_key(
 NamesByKey guest_names(
     pg::Session& session, const bar::Rules& rules, const std::vector<std::string>& guest_ids
 ) {
-    return read_names(session, rules, rules.guests, guest_ids);
+    return read_names(session, rules.guests, guest_ids);
 }
 
 NamesByKey beer_names(
     pg::Session& session, const bar::Rules& rules, const std::vector<std::string>& keg_ids
 ) {
-    return read_names(session, rules, rules.kegs, keg_ids);
+    return read_names(session, rules.kegs, keg_ids);
 }
 
 NamesByKey find_guests(pg::Session& session, const bar::Rules& rules, const std::string& text) {
@@ -123,7 +120,6 @@ NamesByKey find_guests(pg::Session& session, const bar::Rules& rules, const std:
     }
     const pg::Result rows = bar::query(
         session,
-        rules,
         fmt::format(
             guests_by_name_sql,
             names_relation(rules.guests),
@@ -178,9 +174,7 @@ NamesByKey kegs_on_tap(pg::Session& session, const bar::Rules& rules, std::int64
     if (rules.on_tap.empty()) {
         return {};
     }
-    return to_names(
-        bar::query(session, rules, fmt::format(kegs_on_tap_sql, rules.on_tap.sql), limit)
-    );
+    return to_names(bar::query(session, fmt::format(kegs_on_tap_sql, rules.on_tap.sql), limit));
 }
 
 std::string find_keg_key(pg::Session& session, const bar::Rules& rules, const std::string& text) {
@@ -190,7 +184,7 @@ std::string find_keg_key(pg::Session& session, const bar::Rules& rules, const st
     NamesByKey kegs;
     if (!rules.on_tap.empty()) {
         const std::string sql = fmt::format(kegs_by_tap_sql, rules.on_tap.sql);
-        kegs = to_names(bar::query(session, rules, sql, text));
+        kegs = to_names(bar::query(session, sql, text));
     }
     kegs = kegs.empty() ? kegs_by_short_key(session, rules, text) : kegs;
     if (kegs.size() == 1 || (kegs.empty() && rules.kegs.empty())) {

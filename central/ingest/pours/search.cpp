@@ -415,7 +415,7 @@ class Search {
         const std::string time = counted_time_sql(session_, &store_.rules());
         const auto differs = [&span](const BarDay& day) { return day.time != span; };
         if (filter.is_one_bar || std::ranges::any_of(filter.days, differs)) {
-            join_bar_ = BarDays(session_).join_bar("r.journal_id", time);
+            join_bar_ = join_bar_sql("r.journal_id", time);
         }
         const std::string days = where_.bind(days_parameter(filter.days));
         where_.on_receipt.push_back(in_days_sql(time, join_bar_.empty() ? "''" : "place.bar", days)
@@ -565,7 +565,7 @@ SearchPage search(const Store& store, const Filter& filter) {
     }
     const Scope scope(store.session());
     store.session().run(search_settings_sql);
-    bar::apply_settings(store.session(), store.rules());
+    bar::apply_settings(store.session());
     const auto limit = static_cast<std::size_t>(filter.limit);
     SearchPage page;
     page.pours = Search(store, filter).run(limit + 1);

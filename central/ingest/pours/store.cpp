@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/core/statements.hpp"
 #include "common/error.hpp"
@@ -18,7 +17,6 @@ constexpr const char* grants_hint =
     "ROLE`";
 
 const bar::Rules& readable_rules(pg::Session& session) {
-    require_charge_records(session);
     const bar::Situation situation = bar::inspect_schema(session);
     const bar::Rules* rules = bar::readable(situation.rules, situation.schema);
     if (rules == nullptr) {
@@ -36,15 +34,10 @@ const bar::Rules& readable_rules(pg::Session& session) {
 
 Store::Store(pg::Session& session) : Store(session, readable_rules(session)) {}
 
-Store::Store(pg::Session& session, const bar::Rules& rules) : session_(&session), rules_(&rules) {
-    if (!rules.has_charge_records) {
-        require_charge_records(session);
-    }
-}
+Store::Store(pg::Session& session, const bar::Rules& rules) : session_(&session), rules_(&rules) {}
 
 void Store::require_allowed(std::string_view section) const {
-    if (std::ranges::contains(rules_->denied_operator_sections, section) ||
-        std::ranges::contains(rules_->denied_sections, section)) {
+    if (std::ranges::contains(rules_->denied_operator_sections, section)) {
         throw Error(
             ErrorKind::refused,
             "missing_grants",
@@ -79,21 +72,6 @@ void Store::require(
             )
         );
     }
-}
-
-void require_charge_records(pg::Session& session) {
-    if (bar::has_charge_records(session)) {
-        return;
-    }
-    if (level::has(session, level::Feature::periods)) {
-        throw Error(
-            ErrorKind::refused,
-            "missing_grants",
-            "this role has no privileges on the tables of corrections and gaps",
-            "as the database's owner, repeat `tapline-central grants` for this role"
-        );
-    }
-    level::throw_missing(level::Feature::periods, "this command");
 }
 
 Scope::Scope(pg::Session& session) {

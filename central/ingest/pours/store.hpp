@@ -17,9 +17,9 @@ namespace tapline::pours {
 class Store {
   public:
     /// Reads the rules from the catalog, without the cache of `choose_rules`. Throws Error{refused,
-    /// "behind_head" | "missing_grants" | "unknown_schema"}.
+    /// "unknown_schema"}.
     explicit Store(pg::Session& session);
-    /// For a caller that has the rules already. Throws the same.
+    /// For a caller that has the rules already.
     Store(pg::Session& session, const bar::Rules& rules);
 
     [[nodiscard]] pg::Session& session() const noexcept { return *session_; }
@@ -38,9 +38,6 @@ class Store {
     pg::Session* session_;
     const bar::Rules* rules_;
 };
-
-/// Throws Error{refused, "behind_head" | "missing_grants"} unless bar::has_charge_records().
-void require_charge_records(pg::Session& session);
 
 /// A transaction, or a savepoint if the caller has one open. It rolls back unless committed.
 class Scope {

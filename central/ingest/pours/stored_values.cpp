@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/added_columns.hpp"
 #include "central/db/settling_rules/analysis.hpp"
@@ -109,18 +108,13 @@ std::int64_t fill_one_column(
             example = pour_ids.back();
         }
     }
-    if (rules.has_value_problems) {
-        session.query(store_misfits_sql, column, misfits, example, began);
-    }
+    session.query(store_misfits_sql, column, misfits, example, began);
     return filled;
 }
 
 }  // namespace
 
 std::vector<ValueProblem> read_value_problems(pg::Session& session, const bar::Rules& rules) {
-    if (!level::has(session, level::Feature::value_problems)) {
-        return {};
-    }
     auto problems = pg::decode_all<ValueProblem>(session.run(value_problems_sql));
     std::erase_if(problems, [&rules](const ValueProblem& problem) {
         return problem.is_misfit ? !rules.added_columns.contains(problem.name)
@@ -133,8 +127,7 @@ std::map<std::string, std::int64_t> fill_added_columns(
     pg::Session& session, const std::function<bool()>& stops
 ) {
     std::map<std::string, std::int64_t> filled;
-    if (!bar::has_rollout_tables(session) ||
-        session.run("SELECT FROM tapline.pour_value LIMIT 1").empty()) {
+    if (session.run("SELECT FROM tapline.pour_value LIMIT 1").empty()) {
         return filled;
     }
     bar::forget_rules();

@@ -22,7 +22,7 @@ struct ValueProblem {
 };
 
 /// Leaves out what these rules have made obsolete, and values without a rule that haven't come for
-/// a week. It is empty before t0024_values.
+/// a week.
 [[nodiscard]] std::vector<ValueProblem> read_value_problems(
     pg::Session& session, const bar::Rules& rules
 );

@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/settling_rules/settings.hpp"
@@ -88,26 +87,21 @@ SET pours = k.pours + excluded.pours, volume_ml = k.volume_ml + excluded.volume_
 constexpr std::string_view last_uncounted_day_sql = R"sql(
 SELECT to_char(max(p.ends_at) AT TIME ZONE 'UTC' + interval '14 hours', 'YYYY-MM-DD')
 FROM tapline.period p JOIN tapline.archive_file f ON f.period_id = p.period_id
-WHERE f.row_count > 0 AND (to_jsonb(f) ->> 'has_takings')::boolean IS NOT TRUE
+WHERE f.row_count > 0 AND f.has_takings IS NOT TRUE
 )sql";
 
 std::string counted_receipts(
     pg::Session& session, const bar::Rules* rules, std::string_view condition, bool with_keg = false
 ) {
-    const bool is_adjusted = bar::has_charge_records(session);
-    std::string values(is_adjusted ? sold_columns_sql : "r.volume_ml, r.amount");
+    std::string values(sold_columns_sql);
     if (with_keg) {
-        values +=
-            is_adjusted ? ", coalesce(c.new_keg_id, r.keg_id::text) AS keg" : ", r.keg_id AS keg";
+        values += ", coalesce(c.new_keg_id, r.keg_id::text) AS keg";
     }
     return fmt::format(
         fmt::runtime(counted_receipts_sql),
         fmt::arg("time", counted_time_sql(session, rules)),
         fmt::arg("values", values),
-        fmt::arg(
-            "adjustments",
-            is_adjusted ? std::string(join_last_correction).append(join_accepted_edit) : ""
-        ),
+        fmt::arg("adjustments", std::string(join_last_correction).append(join_accepted_edit)),
         fmt::arg("condition", condition)
     );
 }
@@ -130,7 +124,6 @@ class TakingsReader {
     }
 
     TakingsReport read() {
-        days_.require_grants();
         find_days();
         list_periods();
         check_archives();
@@ -199,10 +192,6 @@ class TakingsReader {
     }
 
     void check_archives() {
-        if (!level::has(session_, level::Feature::periods)) {
-            return;
-        }
-        require_charge_records(session_);
         const std::string day(session_.run(last_uncounted_day_sql)[0].text(0));
         if (day >= report_.from) {
             report_.incomplete_through = day;
@@ -213,15 +202,14 @@ class TakingsReader {
         situation_ = bar::inspect_schema(session_);
         const bar::Rules* rules = rules_ = bar::readable(situation_.rules, situation_.schema);
         if (rules != nullptr) {
-            bar::apply_settings(session_, *rules);
+            bar::apply_settings(session_);
         }
         const std::string receipts =
             counted_receipts(session_, rules, fmt::format(receipts_in_span_sql, indexed_time_sql));
         const bool has_table = rules != nullptr && !rules->pours.empty();
         const std::string differences =
             has_table ? daily_differences_sql(session_, days_, *rules, receipts) : "";
-        std::string totals = daily_totals(days_, receipts);
-        totals += days_.has_history() ? archived_totals_sql : "";
+        const std::string totals = daily_totals(days_, receipts).append(archived_totals_sql);
         session_.run(takings_settings_sql);
         report_.rows =
             pg::decode_all<TakingsRow>(by_period(fmt::format(period_totals_sql, totals)));
@@ -263,11 +251,7 @@ class TakingsReader {
                 session_, rules_, fmt::format(receipts_in_span_sql, indexed_time_sql), true
             );
             found = pg::decode_all<TakingsGroup>(by_period(takings_groups_sql(
-                session_,
-                *rules_,
-                report_.grouping,
-                receipts,
-                days_.join_day("r.journal_id", "r.at")
+                *rules_, report_.grouping, receipts, days_.join_day("r.journal_id", "r.at")
             )));
         }
         add_groups(session_, rules_, std::move(found), report_);
@@ -276,7 +260,7 @@ class TakingsReader {
     void count_quarantined() {
         const std::string sql = fmt::format(
             "SELECT count(*) FROM tapline.quarantine q {} WHERE q.state = 'waiting' AND {}",
-            days_.join_bar("q.journal_id", quarantined_time_sql),
+            join_bar_sql("q.journal_id", quarantined_time_sql),
             in_days_sql(quarantined_time_sql, "place.bar", "$1")
         );
         report_.quarantined_pours = session_.integer(sql, days_parameter(spans_));
@@ -369,10 +353,6 @@ std::string keep_takings_sql(
     pg::Session& session, const bar::Rules& rules, const std::string& zone
 ) {
     const BarDays days(session, zone);
-    days.require_grants();
-    if (!days.has_history()) {
-        return "";
-    }
     return fmt::format(
         keep_totals_sql,
         daily_totals(

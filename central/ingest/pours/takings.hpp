@@ -91,12 +91,11 @@ struct TakingsReport {
 };
 
 /// Only reads, inside or outside a transaction. The session's time zone serves the bars that have
-/// none. Throws Error{usage, "bad_day" | "bad_period" | "period_too_long" | "unknown_bar"} or
-/// Error{refused, "missing_grants"}.
+/// none. Throws Error{usage, "bad_day" | "bad_period" | "period_too_long" | "unknown_bar"}.
 [[nodiscard]] TakingsReport read_takings(pg::Session& session, const TakingsRequest& request);
 
-/// Returns the statement that adds receipts to tapline.archived_takings before they are deleted, or
-/// "" before t0021_bar_days. $1 is their ctids. Run it under the settings of the rules.
+/// Returns the statement that adds receipts to tapline.archived_takings before they are deleted.
+/// $1 is their ctids. Run it under the settings of the rules.
 [[nodiscard]] std::string keep_takings_sql(
     pg::Session& session, const bar::Rules& rules, const std::string& zone
 );

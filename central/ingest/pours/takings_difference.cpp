@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/ingest/pours/store.hpp"
 
 namespace tapline::pours {
@@ -57,10 +56,9 @@ std::string daily_differences_sql(
         fmt::format("({}\n) AS p (id, tap, payer, keg, ml, amount, poured)", rules.pours.sql);
     const std::string type = column_type(session, rows, "p.id");
     const std::string key_type = column_type(session, "tapline.receipt", "pour_id");
-    const bool has_periods = level::has(session, level::Feature::periods);
     return fmt::format(
         fmt::runtime(differences_sql),
-        fmt::arg("archived", has_periods ? archived_through_sql : "NULL::timestamptz"),
+        fmt::arg("archived", archived_through_sql),
         fmt::arg("rows", rows),
         fmt::arg("receipts", receipts),
         fmt::arg("key_type", key_type),
@@ -71,7 +69,7 @@ std::string daily_differences_sql(
             "is_its_row",
             type == key_type ? "p.id = o.pour_id" : key_equals("p.id", type, "o.pour_id::text")
         ),
-        fmt::arg("present_bar", days.join_bar("j.journal_id", "now()")),
+        fmt::arg("present_bar", join_bar_sql("j.journal_id", "now()")),
         fmt::arg("join_day", days.join_day("l.journal_id", "l.at"))
     );
 }

@@ -23,13 +23,12 @@ WHERE $6::text <> '' AND $7::text <> '' GROUP BY 1, 2
 }  // namespace
 
 std::string takings_groups_sql(
-    pg::Session& session,
     const bar::Rules& rules,
     const std::string& grouping,
     const std::string& receipts,
     const std::string& join_day
 ) {
-    const bool by_own_keg = grouping == "beer" && has_own_kegs(session, rules);
+    const bool by_own_keg = grouping == "beer" && keeps_kegs(rules);
     if (rules.pours.empty() || (grouping == "beer" && !by_own_keg)) {
         return fmt::format(
             group_totals_sql, grouping == "beer" ? "r.keg" : "NULL", receipts, join_day
@@ -51,7 +50,7 @@ void add_groups(
     std::vector<TakingsGroup> found,
     TakingsReport& report
 ) {
-    if (rules != nullptr && report.grouping == "beer" && !has_own_kegs(session, *rules)) {
+    if (rules != nullptr && report.grouping == "beer" && !keeps_kegs(*rules)) {
         std::vector<std::string> keg_ids(found.size());
         std::ranges::transform(found, keg_ids.begin(), &TakingsGroup::name);
         NamesByKey beers = beer_names(session, *rules, keg_ids);

@@ -9,7 +9,6 @@ namespace tapline::pours {
 /// amount and keg, `join_day` adds their bar and day, and $3 to $5 are each bar with its first and
 /// last day.
 [[nodiscard]] std::string takings_groups_sql(
-    pg::Session& session,
     const bar::Rules& rules,
     const std::string& grouping,
     const std::string& receipts,

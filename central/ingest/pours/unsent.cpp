@@ -3,14 +3,11 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 
 namespace tapline::pours {
 
 namespace {
-
-constexpr std::string_view no_openings_sql = "SELECT ''::text, now(), now() WHERE false";
 
 // $1 the default heartbeat, $2 missed hellos, $3 seconds of grace
 //
@@ -22,8 +19,8 @@ constexpr std::string_view no_openings_sql = "SELECT ''::text, now(), now() WHER
 constexpr std::string_view unsent_pours_sql = R"sql(
 WITH opening (bar, opens, closes) AS MATERIALIZED ({openings}),
 suspect AS MATERIALIZED (
-    SELECT j.journal_id, j.controller, {bar} AS bar, h.heard, CASE WHEN j.depth > 0 THEN @waiting(j) ELSE 0 END AS waiting,
-        h.heard + make_interval(secs => $2::int * greatest({heartbeat}, $1::int) + $3::int) AS overdue
+    SELECT j.journal_id, j.controller, c.bar, h.heard, CASE WHEN j.depth > 0 THEN @waiting(j) ELSE 0 END AS waiting,
+        h.heard + make_interval(secs => $2::int * greatest(j.heartbeat_s, $1::int) + $3::int) AS overdue
     FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
     CROSS JOIN LATERAL (SELECT greatest(c.last_seen, max(k.updated_at)) AS heard FROM tapline.cursor k
         WHERE k.journal_id = j.journal_id) h
@@ -52,12 +49,9 @@ WINDOW journal AS (PARTITION BY h.journal_id) ORDER BY 1, 3, 2
 }  // namespace
 
 std::vector<UnsentPours> find_unsent_pours(pg::Session& session, const BarDays& days) {
-    const bool has_heartbeats = level::has(session, level::Feature::fleet_upkeep);
     const std::string sql = fmt::format(
         fmt::runtime(unsent_pours_sql),
-        fmt::arg("openings", days.has_hours() ? recent_openings_sql : no_openings_sql),
-        fmt::arg("bar", days.has_hours() ? "c.bar" : "''::text"),
-        fmt::arg("heartbeat", has_heartbeats ? "j.heartbeat_s" : "0"),
+        fmt::arg("openings", recent_openings_sql),
         fmt::arg("join_day", days.join_day("h.journal_id", "edge.at"))
     );
     return pg::decode_all<UnsentPours>(session.query(

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/capabilities.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
@@ -44,33 +43,6 @@ constexpr Table tables[] = {
      "FROM ({section}\n) AS f (a, b, c, d)"},
 };
 
-struct LaterTable {
-    std::string_view name;
-    std::string_view columns;  ///< those that are read, for the empty stand-in
-};
-
-constexpr LaterTable later_tables[] = {
-    {"correction",
-     "journal_id uuid, epoch bigint, seq bigint, number int, pour_id text, old_guest_id text, "
-     "old_keg_id text, "
-     "old_volume_ml int, old_amount numeric, new_guest_id text, new_keg_id text, "
-     "new_volume_ml int, new_amount numeric, created_at timestamptz"},
-    {"write_off", "keg_id text, volume_ml int, written_off_at timestamptz"},
-    {"accepted_balance",
-     "subject text, subject_id text, difference bigint, accepted_at timestamptz"},
-    {"accepted_pour",
-     "journal_id uuid, epoch bigint, seq bigint, code text, guest_id text, keg_id text, "
-     "volume_ml int, amount numeric, accepted_at timestamptz"},
-    {"period", "period_id int, ends_at timestamptz"},
-    {"period_balance", "period_id int, subject text, subject_id text, value bigint"},
-    {"period_journal",
-     "journal_id uuid, epoch bigint, last_seq bigint, receipts bigint, volume_ml bigint, "
-     "amount numeric"},
-    {"erasure", "guest_digest bytea"},
-    {"erased_pour",
-     "pour_id text, keg_id text, volume_ml int, poured_at timestamptz, created_at timestamptz"},
-};
-
 constexpr std::string_view closed_through_sql = R"sql(
 SELECT to_char(max(p.ends_at) AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"') FROM tapline.period p
 )sql";
@@ -82,7 +54,7 @@ charges AS NOT MATERIALIZED (
         coalesce(c.new_guest_id::{key}, r.guest_id) AS guest_id, coalesce(c.new_keg_id::{key}, r.keg_id) AS keg_id,
         coalesce(c.new_volume_ml, r.volume_ml) AS volume_ml, coalesce(c.new_amount, r.amount) AS amount
     FROM tapline.receipt r LEFT JOIN (
-        SELECT DISTINCT ON (k.journal_id, k.epoch, k.seq) k.* FROM correction k
+        SELECT DISTINCT ON (k.journal_id, k.epoch, k.seq) k.* FROM tapline.correction k
         ORDER BY k.journal_id, k.epoch, k.seq, k.number DESC) c USING (journal_id, epoch, seq)),
 own_pours AS NOT MATERIALIZED (
     SELECT p.pour_id, p.guest_id, p.keg_id, p.volume_ml, p.amount,
@@ -91,7 +63,7 @@ own_pours AS NOT MATERIALIZED (
         SELECT b.pour_id, b.guest_id, b.keg_id, b.volume_ml, b.amount, b.poured_at, b.created_at FROM bar_pours b
         WHERE NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.pour_id = b.pour_id)
         UNION ALL
-        SELECT e.pour_id::{key}, NULL, e.keg_id::{key}, e.volume_ml, 0, e.poured_at, e.created_at FROM erased_pour e
+        SELECT e.pour_id::{key}, NULL, e.keg_id::{key}, e.volume_ml, 0, e.poured_at, e.created_at FROM tapline.erased_pour e
         WHERE NOT EXISTS (SELECT FROM bar_pours b WHERE b.pour_id = e.pour_id::{key})) p
     WHERE p.created_at > {closed} OR p.poured_at > {closed})
 )sql";
@@ -143,25 +115,8 @@ Books::Books(pg::Session& session)
             );
         }
     }
-    add_later_tables();
+    closed_through_ = session.run(closed_through_sql)[0].optional_text(0);
     tables_ += expand(derived_tables_sql);
-}
-
-void Books::add_later_tables() {
-    const level::Capabilities tables(*session_);
-    for (const auto& [name, columns] : later_tables) {
-        if (tables.access(name) == level::Access::denied) {
-            unreadable_.emplace_back(name);
-        }
-        const std::string source =
-            tables.may(name)
-                ? fmt::format("tapline.{}", name)
-                : fmt::format("json_to_recordset('[]') AS t ({}) WHERE false", columns);
-        tables_ += fmt::format(",\n{} AS NOT MATERIALIZED (SELECT * FROM {})", name, source);
-    }
-    if (tables.may("period")) {
-        closed_through_ = session_->run(closed_through_sql)[0].optional_text(0);
-    }
 }
 
 void Books::require_accounts(std::string_view what) const {

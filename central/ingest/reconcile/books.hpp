@@ -8,8 +8,7 @@
 //     bar_beers    (keg_id, beverage_id, name, price_per_liter)
 //     bar_shifts   (shift_id, opened_at, closed_at, reported_at)    closed ones; time of Z report
 //
-// tapline's later tables appear without their schema (correction, write_off, …), and are empty in a
-// database that doesn't have them yet. Two more are derived:
+// Two more are derived:
 //
 //     charges      receipts with their last correction applied
 //     own_pours    (pour_id, guest_id, keg_id, volume_ml, amount, created_at)    without a receipt
@@ -24,7 +23,6 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
@@ -41,7 +39,7 @@ class Books {
     /// Runs under the settings of the rules (settling_rules/settings.hpp).
     template <typename... Args>
     [[nodiscard]] pg::Result query(std::string_view sql, Args&&... args) const {
-        return bar::query(*session_, *rules_, expand(sql), std::forward<Args>(args)...);
+        return bar::query(*session_, expand(sql), std::forward<Args>(args)...);
     }
 
     /// False: the bar's own tables, of which nobody writes down what changes a balance.
@@ -55,17 +53,11 @@ class Books {
         return closed_through_;
     }
 
-    /// tapline's tables that count as empty only because the role may not read them.
-    [[nodiscard]] const std::vector<std::string>& unreadable() const noexcept {
-        return unreadable_;
-    }
-
     [[nodiscard]] const bar::Rules& rules() const noexcept { return *rules_; }
 
     [[nodiscard]] pg::Session& session() const noexcept { return *session_; }
 
   private:
-    void add_later_tables();
     [[nodiscard]] std::string expand(std::string_view sql) const;
 
     pg::Session* session_;
@@ -74,7 +66,6 @@ class Books {
     std::string tables_;  ///< what {bar} stands for
     bool has_accounts_ = false;
     std::optional<std::string> closed_through_;
-    std::vector<std::string> unreadable_;
 };
 
 }  // namespace tapline::reconcile

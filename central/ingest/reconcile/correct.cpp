@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/array.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/settings.hpp"
@@ -20,32 +19,18 @@ constexpr std::string_view beverage_sql =
     "WITH {bar} SELECT b.beverage_id FROM bar_beers b"
     " WHERE b.name = $1 OR b.beverage_id::text = $1 LIMIT 1";
 
-constexpr std::string_view has_intervals_sql =
-    "SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'tapline.price_history'::regclass"
-    " AND attname = 'visible_at')";
-
-// Either of these precedes mispriced_sql. A price that the pour's own record or a person settled is
-// left alone.
-constexpr std::string_view with_intervals_sql = R"sql(
-WITH {bar}, price_change AS NOT MATERIALIZED (SELECT h.* FROM tapline.price_history h),
-timed AS (
-    SELECT r.*, CASE WHEN r.latest_at IS NULL THEN r.corrected_at ELSE r.earliest_at END AS earliest,
-        coalesce(r.latest_at, r.corrected_at) AS latest
-    FROM tapline.receipt r WHERE r.basis IS NULL OR r.basis = 'unchanged'),
-)sql";
-constexpr std::string_view without_intervals_sql = R"sql(
-WITH {bar}, price_change AS NOT MATERIALIZED (SELECT h.*, NULL::timestamptz AS visible_at FROM tapline.price_history h),
-timed AS (SELECT r.*, r.corrected_at AS earliest, r.corrected_at AS latest FROM tapline.receipt r),
-)sql";
-
 // $1 guest_id or NULL; $2 beverage_id or NULL, $3 its price per litre, $4 from or NULL, $5 until:
 // then only these pours are checked, else those since prices are kept. 32, 2048 and 8192:
 // assignment_uncertain, price_from_journal and history_lost (central/ingest/settle/core/flags.hpp).
 // The ids that settling makes are UUIDs of version 7; a row with another one was an authorisation,
 // whose price is right. The rules' section `correct` makes the key of the row that corrects a pour
 // from the pour's own. $6: whether the bar charges a rounded price, as settle::rounded_price
-// computes it.
+// computes it. A price that the pour's own record or a person settled is left alone.
 constexpr std::string_view mispriced_sql = R"sql(
+WITH {bar}, timed AS (
+    SELECT r.*, CASE WHEN r.latest_at IS NULL THEN r.corrected_at ELSE r.earliest_at END AS earliest,
+        coalesce(r.latest_at, r.corrected_at) AS latest
+    FROM tapline.receipt r WHERE r.basis IS NULL OR r.basis = 'unchanged'),
 kept AS (
     SELECT max(l.finished_at) AS since FROM tapline.revision_log l
     WHERE l.lineage = 'tapline' AND l.revision_id = 't0008_rules' AND l.action = 'upgrade' AND l.outcome = 'done')
@@ -80,14 +65,14 @@ FROM (
     AND r.price_per_liter <> t.price AND substr(r.pour_id::text, 15, 1) = '7'
     AND ($1::{key} IS NULL OR r.guest_id = $1::{key})) w
 WHERE w.amount <> w.right_amount
-AND NOT EXISTS (SELECT FROM price_change h
+AND NOT EXISTS (SELECT FROM tapline.price_history h
     WHERE $2::{key} IS NULL AND h.beverage_id = w.beverage_id AND h.changed_at <= w.latest
     AND (coalesce(h.visible_at, h.changed_at) >= w.earliest
         -- Older entries don't say when they became visible. If settling still charged the former price, it was later.
         OR h.visible_at IS NULL AND abs(h.old_price_per_liter - w.price_per_liter) <= CASE WHEN $6::boolean THEN 0.05 ELSE 0 END
-        AND NOT EXISTS (SELECT FROM price_change n
+        AND NOT EXISTS (SELECT FROM tapline.price_history n
             WHERE n.beverage_id = h.beverage_id AND n.changed_at > h.changed_at AND n.changed_at <= w.settled_at)))
-AND NOT EXISTS (SELECT FROM correction k WHERE (k.journal_id, k.epoch, k.seq) = (w.journal_id, w.epoch, w.seq))
+AND NOT EXISTS (SELECT FROM tapline.correction k WHERE (k.journal_id, k.epoch, k.seq) = (w.journal_id, w.epoch, w.seq))
 AND NOT EXISTS (SELECT FROM bar_changes c
     WHERE c.subject = 'guest' AND c.id = md5('tapline correction of ' || w.pour_id)::{key})
 ORDER BY w.guest, w.guest_id, w.at, w.pour_id
@@ -117,7 +102,7 @@ void book_refunds(
         }
         pg::Transaction transaction(session);
         session.set_local_timeouts(std::chrono::seconds(10), std::chrono::minutes(1));
-        bar::apply_settings(session, books.rules());
+        bar::apply_settings(session);
         session.exec(books.rules().correct, ids, guests, charged, right, who, reason);
         transaction.commit();
     }
@@ -131,7 +116,6 @@ std::vector<MispricedPour> find_mispriced(
     const std::optional<KnownPrice>& price
 ) {
     books.require_accounts("prices can't be corrected");
-    level::require(books.session(), level::Feature::price_history, "correcting prices");
     std::optional<std::string> beverage_id, per_liter, from, until;
     if (price) {
         const pg::Result beverages = books.query(beverage_sql, price->beverage);
@@ -160,16 +144,13 @@ std::vector<MispricedPour> find_mispriced(
             );
         }
     }
-    const bool has_intervals = books.session().boolean(has_intervals_sql);
-    std::string sql(has_intervals ? with_intervals_sql : without_intervals_sql);
-    sql += mispriced_sql;
     return pg::decode_all<MispricedPour>(books.query(
-        sql, guest_id, beverage_id, per_liter, from, until, books.rules().price_is_rounded
+        mispriced_sql, guest_id, beverage_id, per_liter, from, until, books.rules().price_is_rounded
     ));
 }
 
 bool appends_corrections(const Books& books) noexcept {
-    return books.rules().has_charge_records && !books.rules().amend.empty();
+    return !books.rules().amend.empty();
 }
 
 void book_differences(

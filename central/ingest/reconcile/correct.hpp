@@ -39,7 +39,7 @@ struct MispricedPour {
 
 /// Returns those that haven't been corrected yet, by guest and time. It checks the pours that
 /// `price` covers, or else all since t0008, and skips those with an authorised price or an
-/// uncertain time, and those of closed periods. Throws Error{refused, "own_tables" | "behind_head"}
+/// uncertain time, and those of closed periods. Throws Error{refused, "own_tables"}
 /// and Error{usage, "no_beverage"}.
 [[nodiscard]] std::vector<MispricedPour> find_mispriced(
     const Books& books,
@@ -47,8 +47,8 @@ struct MispricedPour {
     const std::optional<KnownPrice>& price
 );
 
-/// False before t0014 and with rules that have no section `amend`. The section `correct` then books
-/// a row in the bar's `transactions` instead.
+/// False with rules that have no section `amend`. The section `correct` then books a row
+/// in the bar's `transactions` instead.
 [[nodiscard]] bool appends_corrections(const Books& books) noexcept;
 
 /// Commits in small steps, because settling waits for the guest's row; a repeated run books the

@@ -49,7 +49,7 @@ compared AS (
         coalesce(a.volume_ml, p.charged_ml) AS right_ml, coalesce(a.amount, p.charged_amount) AS right_amount,
         CASE WHEN a.seq IS NOT NULL OR p.charged_guest = {{erased}} THEN p.guest_id ELSE p.charged_guest END AS right_guest
     FROM of_day p {0} LEFT JOIN (
-        SELECT DISTINCT ON (d.journal_id, d.epoch, d.seq) d.* FROM accepted_pour d WHERE d.code = 'pour_changed'
+        SELECT DISTINCT ON (d.journal_id, d.epoch, d.seq) d.* FROM tapline.accepted_pour d WHERE d.code = 'pour_changed'
         ORDER BY d.journal_id, d.epoch, d.seq, d.accepted_at DESC) a
     ON (a.journal_id, a.epoch, a.seq, a.volume_ml, a.amount) = (p.journal_id, p.epoch, p.seq, p.volume_ml, p.amount)
         AND a.guest_id IN (p.guest_id::text, {{erased}})
@@ -89,7 +89,7 @@ AND coalesce(q.corrected_at, q.recorded_at, q.created_at) < $2::timestamptz
 )sql";
 
 constexpr std::string_view join_tap_bar_sql = R"sql(
-LEFT JOIN (SELECT t.tap_id, min(to_jsonb(c) ->> 'bar') AS bar
+LEFT JOIN (SELECT t.tap_id, min(c.bar) AS bar
     FROM tapline.controller_tap t JOIN tapline.controller c ON c.name = t.controller
     WHERE @in_service(c) GROUP BY t.tap_id) own ON own.tap_id = p.tap_id AND p.seq IS NULL
 )sql";
@@ -246,8 +246,6 @@ std::vector<TapDay> read_bar_days(
     const std::optional<std::int64_t>& tap_id,
     const std::vector<pours::BarDay>& days
 ) {
-    const pours::BarDays calendar(books.session());
-    calendar.require_grants();
     const pours::TimeRange span = pours::span_of(days);
     const pg::Result bounds = books.session().query(
         "SELECT to_timestamp($1::bigint / 1000000), to_timestamp($2::bigint / 1000000)",
@@ -258,12 +256,12 @@ std::vector<TapDay> read_bar_days(
         pg::decode<Bounds>(bounds[0]),
         fmt::format(
             compared_pours_sql,
-            calendar.join_bar("p.journal_id", "p.at").append(compat::fleet_sql(join_tap_bar_sql)),
+            pours::join_bar_sql("p.journal_id", "p.at").append(compat::fleet_sql(join_tap_bar_sql)),
             pours::in_days_sql("p.at", "coalesce(own.bar, place.bar)", "$4")
         ),
         fmt::format(
             waiting_sql,
-            calendar.join_bar("q.journal_id", pours::quarantined_time_sql),
+            pours::join_bar_sql("q.journal_id", pours::quarantined_time_sql),
             pours::in_days_sql(pours::quarantined_time_sql, "place.bar", "$3")
         ),
         pours::days_parameter(days)};

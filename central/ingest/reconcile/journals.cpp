@@ -18,7 +18,7 @@ WITH {bar}, settled AS (
         SELECT r.journal_id, r.epoch, count(*) AS many, sum(r.volume_ml) AS ml, sum(r.amount) AS amount
         FROM tapline.receipt r WHERE {open} GROUP BY r.journal_id, r.epoch
         UNION ALL
-        SELECT p.journal_id, p.epoch, p.receipts, p.volume_ml, p.amount FROM period_journal p) t
+        SELECT p.journal_id, p.epoch, p.receipts, p.volume_ml, p.amount FROM tapline.period_journal p) t
     WHERE $1::uuid IS NULL OR t.journal_id = $1::uuid GROUP BY t.journal_id, t.epoch),
 kept AS (
     SELECT q.journal_id, q.epoch, count(*) FILTER (WHERE q.state = 'waiting') AS waiting,
@@ -48,7 +48,7 @@ ORDER BY j.controller, c.journal_id, c.epoch
 // stands in the decisions only.
 constexpr std::string_view holes_sql = R"sql(
 WITH {bar}, closed AS (
-    SELECT p.journal_id, p.epoch, max(p.last_seq) AS last_seq FROM period_journal p GROUP BY p.journal_id, p.epoch),
+    SELECT p.journal_id, p.epoch, max(p.last_seq) AS last_seq FROM tapline.period_journal p GROUP BY p.journal_id, p.epoch),
 seen AS (
     SELECT r.journal_id, r.epoch, r.seq FROM tapline.receipt r
     WHERE {open} AND ($1::uuid IS NULL OR r.journal_id = $1::uuid)
@@ -106,7 +106,7 @@ WITH {bar}, found AS (
     WHERE s.seq > coalesce(c.cursor, 0) AND s.epoch > 0),
 fault AS (
     SELECT f.* FROM found f WHERE ($1::uuid IS NULL OR f.journal_id = $1::uuid) AND NOT EXISTS (
-        SELECT FROM accepted_pour a WHERE (a.journal_id, a.epoch, a.seq) = (f.journal_id, f.epoch, f.seq)
+        SELECT FROM tapline.accepted_pour a WHERE (a.journal_id, a.epoch, a.seq) = (f.journal_id, f.epoch, f.seq)
         AND (a.guest_id = {erased} OR (a.code, a.guest_id, a.keg_id, a.volume_ml, a.amount)
             IS NOT DISTINCT FROM (f.code, f.guest_id, f.keg_id, f.volume_ml, f.amount))))
 )sql";

@@ -18,7 +18,7 @@ late AS (
     SELECT p.*, s.shift_id, CASE WHEN p.poured_at > s.closed_at THEN 'outside_shift'
             WHEN p.created_at <= s.closed_at AND EXISTS (SELECT FROM tapline.quarantine_decision d WHERE d.pour_id = p.pour_id)
             THEN 'booking_corrected' ELSE 'after_z_report' END AS cause,
-        EXISTS (SELECT FROM accepted_pour a
+        EXISTS (SELECT FROM tapline.accepted_pour a
             WHERE (a.journal_id, a.epoch, a.seq, a.code) = (p.journal_id, p.epoch, p.seq, 'late_pour')) AS accepted
     FROM pour p
     JOIN shift s ON s.ordinal = width_bucket(p.at, (SELECT array_agg(o.opened_at ORDER BY o.ordinal) FROM shift o))

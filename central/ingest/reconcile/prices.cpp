@@ -47,7 +47,7 @@ LEFT JOIN bar_pours p ON p.pour_id = r.pour_id
 LEFT JOIN bar_beers b ON b.keg_id = c.keg_id
 CROSS JOIN LATERAL (SELECT coalesce(r.corrected_at, r.settled_at) AS at) t
 CROSS JOIN LATERAL (
-    SELECT count(*) AS corrections FROM correction k WHERE (k.journal_id, k.epoch, k.seq) = (r.journal_id, r.epoch, r.seq)) k
+    SELECT count(*) AS corrections FROM tapline.correction k WHERE (k.journal_id, k.epoch, k.seq) = (r.journal_id, r.epoch, r.seq)) k
 CROSS JOIN LATERAL (
     SELECT i.right_price, (c.volume_ml * i.wrong_price + 500) / 1000 AS wrong_amount,
         (c.volume_ml * i.right_price + 500) / 1000 AS right_amount,
@@ -97,11 +97,10 @@ PriceList read_price_list(pg::Session& session) {
     const pg::Result probes = session.query(probed_taps_sql, max_probed_tap);
     const std::string taps(probes[0].text(0));
     const std::string nulls(probes[0].text(1));
-    add(bar::query(
-        session, rules, fmt::format(tap_prices_sql, rules.facts.sql), nulls, nulls, taps, nulls
-    ));
+    add(bar::query(session, fmt::format(tap_prices_sql, rules.facts.sql), nulls, nulls, taps, nulls)
+    );
     if (!rules.beers.empty()) {
-        add(bar::query(session, rules, fmt::format(beer_prices_sql, rules.beers.sql)));
+        add(bar::query(session, fmt::format(beer_prices_sql, rules.beers.sql)));
     }
     for (auto& [item, cents] : prices) {
         cents = rules.price_is_rounded ? settle::rounded_price(cents) : cents;

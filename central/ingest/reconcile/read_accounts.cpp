@@ -2,7 +2,6 @@
 
 #include <map>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "common/error.hpp"
 
@@ -20,7 +19,7 @@ WITH {bar}, opening AS (
         FROM tapline.balance_change b WHERE b.subject = $2::text AND b.kind = 'opening' AND b.began_at > {closed}
         UNION ALL
         SELECT b.subject_id::{key}, 0, b.value, p.ends_at
-        FROM period_balance b JOIN period p USING (period_id) WHERE b.subject = $2::text AND p.ends_at = {closed}) o
+        FROM tapline.period_balance b JOIN tapline.period p USING (period_id) WHERE b.subject = $2::text AND p.ends_at = {closed}) o
     WHERE $1::{key} IS NULL OR o.subject_id = $1::{key}
     ORDER BY o.subject_id, o.change_id DESC),
 change AS (
@@ -41,17 +40,17 @@ own AS (
     WHERE p.created_at > o.began_at GROUP BY o.subject_id),
 corrected AS (
     SELECT o.subject_id AS account, sum(e.effect) AS value, count(DISTINCT (k.journal_id, k.epoch, k.seq, k.number)) AS many
-    FROM correction k CROSS JOIN LATERAL (VALUES
+    FROM tapline.correction k CROSS JOIN LATERAL (VALUES
         ('guest', k.old_guest_id, k.old_amount * 100), ('guest', k.new_guest_id, -k.new_amount * 100),
         ('keg', k.old_keg_id, k.old_volume_ml), ('keg', k.new_keg_id, -k.new_volume_ml)) AS e (subject, account, effect)
     JOIN opening o ON o.subject_id::text = e.account
     WHERE e.subject = $2::text AND k.created_at > o.began_at GROUP BY o.subject_id),
 written_off AS (
-    SELECT o.subject_id AS account, sum(f.volume_ml) AS value FROM write_off f JOIN opening o ON o.subject_id::text = f.keg_id
+    SELECT o.subject_id AS account, sum(f.volume_ml) AS value FROM tapline.write_off f JOIN opening o ON o.subject_id::text = f.keg_id
     WHERE $2::text = 'keg' AND f.written_off_at > o.began_at GROUP BY o.subject_id),
 accepted AS (
     SELECT o.subject_id AS account, sum(d.difference) AS value, max(d.accepted_at) AS at
-    FROM accepted_balance d JOIN opening o ON o.subject_id::text = d.subject_id
+    FROM tapline.accepted_balance d JOIN opening o ON o.subject_id::text = d.subject_id
     WHERE d.subject = $2::text AND d.accepted_at > o.began_at GROUP BY o.subject_id)
 SELECT a.id, a.name, o.value,
     to_char(o.began_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
@@ -60,7 +59,7 @@ SELECT a.id, a.name, o.value,
     coalesce(w.value, 0)::bigint, coalesce(w.many, 0), a.value,
     coalesce(k.value, 0)::bigint, coalesce(k.many, 0), coalesce(f.value, 0)::bigint, coalesce(d.value, 0)::bigint,
     to_char(d.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
-    o.value IS NULL AND EXISTS (SELECT FROM erasure e WHERE e.guest_digest = sha256(convert_to(a.id::text, 'UTF8')))
+    o.value IS NULL AND EXISTS (SELECT FROM tapline.erasure e WHERE e.guest_digest = sha256(convert_to(a.id::text, 'UTF8')))
 FROM bar_accounts a
 LEFT JOIN opening o ON o.subject_id = a.id
 LEFT JOIN change c ON c.account = a.id
@@ -128,7 +127,7 @@ FROM (
     SELECT c.id, c.kind, c.changed_at AS at, c.effect FROM bar_changes c
     WHERE c.subject = $2::text AND c.account = $1::{key}
     -- A correction reversed an earlier refund with this row, and logged no update.
-    AND c.id NOT IN (SELECT md5('tapline reversal of ' || k.pour_id)::{key} FROM correction k)
+    AND c.id NOT IN (SELECT md5('tapline reversal of ' || k.pour_id)::{key} FROM tapline.correction k)
     UNION ALL
     SELECT p.pour_id, 'pour', p.created_at, CASE $2::text WHEN 'guest' THEN -(p.amount * 100)::bigint ELSE -p.volume_ml END
     FROM own_pours p
@@ -241,10 +240,6 @@ void add_document(Account& account, const Document& document) {
 }
 
 }  // namespace
-
-void must_have_balances(pg::Session& session) {
-    level::require(session, level::Feature::balance_history, "reconciling");
-}
 
 std::vector<Account> read_accounts(
     const Books& books, Subject subject, const std::optional<std::string>& id

@@ -10,9 +10,6 @@
 
 namespace tapline::reconcile {
 
-/// Throws Error{refused, "behind_head"} on a database without t0003.
-void must_have_balances(pg::Session& session);
-
 /// All of one kind, or the one with this id (empty when there is none); books must have accounts.
 /// Reads the open period's receipts once: there is no index by guest or keg, which settling would
 /// have to fill for every pour.

@@ -77,7 +77,6 @@ bool Report::balanced() const {
 }
 
 Report build_report(pg::Session& session, const ReportRequest& request) {
-    must_have_balances(session);
     const pg::Transaction snapshot(session, begin_report_sql);
     return build_report(Books(session), request);
 }
@@ -86,7 +85,6 @@ Report build_report(const Books& books, const ReportRequest& request) {
     const bool everything = request.scope == Scope::everything;
     Report report;
     report.closed_through = books.closed_through();
-    report.unreadable_tables = books.unreadable();
     if (request.scope == Scope::guests || (everything && books.has_accounts())) {
         report.accounts.push_back(check_accounts(books, Subject::guest, request));
     }
@@ -115,7 +113,7 @@ Report build_report(const Books& books, const ReportRequest& request) {
                           ? read_days(books, request.tap_id, request.day, request.zone)
                           : read_bar_days(books, request.tap_id, request.bar_days);
     }
-    if (everything && books.rules().has_charge_records) {
+    if (everything) {
         report.unseen_flags = pours::count_unseen(books.session());
         report.gaps = read_unseen_gaps(books.session(), request.limit);
     }

@@ -57,13 +57,11 @@ struct Report {
     std::optional<pours::UnseenFlags> unseen_flags;
     std::optional<std::vector<GapReport>> gaps;
     std::optional<std::string> closed_through;
-    std::vector<std::string> unreadable_tables;
 
     [[nodiscard]] bool balanced() const;
 };
 
-/// Throws Error{usage, "not_there"} for an unknown id, and what must_have_balances, Books and
-/// read_days throw.
+/// Throws Error{usage, "not_there"} for an unknown id, and what Books and read_days throw.
 [[nodiscard]] Report build_report(pg::Session& session, const ReportRequest& request);
 
 /// The same in the caller's REPEATABLE READ transaction.

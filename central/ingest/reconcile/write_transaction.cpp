@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "central/ingest/pours/store.hpp"
 #include "central/ingest/settle/core/hold_guard.hpp"
 #include "central/ingest/settle/core/statements.hpp"
 #include "common/error.hpp"
@@ -36,9 +35,7 @@ void Justification::validate() const {
     }
 }
 
-WriteTransaction::WriteTransaction(pg::Session& session) {
-    pours::require_charge_records(session);
-    transaction_.emplace(session, begin_write_sql);
+WriteTransaction::WriteTransaction(pg::Session& session) : transaction_(session, begin_write_sql) {
     const pg::Result hold = session.query(share_hold_lock_sql, settle::sql::hold_lock_key);
     settle::refuse_during_hold(hold[0]);
 }

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstddef>
-#include <optional>
 #include <string>
 
 #include "central/db/pg/session.hpp"
@@ -24,14 +23,13 @@ struct Justification {
 /// but settling goes on.
 class WriteTransaction {
   public:
-    /// Throws Error{refused, "behind_head" | "missing_grants" | "hold"}, and Error{pg,
-    /// "lock_timeout"} if another one runs for 30 s.
+    /// Throws Error{refused, "hold"}, and Error{pg, "lock_timeout"} if another one runs for 30 s.
     explicit WriteTransaction(pg::Session& session);
 
-    void commit() { transaction_->commit(); }
+    void commit() { transaction_.commit(); }
 
   private:
-    std::optional<pg::Transaction> transaction_;
+    pg::Transaction transaction_;
 };
 
 }  // namespace tapline::reconcile

@@ -99,10 +99,8 @@ FROM tapline.quarantine q WHERE q.state = 'waiting'
 )sql";
 
 constexpr std::string_view register_file_sql =
-    "INSERT INTO tapline.archive_file (period_id, path, who) VALUES ($1::int, $2::text, $3::text)"
-    " RETURNING file_id";
-constexpr std::string_view mark_has_takings_sql =
-    "UPDATE tapline.archive_file SET has_takings = true WHERE file_id = $1::uuid";
+    "INSERT INTO tapline.archive_file (period_id, path, who, has_takings)"
+    " VALUES ($1::int, $2::text, $3::text, true) RETURNING file_id";
 constexpr std::string_view committed_size_sql =
     "SELECT size_bytes FROM tapline.archive_file WHERE file_id = $1::uuid AND period_id = $2::int";
 constexpr std::string_view grow_file_sql =
@@ -141,9 +139,7 @@ class Archiver {
     ArchiveResult run() {
         prepare_file();
         move_receipts();
-        if (books_.rules().has_rollout_tables) {
-            move_added_values();
-        }
+        move_added_values();
         const std::string history_end(session_.query(history_end_sql, result_.ends_at)[0].text(0));
         for (const ArchivedTable& table : archived_tables) {
             move_table(table, table.is_read_by_settling ? history_end : result_.ends_at);
@@ -168,9 +164,6 @@ class Archiver {
         const std::string id(
             session_.query(register_file_sql, result_.period, result_.file, request_.who)[0].text(0)
         );
-        if (!keep_takings_sql_.empty()) {
-            session_.query(mark_has_takings_sql, id);
-        }
         transaction.commit();
         test_stop_at("archive.registered");
         file_.write_header(id, result_.period, result_.ends_at);
@@ -189,9 +182,7 @@ class Archiver {
                 last.seq,
                 books_.has_accounts()
             );
-            if (!keep_takings_sql_.empty()) {
-                bar::query(session_, books_.rules(), keep_takings_sql_, batch[0].optional_text(0));
-            }
+            bar::query(session_, keep_takings_sql_, batch[0].optional_text(0));
             const pg::Result rows = session_.query(move_receipts_sql, batch[0].optional_text(0));
             if (rows.empty()) {
                 return;
@@ -249,7 +240,7 @@ class Archiver {
     pg::Session& session_;
     const ArchiveRequest& request_;
     reconcile::Books books_;
-    std::string keep_takings_sql_;  ///< empty before t0021_bar_days
+    std::string keep_takings_sql_;
     ArchiveResult result_;
     ArchiveFile file_;
 };

@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/names.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
@@ -203,9 +202,6 @@ void remember_own_pours(const pours::Store& store, const std::string& guest_id) 
 }
 
 void erase_added_values(const pours::Store& store, const std::string& guest_id, RowsByTable& rows) {
-    if (!level::has(store.session(), level::Feature::pour_values)) {
-        return;
-    }
     const bar::SqlStatement& bar_pours = store.rules().pours;
     const std::string sql = fmt::format(
         erase_values_sql, bar_pours.empty() ? "" : fmt::format(guest_pours_sql, bar_pours.sql)
@@ -237,9 +233,6 @@ void erase_mentions(
         pattern
     );
     for (const auto& [table, column] : free_text_columns) {
-        if (table == "rollout_event" && !level::has(session, level::Feature::rollouts)) {
-            continue;
-        }
         const std::string sql = fmt::format(
             "UPDATE tapline.{0} SET {1} = regexp_replace({1}, $1::text, '[erased]', 'gi') WHERE "
             "{1} ~* $1::text",
@@ -262,7 +255,7 @@ EraseResult erase_guest(pg::Session& session, const EraseRequest& request) {
     }
     reconcile::WriteTransaction transaction(session);
     const pours::Store store(session);
-    bar::apply_settings(session, store.rules());
+    bar::apply_settings(session);
     std::set<std::string> cards = remember_cards(store, request);
     EraseResult result;
     result.name = pours::guest_names(session, store.rules(), {guest_id})[guest_id];

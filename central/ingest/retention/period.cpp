@@ -212,7 +212,6 @@ void carry_forward(
 }  // namespace
 
 std::vector<Period> list_periods(pg::Session& session) {
-    pours::require_charge_records(session);
     return pg::decode_all<Period>(session.run(periods_sql));
 }
 

@@ -25,7 +25,7 @@ struct Period {
     std::int64_t amount_cents = 0;
 };
 
-/// The oldest comes first. Throws as pours::require_charge_records.
+/// The oldest comes first.
 [[nodiscard]] std::vector<Period> list_periods(pg::Session& session);
 
 struct Closing {

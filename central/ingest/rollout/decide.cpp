@@ -76,8 +76,8 @@ Decision follow_plan(const Plan& plan, const JournalState& journal, std::size_t 
 }
 
 Decision decide_by_report(const Plan& plan, const JournalState& journal) {
-    if (!journal.supported.value_or(false)) {
-        return {journal.supported.has_value() ? Reason::old_agent : Reason::never_seen};
+    if (!journal.has_report) {
+        return {Reason::never_seen};
     }
     const auto ordinal = applied_ordinal(plan, journal);
     if (!ordinal) {
@@ -129,8 +129,6 @@ const char* to_string(Reason reason) noexcept {
             return "no_opening_hours";
         case Reason::central_not_ready:
             return "central_not_ready";
-        case Reason::old_agent:
-            return "old_agent";
         case Reason::refuses_remote:
             return "refuses_remote";
         case Reason::other_chain:

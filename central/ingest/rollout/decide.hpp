@@ -23,10 +23,9 @@ enum class Reason {
     bar_open,           ///< the rollout waits until its bar closes
     no_opening_hours,   ///< the same, but the hours are unknown
     central_not_ready,  ///< its next revision requires a PostgreSQL revision that was downgraded
-    old_agent,
-    refuses_remote,  ///< remote_revisions = false
-    other_chain,     ///< it has applied revisions that differ from the published ones
-    ahead,           ///< it is at a published revision above the target
+    refuses_remote,     ///< remote_revisions = false
+    other_chain,        ///< it has applied revisions that differ from the published ones
+    ahead,              ///< it is at a published revision above the target
     skipped,
     not_in_stage,
     replaced,  ///< only a contract and a rollback wait for it

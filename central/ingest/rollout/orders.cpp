@@ -24,10 +24,9 @@ constexpr std::size_t max_reported_name_bytes = 100;
 constexpr std::size_t max_reported_message_bytes = 1'000;
 constexpr std::int64_t shortest_heartbeat_s = 5;
 
-constexpr pg::Statement record_old_agent{"rollout_old_agent", R"sql(
-INSERT INTO tapline.journal_report (journal_id, epoch, supported)
-SELECT journal_id, epoch, false FROM tapline.cursor WHERE journal_id = $1 AND epoch = $2
-ON CONFLICT (journal_id, epoch) DO UPDATE SET supported = false, attempt_state = NULL, reported_at = now()
+// An earlier report must not stand for a journal whose agent no longer sends one.
+constexpr pg::Statement void_report{"rollout_no_report", R"sql(
+UPDATE tapline.journal_report SET supported = false, attempt_state = NULL, reported_at = now() WHERE journal_id = $1 AND epoch = $2
 )sql"};
 
 // $7 is the attempt that the agent reports. Returns a ReportAnswer.
@@ -227,7 +226,7 @@ Transition advance_journal(pg::Session& session, const wire::Hello& hello, std::
 
 Activity handle_hello(pg::Session& session, const wire::Hello& hello, wire::HelloReply* reply) {
     if (!hello.user_revisions) {
-        session.exec(record_old_agent, hello.journal_id, hello.epoch);
+        session.exec(void_report, hello.journal_id, hello.epoch);
         return Activity::idle;
     }
     const wire::UserRevisionReport& report = *hello.user_revisions;

@@ -5,7 +5,6 @@
 #include <map>
 #include <utility>
 
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/rollout/store.hpp"
 
 namespace tapline::rollout {
@@ -117,7 +116,7 @@ Overview summarize(Plan plan, std::vector<JournalState> journals) {
 }
 
 std::optional<Overview> read_overview(pg::Session& session) {
-    if (!bar::has_rollout_tables(session) || !session.boolean(in_use_sql)) {
+    if (!session.boolean(in_use_sql)) {
         return std::nullopt;
     }
     // In this order, a failure is never seen without the pause that it caused.

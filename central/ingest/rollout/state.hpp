@@ -96,7 +96,7 @@ struct JournalState {
     std::string last_seen{};   ///< ISO 8601, UTC; empty: never
     bool online = true;
     std::optional<bool> bar_open{};   ///< nullopt: its hours are unknown, or no rollout needs them
-    std::optional<bool> supported{};  ///< false: an older agent; nullopt: it hasn't reported yet
+    bool has_report = false;          ///< its last hello named its revision
     bool accepts_remote = true;
     std::string head{};
     std::string chain_digest{};

@@ -51,7 +51,7 @@ SELECT c.name, c.bar, j.journal_id,
     (coalesce(r.reported_at, j.reported_at) > now() - interval '3 minutes') IS TRUE,
     CASE WHEN EXISTS (SELECT FROM tapline.rollout o WHERE o.ended_at IS NULL AND o.when_closed)
         THEN tapline.bar_is_open(c.bar, now()) END,
-    r.supported, r.accepts_remote IS NOT FALSE, r.head, r.chain_digest,
+    r.supported IS TRUE, r.accepts_remote IS NOT FALSE, r.head, r.chain_digest,
     coalesce(r.attempt, 0), coalesce(r.attempt_rollout, 0), r.attempt_target, r.attempt_is_downgrade IS TRUE,
     r.attempt_state, r.attempt_code, r.attempt_message,
     (r.attempt_changed_at < (SELECT max(o.resumed_at) FROM tapline.rollout o)) IS TRUE, @replaced(j)
@@ -116,7 +116,7 @@ JournalState decode_journal(const pg::Row& row) {
         journal.last_seen,
         journal.online,
         journal.bar_open,
-        journal.supported,
+        journal.has_report,
         journal.accepts_remote,
         journal.head,
         journal.chain_digest,

@@ -1,5 +1,5 @@
 tapline_library(tapline_settle
-    SOURCES group.cpp grouping.cpp lane.cpp lanes.cpp missing_receipts.cpp overlap.cpp parts.cpp position.cpp
+    SOURCES group.cpp grouping.cpp lane.cpp lanes.cpp overlap.cpp parts.cpp position.cpp
         release.cpp rows.cpp rules_refresh.cpp settler.cpp shape_gate.cpp tap_owner.cpp turn.cpp
         booking/added_values.cpp booking/authorisations.cpp booking/booked_pours.cpp booking/booking_match.cpp
         booking/bookings.cpp booking/charge.cpp booking/claims.cpp booking/pour_ids.cpp booking/visit_review.cpp

@@ -46,7 +46,7 @@ GroupContext read_group_context(
 ) {
     const PlacementQuery placement = queue_placement(session, batches);
     std::optional<pg::Pending> gaps;
-    if (assumed && assumed->rules->has_charge_records) {
+    if (assumed) {
         gaps = queue_key_and_gaps(session, batches);
     }
     GroupContext context;
@@ -57,21 +57,18 @@ GroupContext read_group_context(
         return context;
     }
     // A repeated batch is answered even while no rules fit.
-    const bool needs_rules = std::ranges::any_of(context.parts, has_fresh_rows);
-    if (needs_rules) {
+    if (std::ranges::any_of(context.parts, has_fresh_rows)) {
         context.chosen = assumed ? *assumed : bar::use_rules(session);
     }
-    if (needs_rules ? context.chosen.rules->has_charge_records : bar::has_charge_records(session)) {
-        // Placing the batches may have recorded a gap.
-        context.resends =
-            Resends(gaps ? gaps->get_current() : queue_key_and_gaps(session, batches).get());
-    }
+    // Placing the batches may have recorded a gap.
+    context.resends =
+        Resends(gaps ? gaps->get_current() : queue_key_and_gaps(session, batches).get());
     if (context.chosen.assumed) {
-        bar::queue_settings(session, *context.chosen.rules);
+        bar::queue_settings(session);
     }
     for (Part& part : context.parts) {
         if (has_fresh_rows(part)) {
-            part.times = narrow_batch_times(session, *part.batch, part.first, &context.chosen);
+            part.times = narrow_batch_times(session, *part.batch, part.first);
         }
     }
     return context;
@@ -126,7 +123,7 @@ wire::Ack acknowledge(
 std::int64_t quarantine_rejected(
     pg::Session& session, const std::vector<SettleRow>& rows, const GroupContext& context
 ) {
-    const std::int64_t added = keep_rows(session, rows, &context.chosen);
+    const std::int64_t added = keep_rows(session, rows);
     context.resends.remember_waiting(session, rows);
     return added;
 }

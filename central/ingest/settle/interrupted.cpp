@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/rows.hpp"
 #include "common/spdlog.hpp"
@@ -109,7 +108,7 @@ std::int64_t decided_volume_ml(
     pg::Session& session, const StoredDecision& decision, const DecideOptions& options
 ) {
     std::optional<std::int64_t> given_ml;
-    if (options.is_from_quarantine && level::has(session, level::Feature::periods)) {
+    if (options.is_from_quarantine) {
         const pg::Result given = session.query(
             operators_volume_sql, decision.journal_id, decision.seq, decision.waived_id
         );

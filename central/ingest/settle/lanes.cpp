@@ -84,8 +84,7 @@ std::optional<Fault> attempt(const std::function<void()>& work, const std::strin
     } catch (const Error& error) {
         const auto fault = classify(error);
         if (fault != Fault::wait) {
-            // A constraint may be new, or a downgrade or restore may have removed one of our
-            // tables.
+            // A constraint may be new.
             bar::forget_rules();
         }
         const auto& state = error.sqlstate();

@@ -101,8 +101,7 @@ void look_for_gap(pg::Session& session, const Part& part) {
     const auto& batch = part.batch->batch;
     const AckClaim claim{batch.journal_id, batch.epoch, batch.first_seq - 1, batch.acked_before};
     if (part.cursor.controller == part.batch->controller &&
-        std::max(claim.acked_through, claim.acked_before) > part.cursor.cursor &&
-        bar::has_charge_records(session)) {
+        std::max(claim.acked_through, claim.acked_before) > part.cursor.cursor) {
         notice_gap(session, claim);
     }
 }

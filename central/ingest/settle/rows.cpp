@@ -114,23 +114,23 @@ void recognise_own_pours(
 
 /// A correction rewrites the bar's row, so a copy of its pour is compared with the original.
 void recognise_corrected_pours(
-    pg::Session& session, std::vector<SettleRow>& rows, const FoundFacts& found
+    pg::Session& session, std::vector<SettleRow>& rows, const std::vector<Facts>& facts
 ) {
     pg::ArrayBuilder pour_ids;
     std::unordered_map<std::string_view, std::vector<std::size_t>> conflicts;
     for (std::size_t i = 0; i < rows.size(); ++i) {
-        const auto& existing = found.facts[i].existing;
+        const auto& existing = facts[i].existing;
         if (is_conflict(rows[i]) && existing && rows[i].pour->has_value()) {
             pour_ids.text(existing->pour_id);
             conflicts[existing->pour_id].push_back(i);
         }
     }
-    if (pour_ids.empty() || !found.rules->has_charge_records) {
+    if (pour_ids.empty()) {
         return;
     }
     for (const auto correction : session.exec(sql::find_uncorrected, pour_ids)) {
         for (const std::size_t i : conflicts.at(correction.text(0))) {
-            ExistingPour original = *found.facts[i].existing;
+            ExistingPour original = *facts[i].existing;
             original.card_uid = correction.optional_text(1).value_or(original.card_uid);
             original.volume_ml = correction.integer(2);
             rows[i].decision = compare_existing(rows[i].pour->value(), original);
@@ -344,7 +344,7 @@ class RowDecider {
                                      !row.best_time().assignment_us() &&
                                      !tap_amount_fits(pour, authorised->price_cents_per_liter);
         if (authorised != nullptr && !is_contradicted &&
-            !has_void_price(session_, rules_, *authorised, list_price)) {
+            !has_void_price(session_, *authorised, list_price)) {
             price = authorised->price_cents_per_liter;
         }
         if (std::abs(price - list_price) <= max_rounding_cents_per_liter) {
@@ -445,7 +445,7 @@ void queue_rows(
         }
     }
     recognise_own_pours(session, rows, facts);
-    recognise_corrected_pours(session, rows, found);
+    recognise_corrected_pours(session, rows, facts);
     if (hooks != nullptr) {
         hooks->after_decisions(rows);
     }
@@ -459,16 +459,12 @@ void queue_rows(
     release_reclaimed_rows(session, rows, reclaimed);
 }
 
-std::int64_t keep_rows(
-    pg::Session& session, const std::vector<SettleRow>& rows, const bar::Chosen* chosen
-) {
+std::int64_t keep_rows(pg::Session& session, const std::vector<SettleRow>& rows) {
     if (std::ranges::none_of(rows, [](const SettleRow& row) {
             return std::holds_alternative<Rejection>(*row.decision);
         })) {
         return 0;
     }
-    const bool stores_interval =
-        (chosen != nullptr ? chosen->rules : bar::choose_rules(session).rules)->has_charge_records;
     pg::ArrayBuilder journals, epochs, seqs, hashes, revisions, raws, codes, details, ids;
     pg::ArrayBuilder qualities, recorded, corrected, earliest, latest;
     for (const auto& row : rows) {
@@ -487,36 +483,30 @@ std::int64_t keep_rows(
         const auto id = storable_id(*row.raw);
         id.empty() || in_any_encoding(session, id) != id ? ids.null() : ids.text(id);
         const PourTime& time = row.best_time();
-        // Without its interval, a retry would take the time as exact and overlook the doubt.
-        const bool loses_doubt = !stores_interval && time.assignment_us() &&
-                                 rejection->code == assignment_uncertain_code;
-        qualities.text(to_string(loses_doubt ? TimeQuality::bounded : time.quality));
+        qualities.text(to_string(time.quality));
         recorded.timestamp_us(time.recorded_us);
         corrected.timestamp_us(time.corrected_us);
         earliest.timestamp_us(time.earliest_us);
         latest.timestamp_us(time.latest_us);
     }
-    const auto insert = [&](const pg::Statement& statement, auto&... more) {
-        const pg::Result kept = session.exec(
-            statement,
-            journals,
-            epochs,
-            seqs,
-            hashes,
-            revisions,
-            raws,
-            codes,
-            details,
-            ids,
-            qualities,
-            recorded,
-            corrected,
-            more...
-        );
-        return kept.affected();
-    };
-    return stores_interval ? insert(sql::insert_quarantine_with_interval, earliest, latest)
-                           : insert(sql::insert_quarantine);
+    const pg::Result kept = session.exec(
+        sql::insert_quarantine,
+        journals,
+        epochs,
+        seqs,
+        hashes,
+        revisions,
+        raws,
+        codes,
+        details,
+        ids,
+        qualities,
+        recorded,
+        corrected,
+        earliest,
+        latest
+    );
+    return kept.affected();
 }
 
 }  // namespace tapline::settle

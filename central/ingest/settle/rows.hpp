@@ -42,8 +42,6 @@ void queue_rows(
 );
 
 /// Puts the rejected ones of `rows` into quarantine, once each. Gives how many weren't there yet.
-[[nodiscard]] std::int64_t keep_rows(
-    pg::Session& session, const std::vector<SettleRow>& rows, const bar::Chosen* chosen = nullptr
-);
+[[nodiscard]] std::int64_t keep_rows(pg::Session& session, const std::vector<SettleRow>& rows);
 
 }  // namespace tapline::settle

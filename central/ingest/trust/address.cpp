@@ -16,7 +16,7 @@ std::optional<Address> parse_address(std::string_view url) {
         url.remove_suffix(1);
     }
     std::uint16_t port = 443;
-    // Older agents send an IPv6 Host header without brackets, but always with the port.
+    // An IPv6 address may lack its brackets if the port follows.
     if (const auto colon = url.rfind(':'); colon != std::string_view::npos && !url.ends_with(']')) {
         port = parse_integer<std::uint16_t>(url.substr(colon + 1)).value_or(0);
         url = url.substr(0, colon);

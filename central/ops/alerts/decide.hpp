@@ -27,7 +27,7 @@ struct Alert {
     std::int64_t began_s = 0;    ///< its delay counts from here
     std::int64_t cleared_s = 0;  ///< 0 while the problem lasts
     bool recurring = false;
-    /// The highest that was announced. It is absent before t0023_checks.
+    /// The highest that was announced.
     std::optional<ProblemSeverity> severity{};
 
     bool operator==(const Alert&) const = default;

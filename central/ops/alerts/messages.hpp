@@ -29,6 +29,7 @@ struct Outage {
 
 inline constexpr const char* cause_database_lost = "database-lost";
 inline constexpr const char* cause_stopped = "stopped";
+inline constexpr const char* cause_waiting = "start-waiting";
 
 /// Errors that differ only in numbers, such as a line or a process id, have the same cause.
 [[nodiscard]] Outage failed_start(const Error& error);

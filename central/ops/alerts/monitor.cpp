@@ -48,14 +48,29 @@ Monitor::~Monitor() {
     wait_for_senders(std::chrono::seconds(2));
 }
 
-void Monitor::check(std::optional<std::int64_t> server_certificate_end_s) {
-    // The lock is taken only now, so that a central that keeps crashing counts as stopped.
+/// The lock isn't taken at the start, so that a central that keeps crashing counts as stopped.
+void Monitor::take_lock() {
     if (!has_lock_ && lock_.try_lock_for_serving()) {
         has_lock_ = true;
         for (Sender& sender : senders_) {
             sender.read_markers();
         }
     }
+}
+
+void Monitor::report_wait(const Error& obstacle) {
+    take_lock();
+    Outage outage = failed_start(obstacle);
+    outage.cause = cause_waiting;
+    if (!std::ranges::contains(settings_.ignore, outage_kind(outage.cause))) {
+        for (Sender& sender : senders_) {
+            sender.report(outage);
+        }
+    }
+}
+
+void Monitor::check(std::optional<std::int64_t> server_certificate_end_s) {
+    take_lock();
     if (senders_.empty()) {
         return;
     }
@@ -77,7 +92,6 @@ void Monitor::check(std::optional<std::int64_t> server_certificate_end_s) {
 
 void Monitor::look(std::optional<std::int64_t> server_certificate_end_s) {
     pg::Session session = connect(database_url_);
-    require_tables(session);
     Situation situation;
     situation.state = health::read_state(session, idle_taps_);
     situation.state.server_certificate_ends.utc_s = server_certificate_end_s.value_or(0);

@@ -26,6 +26,10 @@ class Monitor {
     /// receiver, and logs its errors.
     void check(std::optional<std::int64_t> server_certificate_end_s);
 
+    /// Call it instead, repeatedly, while central waits for `deploy`. It returns at once and needs
+    /// no database. The wait is announced once, and the next check() announces its end.
+    void report_wait(const Error& obstacle);
+
     // These two are for a process that doesn't serve. They return when the webhooks have answered.
     // Without a state directory they do nothing, because each run would repeat the message.
 
@@ -35,6 +39,7 @@ class Monitor {
     void announce_if_stopped();
 
   private:
+    void take_lock();
     void look(std::optional<std::int64_t> server_certificate_end_s);
     void note_database(const std::optional<Outage>& outage);
     void log_failure(const std::string& text);

@@ -14,8 +14,7 @@ class ServingLock {
   public:
     explicit ServingLock(std::filesystem::path directory) : directory_(std::move(directory)) {}
 
-    /// Tells the timer that a central is meant to run here. Older releases take no lock, and may go
-    /// on serving after a package upgrade, so the timer is silent until the file exists.
+    /// Tells the timer that a central is meant to run here. It is silent until the file exists.
     void create() { static_cast<void>(open(true)); }
 
     // Both keep the lock until this object is destroyed.

@@ -3,12 +3,9 @@
 #include <algorithm>
 #include <array>
 
-#include "central/db/level/capabilities.hpp"
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/array.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ops/alerts/messages.hpp"
-#include "common/error.hpp"
 
 namespace tapline::alerts {
 
@@ -27,30 +24,25 @@ WHERE c.checked_at <= excluded.checked_at OR c.checked_at > clock_timestamp()
 RETURNING coalesce(extract(epoch FROM resumed_at)::bigint, 0)
 )sql";
 
-// The column severity is read through JSON, because it doesn't exist before t0023_checks.
 constexpr std::string_view select_alerts_sql = R"sql(
 SELECT code, subject, bar, device, summary, state, extract(epoch FROM began_at)::bigint,
-    coalesce(extract(epoch FROM cleared_at)::bigint, 0), recurring, to_jsonb(a) ->> 'severity'
-FROM tapline.alert a
+    coalesce(extract(epoch FROM cleared_at)::bigint, 0), recurring, severity
+FROM tapline.alert
 )sql";
 
 constexpr pg::Statement upsert_alert{"alert_upsert", R"sql(
-INSERT INTO tapline.alert (code, subject, bar, device, summary, state, began_at, cleared_at, recurring)
-VALUES ($1, $2, $3, $4, $5, $6, to_timestamp($7::bigint), to_timestamp(nullif($8::bigint, 0)), $9)
+INSERT INTO tapline.alert (code, subject, bar, device, summary, state, began_at, cleared_at, recurring, severity)
+VALUES ($1, $2, $3, $4, $5, $6, to_timestamp($7::bigint), to_timestamp(nullif($8::bigint, 0)), $9, nullif($10, ''))
 ON CONFLICT (code, subject) DO UPDATE SET bar = excluded.bar, device = excluded.device,
     summary = excluded.summary, state = excluded.state, began_at = excluded.began_at,
-    cleared_at = excluded.cleared_at, recurring = excluded.recurring
+    cleared_at = excluded.cleared_at, recurring = excluded.recurring, severity = excluded.severity
 )sql"};
-
-constexpr pg::Statement update_severity{
-    "alert_severity",
-    "UPDATE tapline.alert SET severity = nullif($3, '') WHERE code = $1 AND subject = $2"};
 
 constexpr pg::Statement delete_alert{
     "alert_delete", "DELETE FROM tapline.alert WHERE code = $1 AND subject = $2"};
 
 // A dropped message leaves one row for its webhook, until another message gets through. That row's
-// receiver and time keep older centrals from sending or expiring it. $1 a message, or NULL for all
+// receiver and time keep it from being sent or from expiring. $1 a message, or NULL for all
 // that are a day old; $2 its error.
 constexpr std::string_view drop_messages_sql = R"sql(
 WITH dropped AS (
@@ -85,7 +77,6 @@ RETURNING message_id, message, attempts, extract(epoch FROM now() - queued_at)::
 constexpr std::string_view unconverted_text_sql = "SET LOCAL client_encoding = 'SQL_ASCII'";
 
 void write_changes(pg::Session& session, const Alerts& before, const Alerts& after) {
-    const bool has_severity = before != after && level::has(session, level::Feature::stored_checks);
     for (const auto& [key, alert] : before) {
         if (!after.contains(key)) {
             session.exec(delete_alert, alert.code, alert.subject);
@@ -105,35 +96,13 @@ void write_changes(pg::Session& session, const Alerts& before, const Alerts& aft
             phase_names.at(static_cast<std::size_t>(alert.phase)),
             alert.began_s,
             alert.cleared_s,
-            alert.recurring
+            alert.recurring,
+            alert.severity ? severity_name(*alert.severity) : ""
         );
-        if (has_severity) {
-            session.exec(
-                update_severity,
-                alert.code,
-                alert.subject,
-                alert.severity ? severity_name(*alert.severity) : ""
-            );
-        }
     }
 }
 
 }  // namespace
-
-void require_tables(pg::Session& session) {
-    const level::Access found = level::access(session, "alert");
-    if (found == level::Access::absent) {
-        level::throw_missing(level::Feature::fleet_upkeep, "alerting");
-    }
-    if (found == level::Access::denied) {
-        throw Error(
-            ErrorKind::refused,
-            "missing_grants",
-            "this role may not use the tables of alerts",
-            "as the database's owner, repeat `tapline-central grants --gateway-role ROLE`"
-        );
-    }
-}
 
 Alerts read_alerts(pg::Session& session) {
     Alerts alerts;

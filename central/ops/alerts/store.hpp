@@ -12,9 +12,6 @@
 
 namespace tapline::alerts {
 
-/// Throws Error{refused, "behind_head" | "missing_grants"}.
-void require_tables(pg::Session& session);
-
 /// Advances the alerts and queues their messages, in one transaction. It does nothing if another
 /// central has recorded a newer state. Returns the number of messages that expired unsent.
 [[nodiscard]] std::int64_t record(

@@ -36,7 +36,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 constexpr int format = 1;
-/// Older programs must refuse such a backup, because they would take it for the whole database.
+/// The dump isn't the whole database.
 constexpr int format_with_exclusions = 2;
 
 }  // namespace
@@ -44,7 +44,6 @@ constexpr int format_with_exclusions = 2;
 std::string manifest_text(const Manifest& manifest) {
     Json json{{"format", format}};
     to_json(json, manifest);
-    // Optional, and ignored by older programs.
     if (!manifest.restore_needs.empty()) {
         json["restore_needs"] = manifest.restore_needs;
     }

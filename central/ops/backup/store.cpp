@@ -32,7 +32,6 @@ std::optional<int> digits(const std::string& text, std::size_t at, std::size_t c
     return failure == std::errc{} && end == begin + count ? std::optional(number) : std::nullopt;
 }
 
-// The settings have a file of their own, because older programs refuse a manifest of a new format.
 constexpr const char* settings_suffix = ".settings.json";
 constexpr int settings_format = 1;
 

@@ -157,7 +157,7 @@ class ApplySequence {
         if (!request_.run.host_snapshot.empty()) {
             change.host_snapshot = request_.run.host_snapshot;
         }
-        if (context_.settings.one_person) {
+        if (context_.settings.one_person || is_own_upgrade(change.planned())) {
             for (const std::string& role : change.missing_roles()) {
                 change.people[role] = {who_, ""};
             }

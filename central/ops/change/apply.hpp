@@ -34,8 +34,9 @@ struct [[nodiscard]] ApplyResult {
     std::string summary{};  ///< what there is to approve; only with needs_approval
 };
 
-/// Keeps the record in context.settings.directory. With `one_person`, the confirmation also
-/// approves the change in every vacant role. Throws what the stages throw.
+/// Keeps the record in context.settings.directory. With `one_person`, and for tapline's own
+/// revisions, the confirmation also approves the change in every vacant role. Throws what the
+/// stages throw.
 ApplyResult apply_change(const ChangeContext& context, const ApplyRequest& request);
 
 }  // namespace tapline::change

@@ -59,7 +59,8 @@ void check_approval(
         require_waiting(change);
     }
     const std::string& author = change.people.at("author").who;
-    if (role == "reviewer" && is_same_person(author, who) && !settings.one_person) {
+    if (role == "reviewer" && is_same_person(author, who) && !settings.one_person &&
+        !(change.plan && is_own_upgrade(*change.plan))) {
         throw Error(
             ErrorKind::refused,
             "own_review",

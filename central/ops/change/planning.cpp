@@ -6,8 +6,10 @@
 
 #include <fmt/format.h>
 
+#include "central/db/access/current_schema.hpp"
 #include "central/db/access/environment.hpp"
 #include "central/db/access/grants.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/exclusions.hpp"
 #include "central/db/pg/time_zone.hpp"
 #include "central/db/sql/parse_tree.hpp"
@@ -17,7 +19,6 @@
 #include "central/ops/change/impact/lock_limit.hpp"
 #include "central/ops/change/impact/long_steps.hpp"
 #include "central/ops/change/kinds/phases.hpp"
-#include "central/ops/plan/checkout.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/carrier.hpp"
@@ -31,11 +32,9 @@
 #include "central/schema/preflight/live_data.hpp"
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/preflight/settling.hpp"
-#include "central/schema/preflight/utc_values.hpp"
 #include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/ledger.hpp"
-#include "central/schema/revision/lineages/known_heads.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -134,7 +133,7 @@ void check_roles(pg::Session& session, const Settings& settings) {
             }
         } catch (const Error& error) {
             // The change itself brings tapline's tables.
-            if (error.code() != "no_list" && error.code() != "behind_head") {
+            if (error.code() != "no_list") {
                 throw;
             }
         }
@@ -174,23 +173,27 @@ bool will_keep_alembic(pg::Session& session, const PlanRequest& request) {
     return false;
 }
 
-/// Upgrading tapline's own schema needs no checkout: the records have the bar's applied revisions.
-LineageSet load_files(
-    pg::Session& session, const std::string& directory, Plan& plan, PlanRequest& request
-) {
-    LineageSet set = planned_files(plan);
-    if (!plan.files.empty() || !request.stamp.empty() ||
-        set.front().name != revision::LineageName::app) {
-        return set;
+/// Without files, only tapline's own revisions can be pending in a database that has both lineages.
+/// Such a plan leaves the bar's lineage out, so it needs no checkout.
+LineageSet load_files(pg::Session& session, Plan& plan, const PlanRequest& request) {
+    revision::Ledger ledger(session);
+    if (plan.files.empty() && request.stamp.empty() && request.accept.empty() &&
+        !ledger.heads(revision::LineageName::app).empty() &&
+        !ledger.heads(revision::LineageName::tapline).empty()) {
+        plan.begins_at.resize(1);
     }
-    const auto heads = revision::Ledger(session).heads(revision::LineageName::app);
-    // A baseline of the standard tables has the id of the built-in revision.
-    if (revision::heads_with_files(set.front().lineage, heads) == heads &&
-        !has_edited_files(session, {set.front()}, {heads})) {
-        return set;
-    }
-    request.files = plan.files = recorded_files_at(directory, plan, heads);
     return planned_files(plan);
+}
+
+/// tapline's own revisions are a change of their own, which comes first.
+void require_own_schema(
+    pg::Session& session, const Plan& plan, const std::vector<revision::PartStep>& steps
+) {
+    const bool has_users_steps =
+        plan.begins_at.size() == 2 && std::ranges::contains(steps, 0UZ, &revision::PartStep::part);
+    if (has_users_steps && level::has(session, level::Feature::settling)) {
+        access::require_current_schema(session);
+    }
 }
 
 /// Heads as they will be once the plan's stamp is written.
@@ -461,7 +464,6 @@ Planned with_steps(
     pg::Session session(connect);
     refuse_templates(set, steps);
     refuse_excluded_objects(session, set, steps);
-    preflight::refuse_ambiguous_zones(session, set, steps);
     plan.steps = step_keys(set, steps);
     preflight::DryRun statements = preflight::dry_run(session, set, {plan.begins_at, steps});
     const lint::Report report = preflight::upgrade_findings(set, plan.begins_at, steps);
@@ -542,7 +544,7 @@ Planned make_plan(
     const DatabaseIdentity database = identify(session);
     plan.cluster = database.cluster;
     plan.database = database.name;
-    const LineageSet set = load_files(session, directory, plan, request);
+    const LineageSet set = load_files(session, plan, request);
     refuse_open_change(directory, plan, request.replaces);
     if (std::string waiting; !request.is_whole_deployment) {
         plan.target = revision::pass_waiting_contracts(session, set, plan.target, waiting);
@@ -561,6 +563,7 @@ Planned make_plan(
     plan.accept = request.accept;
     plan.begins_at = stamped(set, connect, request, plan.rows_before);
     const auto steps = steps_to_target(plan, set, plan.begins_at);
+    require_own_schema(session, plan, steps);
     const bool changes_mode = plan.keeps_alembic != revision::keeps_alembic(session);
     if (steps.empty() && request.stamp.empty() && !changes_mode && !request.is_whole_deployment) {
         refuse_empty_plan(plan);

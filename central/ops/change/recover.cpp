@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
+#include "central/db/access/current_schema.hpp"
 #include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/kinds/change_kind.hpp"
@@ -47,7 +47,7 @@ Restored roll_back(
     // A downgrade can undo a part of a half-done step; a failed restore leaves it as it was.
     const std::string half_done =
         choice.way == RollbackMethod::restore ? half_done_step(session) : "";
-    const Change change = fold(record);
+    const Change change = undone_part(fold(record));
     try {
         Restored restored;
         Losses losses(change, record, request.lose);
@@ -93,7 +93,7 @@ std::int64_t retry_refused_pours(
     std::int64_t settled = 0;
     try {
         pg::Session session(connect);
-        if (!level::has(session, level::Feature::settling)) {
+        if (access::find_schema_obstacle(session)) {
             return 0;
         }
         settle::QuarantineFilter filter;

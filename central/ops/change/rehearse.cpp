@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/access/current_schema.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/sql/analyze.hpp"
@@ -17,15 +18,12 @@
 #include "central/ops/change/restore_proof.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/steps.hpp"
-#include "central/ops/rollback/carry_settings.hpp"
 #include "central/ops/rollback/external_write_tracker.hpp"
 #include "central/schema/catalog/accepted_rules.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/schema_recorder.hpp"
 #include "central/schema/preflight/live_data.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
-#include "central/schema/revision/ledger.hpp"
-#include "central/schema/revision/lineages/settling_heads.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -48,10 +46,15 @@ std::string settling_rules(const pg::ConnectOptions& connect) {
                                                              : std::string();
 }
 
+/// Whether this program would settle here. tapline's own schema may be absent or behind.
+bool settles_here(pg::Session& session) {
+    return level::has(session, level::Feature::settling) && !access::is_behind_head(session);
+}
+
 /// Throws where no rules fit the tables, or their role lacks a right.
 void must_settle(const pg::ConnectOptions& connect) {
     pg::Session session(connect);
-    if (level::has(session, level::Feature::settling)) {
+    if (settles_here(session)) {
         bar::forget_rules();
         static_cast<void>(bar::choose_rules(session));
     }
@@ -206,15 +209,6 @@ bool verify_downgrade(const RehearsedCopy& copy, const Before& before, Rehearsal
     return true;
 }
 
-/// A change of the bar's own may leave our schema below those that this program settles into.
-bool settles_here(pg::Session& session) {
-    using revision::LineageName;
-    const revision::LineageSet ours = revision::load_lineages({std::nullopt, LineageName::tapline});
-    return revision::suffices_for_settling(
-        revision::Ledger(session).heads(LineageName::tapline), ours.front().lineage.real_heads()
-    );
-}
-
 std::vector<ReplayedPours> replay(const pg::ConnectOptions& connect) {
     std::vector<ReplayedPours> list;
     pg::Session session(connect);
@@ -255,9 +249,6 @@ std::vector<ReplayedPours> replay_after_failed_downgrade(RehearsedCopy copy) {
             context.restore_jobs
         ));
         copy.run.connect = backup::as_at_home(context.work.connect, *fresh);
-        pg::Session live(context.connect);
-        pg::Session session(fresh->database->connect());
-        carry_settings_switch(live, session);
         write_stamp(copy.plan, copy.set, copy.run);
         upgrade_copy(copy, copy.plan.target);
     }

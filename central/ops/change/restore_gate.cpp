@@ -24,6 +24,9 @@ std::string rollback_without_restore(const GateInput& input) {
             "the host's snapshot '{}' takes its place", printable(input.host_snapshot)
         );
     }
+    if (is_own_upgrade(change.planned())) {
+        return "an upgrade of tapline is never undone by a restore";
+    }
     if (only_installs_tapline(change.planned())) {
         return "`uninstall` needs none";
     }

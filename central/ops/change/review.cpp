@@ -263,6 +263,9 @@ std::string rollback_text(const Change& change) {
         return "rollback: a downgrade, proven on restored rows\n  it drops any data that others "
                "write into the tables and columns that this change adds\n";
     }
+    if (is_own_upgrade(change.planned())) {
+        return "rollback: none is proven; a restore can't take tapline's own revisions back\n";
+    }
     if (!change.host_snapshot.empty()) {
         return fmt::format(
             "rollback: the host's snapshot '{}', which tapline can neither check nor restore\n"

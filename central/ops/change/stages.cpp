@@ -11,7 +11,6 @@
 #include "central/ops/plan/reporter.hpp"
 #include "central/ops/plan/revision_copy.hpp"
 #include "central/ops/plan/steps.hpp"
-#include "central/ops/rollback/carry_settings.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
 #include "central/schema/catalog/accepted.hpp"
 #include "common/error.hpp"
@@ -110,10 +109,8 @@ Rehearsal rehearse_plan(
     copy.run.connect = backup::as_at_home(context.work.connect, restored);
     copy.maker.variables = copy.run.connect.variables;
     {
-        pg::Session live(context.connect);
         pg::Session session(copy.maker);
         pg::Transaction transaction(session);
-        carry_settings_switch(live, session);
         // The live database doesn't have these differences.
         for (catalog::Finding& finding : backup::stepwise_differences(store, restored)) {
             revision::Ledger(session).bootstrap(set.front().name);

@@ -305,7 +305,7 @@ std::string advice_from_database(
 ) {
     const Plan& plan = change.planned();
     const bool is_closed = change.state == State::closed;
-    if (is_over(change.state) && (!is_closed || newest_begun(directory, plan) != change.id)) {
+    if (is_over(change.state) && (!is_closed || newest_to_undo(directory, plan) != change.id)) {
         return {};
     }
     try {
@@ -345,8 +345,9 @@ std::string advice_without_backup(
     const std::filesystem::path& backups, const Record& record, const Change& change
 ) {
     if (change.state != State::closed || change.backup.empty() ||
+        is_own_upgrade(change.planned()) ||
         (change.rehearsal && change.rehearsal->downgrade_proven) ||
-        newest_begun(record.directory().parent_path(), change.planned()) != change.id) {
+        newest_to_undo(record.directory().parent_path(), change.planned()) != change.id) {
         return {};
     }
     try {
@@ -433,7 +434,7 @@ std::string next_among(
     const std::string& directory, const Change& change, bool interrupted, Audience audience
 ) {
     if (change.state == State::closed) {
-        if (const std::string newest = newest_begun(directory, change.planned());
+        if (const std::string newest = newest_to_undo(directory, change.planned());
             newest != change.id) {
             return fmt::format(
                 "nothing: the change is over. To roll it back, first roll back the later change {}",

@@ -21,7 +21,7 @@ RollbackPreview preview_strategy(
     Record& record,
     const RollbackStrategy& strategy
 ) {
-    const Change change = fold(record);
+    const Change change = undone_part(fold(record));
     report_lines(fmt::format("method: {} ({})\n", to_string(strategy.way), strategy.why));
     if (strategy.way == RollbackMethod::nothing) {
         return {strategy};
@@ -134,7 +134,7 @@ RollbackPreview preview_rollback(
         return preview_strategy(context, request, record, strategy);
     } catch (const Error& error) {
         if (strategy.way != RollbackMethod::downgrade || request.by_downgrade ||
-            !is_caused_by_rows(error)) {
+            !is_caused_by_rows(error) || is_own_upgrade(fold(record).planned())) {
             throw;
         }
         // The message may quote a guest's data, so it stays out of the recorded reason.

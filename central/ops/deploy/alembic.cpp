@@ -11,6 +11,7 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/rollout/removals.hpp"
 #include "central/ingest/rollout/store.hpp"
+#include "central/ops/deploy/store.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
 #include "common/error.hpp"
@@ -102,7 +103,7 @@ std::string checked_expression(
 }  // namespace
 
 void read_alembic_progress(pg::Session& session, const rollout::Publication& files, State& state) {
-    if (!bar::has_rollout_tables(session)) {
+    if (!has_rollouts(session)) {
         return;
     }
     const rollout::Plan plan = rollout::read_plan(session);

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/blockers.hpp"
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/rollout/store.hpp"
 #include "central/ops/deploy/alembic.hpp"
@@ -161,7 +160,8 @@ std::string Deployment::plan_text() const {
 }
 
 std::vector<std::string> Deployment::read_changed() const {
-    std::vector<std::string> sentences = journal_changes;
+    std::vector<std::string> sentences = own_changes;
+    sentences.append_range(journal_changes);
     if (!has_begun_postgresql) {
         return sentences;
     }
@@ -172,7 +172,7 @@ std::vector<std::string> Deployment::read_changed() const {
         moved.clear();
     }
     sentences.insert(
-        sentences.begin(),
+        sentences.begin() + std::ssize(own_changes),
         moved.empty() ? "It has started a step in PostgreSQL; `tapline-central current` shows how "
                         "far that got."
                       : fmt::format(
@@ -194,7 +194,7 @@ Facts Deployment::read_facts(const Step& step) const {
     if (!is_change && !change::is_window_open(session, window)) {
         facts.closed_window = window.from;
     }
-    if (!step.removed.empty() && bar::has_rollout_tables(session)) {
+    if (!step.removed.empty() && has_rollouts(session)) {
         facts.has_devices = !rollout::read_journals(session).empty();
         facts.are_taps_updated |=
             step.needs_updated_taps && compat::are_taps_updated(session, step.target);

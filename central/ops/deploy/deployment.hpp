@@ -26,6 +26,7 @@ struct Deployment {
     bool has_begun_postgresql = false;
     bool has_published = false;  ///< devices can now get journal revisions that backups may lack
     std::vector<std::string> journal_changes{};  ///< as sentences
+    std::vector<std::string> own_changes{};      ///< to tapline's own schema, as sentences
 
     /// Reads the files, and the state of the database if there is one.
     void read();

@@ -33,6 +33,7 @@ struct Request {
     bool when_closed = false;
     bool taps_updated = false;
     bool contract = false;
+    bool end_utc_mode = false;
 };
 
 /// Why a deployment ends before its last step.
@@ -60,7 +61,8 @@ class Operator {
 
     /// Whether a person will answer the next confirmation, and so see what precedes it.
     [[nodiscard]] virtual bool is_asked(bool is_production) const = 0;
-    [[nodiscard]] virtual bool allows_contract(const std::string& sql) = 0;
+    /// False if nobody is there to answer.
+    [[nodiscard]] virtual bool agrees(const std::string& question) = 0;
     /// These two throw Error{refused, "not_confirmed"}. The word is asked for only once.
     virtual void require_word(const std::string& database, const std::string& what) = 0;
     virtual void require_yes() = 0;
@@ -75,6 +77,8 @@ class Operator {
     [[nodiscard]] virtual change::ApplyResult apply_change(
         const change::PlanRequest& request, const std::function<void()>& on_confirmed
     ) = 0;
+    /// Restarts this machine's central if it still runs the package from before an upgrade.
+    virtual void restart_outdated_service() = 0;
     virtual void undo_change(const std::string& id, const Request& request) = 0;
 };
 

@@ -67,7 +67,7 @@ Reviewer::Reviewer(Deployment& deployment, const std::vector<change::Change>& ch
             open_ = each;
         }
     }
-    // A rollout that has begun was reviewed then, or began under an earlier release.
+    // A rollout that has begun was reviewed then.
     const rollout::Plan plan = read_published(session);
     const std::size_t unchanged = rollout::count_unchanged(plan, deployment.files);
     for (const rollout::Rollout& each : plan.rollouts) {

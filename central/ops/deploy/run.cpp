@@ -11,7 +11,6 @@
 #include "central/ops/deploy/run_undo.hpp"
 #include "central/ops/deploy/settling.hpp"
 #include "central/ops/deploy/store.hpp"
-#include "central/schema/revision/ledger.hpp"
 #include "common/log.hpp"
 #include "common/revision/retirement.hpp"
 #include "common/strings.hpp"
@@ -72,7 +71,7 @@ void check_journal_files(const Deployment& deployment) {
 
 void name_pending_devices(const Deployment& deployment) {
     pg::Session session = deployment.connect();
-    if (deployment.files.count == 0 || !bar::has_rollout_tables(session)) {
+    if (deployment.files.count == 0 || !has_rollouts(session)) {
         return;
     }
     std::vector<std::string> lines;
@@ -104,7 +103,6 @@ class Runner {
         : deployment_(deployment), reviewer_(deployment, changes), settling_(deployment) {}
 
     Result run() {
-        settling_.refuse_old_centrals();
         if (deployment_.request.when_closed) {
             restrict_to_closing_time(deployment_);
         }
@@ -224,7 +222,7 @@ class Runner {
             const revision::Revision* file = find_file(deployment_.files, step, id);
             sql += file == nullptr ? id + "\n" : terminal_text(file->upgrade.raw);
         }
-        return deployment_.person.allows_contract(sql);
+        return deployment_.person.agrees(sql + "Run this contract now?");
     }
 
     /// The contract may run months later, and through another command.
@@ -232,7 +230,7 @@ class Runner {
         pg::Session session = deployment_.connect();
         for (const Step& step : deployment_.steps) {
             if (deployment_.request.taps_updated && step.needs_updated_taps &&
-                bar::has_rollout_tables(session)) {
+                has_rollouts(session)) {
                 rollout::record_taps_updated(session, step.target, revision::who());
             }
         }
@@ -276,9 +274,6 @@ Result deploy_files(Deployment& deployment) {
     if (!deployment.request.dry_run) {
         return explain_stop(deployment, Runner(deployment, changes).run());
     }
-    if (deployment.site) {
-        SettlingGuard(deployment).refuse_old_centrals();
-    }
     if (!deployment.steps.empty() && deployment.steps.front().target.empty()) {
         deployment.not_rehearsed = deployment.steps.front().revisions;
         deployment.person.warn(
@@ -310,13 +305,6 @@ std::string success_text(const Deployment& deployment) {
 }  // namespace
 
 Stop run_without_files(Deployment& deployment) {
-    pg::Session session = deployment.connect();
-    const auto own = revision::load_lineages({std::nullopt, revision::LineageName::tapline});
-    if (revision::Ledger(session).heads(revision::LineageName::tapline) !=
-        own.front().lineage.real_heads()) {
-        return {
-            "behind_head", "tapline's own schema is older: run `tapline-central change apply`."};
-    }
     return explain_stop(deployment, std::nullopt)
         .value_or(Stop{"", "This bar has no revisions of its own, so none is missing.", 0});
 }

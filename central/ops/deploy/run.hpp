@@ -8,7 +8,7 @@ namespace tapline::deploy {
 /// A run that reaches its end returns a Stop without a reason, and with the exit code 0.
 [[nodiscard]] Stop run(Deployment& deployment);
 
-/// The same for a bar that has no revisions of its own, so that only tapline's can be pending.
+/// The same for a bar that has no revisions of its own.
 [[nodiscard]] Stop run_without_files(Deployment& deployment);
 
 }  // namespace tapline::deploy

@@ -5,14 +5,12 @@
 #include <fmt/format.h>
 
 #include "central/db/access/grants.hpp"
-#include "central/db/level/schema_level.hpp"
-#include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/devices/centrals.hpp"
 #include "central/ingest/offline/replay.hpp"
 #include "central/ingest/pours/stored_values.hpp"
 #include "central/ops/deploy/alembic.hpp"
+#include "central/ops/deploy/store.hpp"
 #include "central/ops/health/problems.hpp"
-#include "central/schema/preflight/hazards.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 
@@ -20,36 +18,10 @@ namespace tapline::deploy {
 
 namespace {
 
-// $1 the seconds after which a central is silent -> whether each can read column rules
-constexpr std::string_view running_centrals_sql = R"sql(
-SELECT name, version, (string_to_array(substring(version FROM '^[0-9]{1,6}[.][0-9]{1,6}'), '.')::int[] >= '{0,3}') IS NOT FALSE
-FROM tapline.central WHERE NOT stopped AND seen_at > now() - make_interval(secs => $1::bigint) ORDER BY name
-)sql";
-
-struct RunningCentral {
-    std::string name;
-    std::string version;
-    bool reads_column_rules = true;
-};
-
-std::vector<RunningCentral> running_centrals(pg::Session& session) {
-    if (!level::has(session, level::Feature::centrals)) {
-        return {};
-    }
-    return pg::decode_all<RunningCentral>(
-        session.query(running_centrals_sql, fleet::central_silent_after_s)
-    );
-}
-
-bool has_column_rules(const Deployment& deployment) {
-    if (!deployment.state.manages_app) {
-        return deployment.files.count > 0;
-    }
-    auto stored = preflight::stored_rules_at(
-        {deployment.lineages.front()}, {deployment.files.app.real_heads()}
-    );
-    return !bar::take_column_rules(stored).empty();
-}
+// $1 the seconds after which a central is silent
+constexpr std::string_view running_centrals_sql =
+    "SELECT FROM tapline.central WHERE NOT stopped AND seen_at > now() - make_interval(secs => "
+    "$1::bigint)";
 
 }  // namespace
 
@@ -75,24 +47,6 @@ void SettlingGuard::note_rules(pg::Session& session) {
     }
 }
 
-void SettlingGuard::refuse_old_centrals() const {
-    pg::Session session = deployment_.connect();
-    for (const RunningCentral& central : running_centrals(session)) {
-        if (!central.reads_column_rules && has_column_rules(deployment_)) {
-            throw Error(
-                ErrorKind::refused,
-                "old_central",
-                fmt::format(
-                    "{} runs `serve` {}, which can't settle with the rules of added columns",
-                    printable(central.name),
-                    printable(central.version)
-                ),
-                "upgrade its package, restart `serve`, and deploy again"
-            );
-        }
-    }
-}
-
 void SettlingGuard::grant_rights() const {
     pg::Session session = deployment_.connect();
     for (const std::string& role : access::grant_rights_of_rules(session)) {
@@ -103,12 +57,12 @@ void SettlingGuard::grant_rights() const {
 void SettlingGuard::require_settling(const Step* rollout) {
     pg::Session session = deployment_.connect();
     can_settle_ = false;
-    if (!level::has(session, level::Feature::settling)) {
+    if (!has_rollouts(session)) {
         return;
     }
     try {
         bar::forget_rules();
-        if (!deployment_.state.manages_app && bar::has_rollout_tables(session)) {
+        if (!deployment_.state.manages_app) {
             const std::size_t end =
                 rollout == nullptr
                     ? deployed_
@@ -132,7 +86,7 @@ void SettlingGuard::require_settling(const Step* rollout) {
         can_settle_ = true;
     } catch (const Error& error) {
         if (rollout != nullptr || error.kind() != ErrorKind::refused ||
-            !running_centrals(session).empty()) {
+            !session.query(running_centrals_sql, fleet::central_silent_after_s).empty()) {
             throw;
         }
         deployment_.person.warn(fmt::format("warning: no pour would settle now: {}\n", error.what())

@@ -11,9 +11,6 @@ class SettlingGuard {
   public:
     explicit SettlingGuard(const Deployment& deployment);
 
-    /// Throws Error{refused, "old_central"} if one is running that can't read column rules.
-    void refuse_old_centrals() const;
-
     /// Stores the rules that Alembic's revisions lack, grants what the rules need, and checks them.
     /// `rollout` is the step for the journals that starts next, if any. Throws Error{refused,
     /// "bad_rules" | "missing_grants" | "unknown_schema"}, but only warns if there is no such step

@@ -74,7 +74,7 @@ class StepPlanner {
         steps_.push_back(std::move(step));
     }
 
-    /// It is a change of its own, so that undoing a column doesn't downgrade tapline.
+    /// Installs tapline. Its later revisions are applied before anything is planned.
     void add_own_schema() {
         std::vector<std::string> ids = pending(files_.tapline);
         if (ids.size() == files_.tapline.revisions().size() && !files_.app.empty() &&

@@ -7,9 +7,9 @@
 #include <nlohmann/json.hpp>
 
 #include "central/db/compat/fleet_terms.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/rollout/store.hpp"
 #include "central/ops/deploy/alembic.hpp"
 #include "central/schema/revision/ledger.hpp"
@@ -75,8 +75,12 @@ std::vector<Step> users_steps(const rollout::Publication& files, std::vector<Ste
 
 }  // namespace
 
+bool has_rollouts(pg::Session& session) {
+    return level::may(session, "rollout");
+}
+
 rollout::Plan read_published(pg::Session& session) {
-    return bar::has_rollout_tables(session) ? rollout::read_plan(session) : rollout::Plan();
+    return has_rollouts(session) ? rollout::read_plan(session) : rollout::Plan();
 }
 
 rollout::Publication publication_of(
@@ -130,8 +134,7 @@ std::string last_undo_time(pg::Session& session) {
     constexpr std::string_view sql = R"sql(
 SELECT to_char(max(at) AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"') FROM tapline.rollout_event WHERE action = 'undo'
 )sql";
-    return bar::has_rollout_tables(session) ? session.run(sql)[0].optional_text(0).value_or("")
-                                            : "";
+    return has_rollouts(session) ? session.run(sql)[0].optional_text(0).value_or("") : "";
 }
 
 State read_state(
@@ -181,7 +184,7 @@ std::vector<Candidate> read_candidates(pg::Session& session, const rollout::Publ
         }
         const bool is_skipped =
             !plan.rollouts.empty() && plan.rollouts.front().skipped.contains(journal.device);
-        behind.back().is_ready &= ordinal && journal.online && journal.supported.value_or(false) &&
+        behind.back().is_ready &= ordinal && journal.online && journal.has_report &&
                                   journal.accepts_remote && !is_skipped;
     }
     std::map<std::string, std::size_t> recency;
@@ -207,7 +210,7 @@ void record_deployment(
     const std::string& who
 ) {
     std::vector<Step> own = users_steps(files, steps);
-    if (own.empty() || !bar::has_rollout_tables(session)) {
+    if (own.empty() || !has_rollouts(session)) {
         return;
     }
     const LastDeployment last = last_deployment(session);
@@ -264,8 +267,7 @@ std::vector<std::string> read_app_heads(pg::Session& session) {
 
 bool is_undo_unfinished(pg::Session& session) {
     const auto heads = read_app_heads(session);
-    const LastDeployment last =
-        bar::has_rollout_tables(session) ? last_deployment(session) : LastDeployment();
+    const LastDeployment last = has_rollouts(session) ? last_deployment(session) : LastDeployment();
     const rollout::Plan plan = read_published(session);
     return last.is_undone && std::ranges::any_of(last.steps, [&](const Step& step) {
                const auto first = plan.ordinal_of(step.revisions.front());

@@ -22,7 +22,10 @@ namespace tapline::deploy {
 /// When the newest undo began, in ISO 8601 and UTC; "" if there was none.
 [[nodiscard]] std::string last_undo_time(pg::Session& session);
 
-/// Empty before the tables of rollouts exist.
+/// False in a database that a deployment has yet to install tapline in.
+[[nodiscard]] bool has_rollouts(pg::Session& session);
+
+/// Empty unless has_rollouts().
 [[nodiscard]] rollout::Plan read_published(pg::Session& session);
 
 /// `set` has the lineages that tapline migrates. Throws if the files don't fit what is applied or

@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/settling_rules/choose.hpp"
 #include "central/db/sql/analyze.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/ingest/rollout/removals.hpp"
@@ -199,9 +198,6 @@ change::TextsByName vanished_journal_files(pg::Session& session, const std::stri
 std::string add_vanished_files(
     pg::Session& session, const std::string& checkout, const std::filesystem::path& into
 ) {
-    if (!bar::has_rollout_tables(session)) {
-        return {};
-    }
     const bool has_folders = revision::has_lineage_folders(checkout);
     change::TextsByName files =
         has_folders ? vanished_journal_files(session, checkout) : change::TextsByName();
@@ -235,7 +231,6 @@ std::string add_vanished_files(
 }
 
 UndoPlan plan_undo(pg::Session& session, const rollout::Publication& files, const State& state) {
-    bar::require_rollout_tables(session);
     std::vector<Step> steps = last_deployment(session).steps;
     if (steps.empty()) {
         throw Error(

@@ -3,7 +3,6 @@
 #include <filesystem>
 #include <utility>
 
-#include "central/db/level/capabilities.hpp"
 #include "central/ops/doctor/checks.hpp"
 #include "central/ops/health/check_results.hpp"
 #include "central/ops/health/read.hpp"
@@ -98,10 +97,7 @@ void BackgroundChecks::store(pg::Session& session, const Report& report) const {
 void BackgroundChecks::with_session(const std::function<void(pg::Session&)>& work) {
     try {
         pg::Session session = health::connect_for_checks(scope_.database().url, "tapline checks");
-        // Between an upgrade and its `grants`, the problem missing_grants says what is wrong.
-        if (level::may(session, "check_result", level::Right::insert)) {
-            work(session);
-        }
+        work(session);
         has_warned_ = false;
     } catch (const std::exception& error) {
         // The results go stale, which is a problem of its own.

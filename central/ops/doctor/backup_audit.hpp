@@ -30,7 +30,7 @@ class BackupAudit {
     [[nodiscard]] Backups inspect(Backups backups);
 
     /// Inspects the database's backups, and stores what has changed. Devices may then no longer
-    /// prune what only a lost backup held. It needs t0023_checks.
+    /// prune what only a lost backup held.
     void record(pg::Session& session);
 
   private:

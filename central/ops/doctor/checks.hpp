@@ -14,7 +14,7 @@ struct DatabaseFacts {
     std::string data_directory;  ///< empty unless it is on this machine and this role may see it
 };
 
-/// Returns nullopt if the database can't be reached.
+/// Returns nullopt if the database can't be reached, or the gate refuses it.
 [[nodiscard]] std::optional<DatabaseFacts> check_database(const Scope& scope, Report& report);
 
 // `serve` runs these too.

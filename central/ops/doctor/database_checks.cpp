@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/access/current_schema.hpp"
 #include "central/ops/doctor/checks.hpp"
 #include "central/ops/health/assessment.hpp"
 #include "central/ops/health/check_results.hpp"
@@ -11,6 +12,8 @@
 #include "central/ops/health/read.hpp"
 #include "central/ops/health/reporter.hpp"
 #include "central/ops/health/server_problems.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/own_tables.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::central_doctor {
@@ -90,26 +93,16 @@ class StateChecks {
         if (!running.empty() || state_.unread.contains("centrals")) {
             check_part("centrals", joined(running, "; "));
             explain_unchecked_centrals();
-        } else if (const auto problem = health::no_central_problem(state_)) {
-            report_.add_finding("centrals", problem->code, "No central reports to this database.");
         } else {
-            report_.add(
-                {"centrals",
-                 Verdict::unknown,
-                 "this needs the revision t0019_server",
-                 "Run `tapline-central upgrade` (`change apply` in production), and repeat "
-                 "`grants`."}
-            );
+            report_.add_finding("centrals", "no_central", "No central reports to this database.");
         }
     }
 
     void check_alerts() {
-        if (state_.unread.contains("alerts") || (state_.alerts && state_.alerts->is_on)) {
+        if (state_.unread.contains("alerts") || state_.alerts.is_on) {
             check_part("alerts", "no webhook has refused a message; `alerts test` sends one");
-        } else if (state_.alerts) {
-            report_.add({"alerts", Verdict::skip, "no central sends alerts"});
         } else {
-            report_.add({"alerts", Verdict::unknown, "this needs the revision t0018_fleet"});
+            report_.add({"alerts", Verdict::skip, "no central sends alerts"});
         }
     }
 
@@ -130,15 +123,13 @@ class StateChecks {
                 "the copy command last succeeded with the backup from " + copy.newest.iso_utc()
             );
         } else {
-            const char* why = copy.is_recorded ? "the first copy isn't due yet"
-                                               : "this needs the revision t0019_server";
-            report_.add({"backup_copy", Verdict::unknown, why});
+            report_.add({"backup_copy", Verdict::unknown, "the first copy isn't due yet"});
         }
     }
 
     void check_nightly(const std::string& id, bool is_shown) {
         const auto problems = take_stored(id);
-        const auto results = state_.checks.value_or(std::vector<health::CheckResult>());
+        const auto& results = state_.checks;
         const auto result =
             std::ranges::find(results, id, [](const auto& one) { return one.check.id; });
         if (!is_shown) {
@@ -175,7 +166,7 @@ class StateChecks {
                 {"fleet",
                  Verdict::unknown,
                  "no recent report covers every check of " + first_few(unchecked, 5),
-                 "On each, upgrade tapline-agent and run `sudo tapline-agent report`. Its `status` "
+                 "On each, run `sudo tapline-agent report`. Its `status` "
                  "says what it can't check."}
             );
         } else {
@@ -186,7 +177,7 @@ class StateChecks {
   private:
     /// The service may be unable to check what the doctor, under sudo, can.
     void explain_unchecked_centrals() {
-        const auto results = state_.checks.value_or(std::vector<health::CheckResult>());
+        const auto& results = state_.checks;
         for (const health::Central& central : health::running_centrals(state_)) {
             if (std::ranges::find(results, central.name, &health::CheckResult::source) ==
                 results.end()) {
@@ -194,7 +185,7 @@ class StateChecks {
                     {"centrals",
                      Verdict::unknown,
                      central.name + " has stored no results of its own checks",
-                     "Unless it has only just started, upgrade it and the database."}
+                     "Unless it has only just started, read its log."}
                 );
             }
             for (const health::CheckResult& result : results) {
@@ -246,7 +237,7 @@ class StateChecks {
             "settings", "units", "ping", "wal_archive"};
         return problem.kind == "server_check" &&
                !std::ranges::contains(only_by_serve, problem.subject) &&
-               std::ranges::none_of(*state_.checks, [&problem](const health::CheckResult& result) {
+               std::ranges::none_of(state_.checks, [&problem](const health::CheckResult& result) {
                    return result.check.code == problem.code &&
                           !health::is_on_this_host(result.source);
                });
@@ -257,19 +248,45 @@ class StateChecks {
     std::vector<health::Problem> problems_;
 };
 
-void check_revisions(const Scope& scope, pg::Session& session, Report& report) {
-    try {
-        report.add({"revisions", Verdict::ok, scope.check_revisions(session)});
-    } catch (const Error& error) {
-        report.add_error("revisions", error);
+std::string applied_heads(pg::Session& session) {
+    std::vector<std::string> heads;
+    for (const auto& part : revision::without_foreign_app(revision::load_lineages({}), session)) {
+        heads.append_range(revision::Ledger(session).heads(part.name));
+    }
+    return joined(heads);
+}
+
+void report_obstacle(const Error& obstacle, Report& report) {
+    report.add({"database", Verdict::ok, "PostgreSQL answers"});
+    for (const std::string id : state_check_ids) {
+        if (id == "revisions") {
+            report.add_problems(id, {health::schema_problem(obstacle)}, "");
+        } else {
+            report.add({id, Verdict::skip, "this needs tapline's current schema"});
+        }
     }
 }
 
-DatabaseFacts check_state(const Scope& scope, const pg::DatabaseUrl& url, Report& report) {
+std::optional<DatabaseFacts> check_state(
+    const Scope& scope, const pg::DatabaseUrl& url, Report& report
+) {
     pg::Session session = health::connect_for_checks(url.url, doctor_application);
+    health::State gate;
+    std::optional<Error> obstacle;
+    std::string heads;
+    health::read_part(session, gate, "revisions", [&] {
+        obstacle = access::find_schema_obstacle(session);
+        heads = obstacle ? "" : applied_heads(session);
+    });
+    if (obstacle) {
+        report_obstacle(*obstacle, report);
+        return std::nullopt;
+    }
     DatabaseFacts facts;
     health::IdleTapFinder idle_taps;
     facts.state = health::read_state(session, idle_taps);
+    facts.state.unread.merge(gate.unread);
+    health::read_stale_grants(session, facts.state);
     facts.state.policy = scope.policy;
     report.ignore(health::accepted_names(facts.state));
     facts.clock_offset_ms = health::measure_clock_offset_ms(session);
@@ -289,7 +306,7 @@ DatabaseFacts check_state(const Scope& scope, const pg::DatabaseUrl& url, Report
     );
     checks.check_part("durability", "fsync, full_page_writes and autovacuum are on");
     check_locale(session, report);
-    check_revisions(scope, session, report);
+    checks.check_part("revisions", heads);
     checks.check_part("rules", "the settling rules fit the schema, and their history is recorded");
     check_indexes(session, report);
     checks.check_hold();

@@ -18,8 +18,6 @@ struct Scope {
     std::function<pg::DatabaseUrl()> database;
     std::function<std::optional<trust::Paths>()> tls;
     std::filesystem::path page_certificate;  ///< empty if there is none that this user can read
-    /// Throws if `serve` would refuse the database's revisions, and otherwise returns them.
-    std::function<std::string(pg::Session&)> check_revisions;
     std::string backup_directory;
     std::string changes_directory;
     std::filesystem::path public_key_file;

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "central/db/level/schema_level.hpp"
+#include "central/db/access/current_schema.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/ingest/fleet/backups.hpp"
 #include "central/ingest/reconcile/report.hpp"
@@ -33,7 +33,7 @@ constexpr std::string_view backup_check_sources_sql =
     "SELECT DISTINCT source FROM tapline.check_result WHERE check_id = 'recovery_key'";
 
 bool can_store(pg::Session& session) {
-    return fleet::records_backups(session) && level::has(session, level::Feature::stored_checks);
+    return fleet::records_backups(session) && !access::find_schema_obstacle(session);
 }
 
 /// Where the bar's revisions may be: built in, in the settings, or in the record of a change.
@@ -105,20 +105,17 @@ void check_balances(const pg::ConnectOptions& connect, Report& report) {
         report.add_finding(
             "balances", "unbalanced", "The books have differences that no receipt explains."
         );
-    } else if (books.unreadable_tables.empty()) {
-        report.add({"balances", Verdict::ok, "`reconcile` finds no difference"});
     } else {
-        report.add(
-            {"balances",
-             Verdict::unknown,
-             "this role may not read " + joined(books.unreadable_tables)}
-        );
+        report.add({"balances", Verdict::ok, "`reconcile` finds no difference"});
     }
 }
 
 }  // namespace
 
 void run_nightly_checks(const Scope& scope, const pg::ConnectOptions& connect, Report& report) {
+    if (pg::Session session(connect); access::find_schema_obstacle(session)) {
+        return;
+    }
     Report results;
     results.attempt("drift", [&] { check_schema_drift(scope, connect, results); });
     results.attempt("balances", [&] { check_balances(connect, results); });

@@ -7,8 +7,8 @@
 
 namespace tapline::central_doctor {
 
-/// Adds the results of the checks `drift` and `balances`, and stores all three if the database has
-/// t0023_checks. Throws only if it can't connect or store.
+/// Adds the results of the checks `drift` and `balances`, and stores all three. It does nothing
+/// while the gate refuses the database. Throws only if it can't connect or store.
 void run_nightly_checks(const Scope& scope, const pg::ConnectOptions& connect, Report& report);
 
 struct BackupOutcome {
@@ -19,7 +19,7 @@ struct BackupOutcome {
     bool is_by_unit = false;
 };
 
-/// Stores the outcome of `backup take`. Returns false before t0023_checks, and on a standby.
+/// Stores the outcome of `backup take`. Returns false on a standby, and if the gate refuses.
 [[nodiscard]] bool store_backup_outcome(
     const pg::ConnectOptions& connect, const BackupOutcome& outcome
 );

@@ -16,7 +16,7 @@ namespace {
 /// A silent central is a problem of its own, which its last results would only repeat.
 std::vector<CheckResult> current_results(const State& state) {
     const std::vector<Central> running = running_centrals(state);
-    std::vector<CheckResult> results = state.checks.value_or(std::vector<CheckResult>());
+    std::vector<CheckResult> results = state.checks;
     std::erase_if(results, [&running](const CheckResult& result) {
         return result.check.id == activity_check ||
                (!result.source.empty() &&
@@ -64,11 +64,9 @@ std::vector<Problem> DeviceRules::open_problems_of(const Device& device) const {
 }
 
 const checks::Check* last_run_of_backup_unit(const State& state) {
-    if (state.checks) {
-        for (const CheckResult& result : *state.checks) {
-            if (result.check.id == backup_unit_check) {
-                return &result.check;
-            }
+    for (const CheckResult& result : state.checks) {
+        if (result.check.id == backup_unit_check) {
+            return &result.check;
         }
     }
     return nullptr;
@@ -140,9 +138,6 @@ std::vector<std::string> find_unchecked(const State& state) {
         if (std::ranges::find(results, central.name, &CheckResult::source) == results.end()) {
             ids.insert("centrals");
         }
-    }
-    if (!state.centrals) {
-        ids.insert("centrals");
     }
     const auto lacks_lag = [](const Standby& standby) { return !standby.lag_bytes; };
     if (std::ranges::any_of(state.replication.standbys, lacks_lag)) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/array.hpp"
 #include "central/ops/health/columns.hpp"
 #include "common/error.hpp"
@@ -102,10 +101,7 @@ void store_checks(
     transaction.commit();
 }
 
-std::optional<std::vector<CheckResult>> read_check_results(pg::Session& session) {
-    if (!level::has(session, level::Feature::stored_checks)) {
-        return std::nullopt;
-    }
+std::vector<CheckResult> read_check_results(pg::Session& session) {
     const pg::Transaction rolled_back(session, unconverted_results_sql);
     const pg::Result rows = session.query(check_results_sql, max_check_results + 1);
     if (rows.rows() > max_check_results) {

@@ -22,7 +22,7 @@ inline constexpr std::array<std::string_view, 2> nightly_checks{"drift", "balanc
 inline constexpr std::int64_t max_check_results = 20'000;
 
 /// Replaces the source's results of these checks. A check that couldn't run leaves its earlier
-/// problems in place. Needs t0023_checks, and an open transaction.
+/// problems in place. It needs an open transaction.
 void store_results(
     pg::Session& session,
     const std::string& source,
@@ -38,7 +38,7 @@ void store_checks(
     std::optional<std::int64_t> lifetime_s
 );
 
-/// Returns nullopt before t0023_checks. Throws Error{data, "too_many_rows"}.
-[[nodiscard]] std::optional<std::vector<CheckResult>> read_check_results(pg::Session& session);
+/// Throws Error{data, "too_many_rows"}.
+[[nodiscard]] std::vector<CheckResult> read_check_results(pg::Session& session);
 
 }  // namespace tapline::health

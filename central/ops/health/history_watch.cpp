@@ -7,7 +7,7 @@ namespace tapline::health {
 std::vector<bar::HistoryLapse> read_stopped_histories(
     pg::Session& session, const bar::Rules& rules
 ) {
-    const pg::Result found = bar::queue_history_lapses(session, rules.has_stored_lapses).get();
+    const pg::Result found = bar::queue_history_lapses(session).get();
     auto lapses = bar::lapses_for_rules(found, rules);
     std::erase_if(lapses, [&session](const bar::HistoryLapse& lapse) {
         return lapse.repair_sql.empty() ||

@@ -172,7 +172,7 @@ void IdleTapFinder::store(pg::Session& session, When now) {
 
 bool mark_stored_activity(State& state) {
     bool is_stored = false;
-    for (const CheckResult& result : state.checks.value_or(std::vector<CheckResult>())) {
+    for (const CheckResult& result : state.checks) {
         const checks::Check& check = result.check;
         if (check.id != activity_check || result.expires.utc_s < state.now.utc_s) {
             continue;

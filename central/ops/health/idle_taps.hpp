@@ -17,13 +17,13 @@ namespace tapline::health {
 /// then reads only the receipts that are new.
 class IdleTapFinder {
   public:
-    /// Sets Device::idle_since and Device::shares_tap_with. It needs the revision t0009_page.
+    /// Sets Device::idle_since and Device::shares_tap_with.
     void mark(pg::Session& session, When now, std::vector<Device>& devices);
 
     /// Reads the pours that it hasn't seen yet. An early call spares the first mark() that work.
     void read_activity(pg::Session& session, std::int64_t now_s);
 
-    /// Stores the result for all readers, if it is slow to find. It needs t0023_checks.
+    /// Stores the result for all readers, if it is slow to find.
     void store(pg::Session& session, When now);
 
   private:

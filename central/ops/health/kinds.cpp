@@ -98,9 +98,6 @@ constexpr auto kind_table = std::to_array<Kind>({
      "replication",
      "The replication slot {0} is lost: the WAL that it needs is gone."},
     {"central_silent", "centrals", "The central {0} has stopped reporting."},
-    {"missing_grants",
-     "centrals",
-     "The central {0} can't check everything, because its role {1} lacks rights."},
     {"tls_differs", "centrals", "These centrals don't all have the same CAs: {0}."},
     {"ca_certificate", "centrals", "The last day of the CA's certificate is {0}."},
     {"server_disk", "centrals", "A disk of {0} is nearly full: {1} MiB are free."},
@@ -110,6 +107,8 @@ constexpr auto kind_table = std::to_array<Kind>({
     {"page_off", "centrals", "The page of {0} is off: {1}"},
     {"webhook", "alerts", "Alerts don't reach a webhook: {0}"},
     {"unread", "", "The part “{0}” could not be read: {1}"},
+    // Only `status` and the doctor find this, because the service may not read the list of roles.
+    {"missing_grants", "revisions", "The role {0} lacks rights on tapline's tables."},
     // Only `status` finds this, because the service can't look into homes.
     {"recovery_key_here", "checks", "The recovery key still lies on the server, in {0}."},
     {"utc_days", "checks", "Days are counted in UTC, but this server's time zone is {0}."},

@@ -74,8 +74,7 @@ void add_backup_problems(const State& state, std::vector<Problem>& problems) {
     add_backup_faults(state.backups, problems);
     const OffsiteCopy& copy = state.offsite;
     const std::int64_t copied_s = std::max(copy.newest.utc_s, copy.required_since.utc_s);
-    const bool overdue = copy.is_recorded &&
-                         state.now.utc_s - copied_s > state.policy.nightly_limit_s() + copy_grace_s;
+    const bool overdue = state.now.utc_s - copied_s > state.policy.nightly_limit_s() + copy_grace_s;
     if (!copy.required_since.known() && !state.policy.has_copy_command) {
         // Another tool may make the copies, and record them with `mark-verified --copied`.
         if (overdue || !copy.newest.known()) {
@@ -370,6 +369,21 @@ void explain_by_lost_revisions(const std::set<std::string>& lost, std::vector<Pr
                (problem.kind == "other_revisions" && lost.contains(problem.detail));
     });
     problems.push_back({"lost_deployment", "", {}, joined(lost)});
+}
+
+Problem schema_problem(const Error& obstacle) {
+    return {
+        .kind = "server_check",
+        .key = obstacle.code(),
+        .subject = "revisions",
+        .detail = fmt::format(
+            "Central of this release settles nothing, because {}. The taps keep pouring, and keep "
+            "their pours.",
+            obstacle.what()
+        ),
+        .advice = "To end that, " + obstacle.hint() + ".",
+        .code = obstacle.code(),
+        .severity = ProblemSeverity::critical};
 }
 
 Problem value_problem(const pours::ValueProblem& found, When now) {

@@ -1,10 +1,11 @@
-// Decides what needs attention. `fleet`, the page and the alerts all show this list, with the
+// Decides what needs attention. `status`, the page and the alerts all show this list, with the
 // remedies of the catalogue. Pure.
 #pragma once
 
 #include <string_view>
 
 #include "central/ops/health/state.hpp"
+#include "common/error.hpp"
 #include "common/problem_catalog.hpp"
 
 namespace tapline::health {
@@ -51,6 +52,10 @@ void add_backup_faults(const std::vector<VerifiedBackup>& backups, std::vector<P
 /// Adds the devices that get no later revision: they wait to drop a column, or have an unpublished
 /// revision.
 void add_stuck_devices(const rollout::Overview& overview, std::vector<Problem>& problems);
+
+/// The only problem that `status` and the doctor show of a database that the gate refuses.
+/// obstacle: from access::find_schema_obstacle().
+[[nodiscard]] Problem schema_problem(const Error& obstacle);
 
 [[nodiscard]] Problem value_problem(const pours::ValueProblem& found, When now);
 

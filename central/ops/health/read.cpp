@@ -3,12 +3,10 @@
 #include <algorithm>
 #include <array>
 
-#include "central/db/compat/blockers.hpp"
-#include "central/db/level/schema_level.hpp"
+#include "central/db/access/grants.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/findings.hpp"
 #include "central/ingest/pours/flags.hpp"
-#include "central/ingest/pours/store.hpp"
 #include "central/ingest/settle/recovery/gaps.hpp"
 #include "central/ops/health/check_results.hpp"
 #include "central/ops/health/columns.hpp"
@@ -25,7 +23,7 @@ namespace {
 
 // A hold that ends in 9999 is a pause, whose end nobody knows.
 constexpr std::string_view safety_sql = R"sql(
-SELECT (SELECT max(begun_at) FROM tapline.backup WHERE verified_at IS NOT NULL),
+SELECT (SELECT max(begun_at) FROM tapline.backup WHERE verified_at IS NOT NULL AND (fault IS NULL OR copied_at IS NOT NULL)),
     h.opened_at, CASE WHEN h.ends_at < '9999-01-01Z' THEN h.ends_at END, left(h.reason, 300)
 FROM (SELECT) one
 LEFT JOIN tapline.hold h ON h.closed_at IS NULL AND (h.ends_at IS NULL OR h.ends_at > now())
@@ -34,16 +32,8 @@ LEFT JOIN tapline.hold h ON h.closed_at IS NULL AND (h.ends_at IS NULL OR h.ends
 constexpr std::string_view offsite_sql = R"sql(
 SELECT (SELECT updated_at FROM tapline.setting WHERE key = 'backup.copy_required'),
     (SELECT left(value, 300) FROM tapline.setting WHERE key = 'backup.copy_error'),
-    EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'tapline.backup'::regclass AND attname = 'copied_at'
-        AND has_column_privilege(attrelid, attnum, 'SELECT'))
+    (SELECT max(begun_at) FROM tapline.backup WHERE copied_at IS NOT NULL)
 )sql";
-
-constexpr std::string_view newest_copy_sql =
-    "SELECT max(begun_at) FROM tapline.backup WHERE copied_at IS NOT NULL";
-
-constexpr std::string_view newest_usable_sql =
-    "SELECT max(begun_at) FROM tapline.backup"
-    " WHERE verified_at IS NOT NULL AND (fault IS NULL OR copied_at IS NOT NULL)";
 
 constexpr std::string_view verified_backups_sql =
     "SELECT backup_id, host, directory, fault FROM tapline.backup WHERE verified_at IS NOT NULL"
@@ -70,20 +60,8 @@ std::set<std::string> read_lost_revisions(pg::Session& session, const rollout::O
                                                                        : heads;
 }
 
-/// An older revision has nothing to show, but forgotten grants must not hide flags and gaps.
-void require_grants_of_records(pg::Session& session) {
-    if (level::has(session, level::Feature::periods)) {
-        pours::require_charge_records(session);
-    }
-}
-
 void read_flags(pg::Session& session, State& state) {
-    const auto unseen = pours::count_unseen(session);
-    if (!unseen) {
-        require_grants_of_records(session);
-        return;
-    }
-    for (const pours::FlagCount& flag : unseen->by_flag) {
+    for (const pours::FlagCount& flag : pours::count_unseen(session).by_flag) {
         if (flag.pours > 0) {
             const When since = read_time(session, flag.oldest_us.value_or(0) / 1'000'000);
             state.flags.push_back({flag.name, flag.pours, since});
@@ -92,10 +70,6 @@ void read_flags(pg::Session& session, State& state) {
 }
 
 void read_gaps(pg::Session& session, State& state) {
-    if (!bar::has_charge_records(session)) {
-        require_grants_of_records(session);
-        return;
-    }
     for (const settle::Gap& gap : settle::list_gaps(session, settle::GapFilter::unseen)) {
         const When from = when_of(in_zone(session, gap.lost_from));
         state.gaps.push_back({gap.id, from, when_of(in_zone(session, gap.lost_until))});
@@ -104,14 +78,6 @@ void read_gaps(pg::Session& session, State& state) {
         if (journal.is_replaced) {
             state.journals_in_gap.emplace_back(journal.device, journal.id);
         }
-    }
-}
-
-void read_rollout_status(pg::Session& session, State& state) {
-    state.rollout = read_rollout(session);
-    // Forgotten grants must not hide a stopped rollout.
-    if (!state.rollout && compat::has_ever_published(session)) {
-        bar::require_rollout_tables(session);
     }
 }
 
@@ -124,14 +90,8 @@ void read_safety(pg::Session& session, State& state) {
         state.hold_reason
     );
     OffsiteCopy& copy = state.offsite;
-    pg::decode_into(session.run(offsite_sql)[0], copy.required_since, copy.error, copy.is_recorded);
-    if (copy.is_recorded) {
-        pg::decode_into(session.run(newest_copy_sql)[0], copy.newest);
-    }
-    if (level::has(session, level::Feature::stored_checks)) {
-        pg::decode_into(session.run(newest_usable_sql)[0], state.backup);
-        state.backups = read_verified_backups(session);
-    }
+    pg::decode_into(session.run(offsite_sql)[0], copy.required_since, copy.error, copy.newest);
+    state.backups = read_verified_backups(session);
 }
 
 /// Not choose_rules: settling shares what that remembers, and may have another role's rights.
@@ -206,6 +166,12 @@ void read_part(
     }
 }
 
+void read_stale_grants(pg::Session& session, State& state) {
+    read_part(session, state, "revisions", [&] {
+        state.stale_roles = access::roles_with_stale_grants(session);
+    });
+}
+
 State read_server_state(pg::Session& session) {
     State state;
     state.now = read_now(session);
@@ -236,16 +202,14 @@ State read_state(pg::Session& session, IdleTapFinder& idle_taps) {
         state.table_locks = read_table_locks(session, state.rule_tables);
     });
     part("activity", [&] {
-        if (!state.devices.empty() && level::has(session, level::Feature::page)) {
-            if (!mark_stored_activity(state)) {
-                idle_taps.mark(session, state.now, state.devices);
-            }
+        if (!state.devices.empty() && !mark_stored_activity(state)) {
+            idle_taps.mark(session, state.now, state.devices);
         }
     });
     part("quarantine", [&] { state.quarantine = read_quarantine_kinds(session); });
     part("flags", [&] { read_flags(session, state); });
     part("outages", [&] { state.outages = read_outages(session); });
-    part("rollout", [&] { read_rollout_status(session, state); });
+    part("rollout", [&] { state.rollout = read_rollout(session); });
     return state;
 }
 

@@ -19,6 +19,9 @@ inline constexpr std::int64_t max_devices = 100'000;
 /// The same without devices, pours and rollouts.
 [[nodiscard]] State read_server_state(pg::Session& session);
 
+/// Fills State::stale_roles, for `status` and the doctor. Central's own roles may not see that.
+void read_stale_grants(pg::Session& session, State& state);
+
 /// Runs `read`, and notes its failure in State::unread. While a migration locks some tables, the
 /// other parts are needed most.
 void read_part(
@@ -31,13 +34,13 @@ void read_part(
     pg::Session& session, const std::optional<std::string>& only
 );
 
-/// Returns nullopt if the fleet has no user revisions, or this role can't read them.
+/// Returns nullopt if the fleet has no user revisions.
 [[nodiscard]] std::optional<RolloutStatus> read_rollout(pg::Session& session);
 
 /// The 100 codes that have waited longest.
 [[nodiscard]] std::vector<QuarantineKind> read_quarantine_kinds(pg::Session& session);
 
-/// The newest 1,000. It needs t0023_checks.
+/// The newest 1,000.
 [[nodiscard]] std::vector<VerifiedBackup> read_verified_backups(pg::Session& session);
 
 [[nodiscard]] When read_now(pg::Session& session);

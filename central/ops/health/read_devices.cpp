@@ -6,10 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
-#include "central/db/level/capabilities.hpp"
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/array.hpp"
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/devices/device_trust.hpp"
 #include "central/ingest/fleet/findings.hpp"
 #include "central/ingest/fleet/forks.hpp"
@@ -24,22 +21,21 @@ namespace tapline::health {
 
 namespace {
 
-// {0} the heartbeat, {1} the bar, {2} the time of its findings, {3} of its return, {4} whether its
-// link is metered, {5} whether its findings are complete; $1 a name or NULL, $2 limit, $3 the
-// default heartbeat, $4 and $5 the minutes between reports on an ordinary and a metered link -> a
-// row per epoch of each journal. The last report of a card that was replaced says nothing about the
-// device. The first findings after an absence take a while.
+// $1 a name or NULL, $2 limit, $3 the default heartbeat, $4 and $5 the minutes between reports on
+// an ordinary and a metered link -> a row per epoch of each journal. The last report of a card that
+// was replaced says nothing about the device. The first findings after an absence take a while.
 constexpr std::string_view devices_sql = R"sql(
-SELECT c.name, {1}, c.status, CASE WHEN j.reported_at IS NULL THEN c.status_at END,
+SELECT c.name, c.bar, c.status, CASE WHEN j.reported_at IS NULL THEN c.status_at END,
     CASE WHEN j.reported_at IS NOT NULL THEN greatest(c.last_seen, k.updated_at) END,
-    CASE WHEN card.is_current THEN j.free_bytes END, CASE WHEN card.is_current AND {0} > $3 THEN {0} END,
+    CASE WHEN card.is_current THEN j.free_bytes END, CASE WHEN card.is_current AND j.heartbeat_s > $3 THEN j.heartbeat_s END,
     CASE WHEN card.is_current THEN j.journal_id END,
-    {2}, ({2} > due.at - make_interval(mins => 2 * $4) AND {5}) IS TRUE,
-    ({2} < due.at - make_interval(mins => 4 * $4) AND {3} < due.at - make_interval(mins => 4 * $4)) IS TRUE
+    c.examined_at, (c.examined_at > due.at - make_interval(mins => 2 * $4) AND c.findings_complete) IS TRUE,
+    (c.examined_at < due.at - make_interval(mins => 4 * $4)
+        AND coalesce(c.returned_at, '-infinity') < due.at - make_interval(mins => 4 * $4)) IS TRUE
 FROM tapline.controller c
 LEFT JOIN tapline.journal j ON j.controller = c.name
 LEFT JOIN tapline.cursor k ON k.journal_id = j.journal_id,
-LATERAL (SELECT c.last_seen - make_interval(mins => CASE WHEN {4} THEN $5 ELSE 0 END) AS at) due,
+LATERAL (SELECT c.last_seen - make_interval(mins => CASE WHEN j.heartbeat_s IS NOT NULL THEN $5 ELSE 0 END) AS at) due,
 LATERAL (SELECT j.reported_at IS NOT NULL AND NOT @replaced(j) AS is_current OFFSET 0) card
 WHERE $1::text IS NULL OR c.name = $1 LIMIT $2
 )sql";
@@ -146,12 +142,9 @@ pg::ArrayBuilder repeated_names(const std::vector<DeviceRow>& rows) {
 
 std::map<std::string, When> read_closed_bars(pg::Session& session) {
     std::map<std::string, When> closed;
-    // With the grants of an older release, every bar counts as open.
-    if (level::may(session, "bar")) {
-        for (const pg::Row row :
-             session.run(fmt::format(closed_bars_sql, pours::recent_openings_sql))) {
-            closed.emplace(row.text(0), when_of(row.text(1)));
-        }
+    for (const pg::Row row :
+         session.run(fmt::format(closed_bars_sql, pours::recent_openings_sql))) {
+        closed.emplace(row.text(0), when_of(row.text(1)));
     }
     return closed;
 }
@@ -192,24 +185,9 @@ std::vector<Device> devices_of(
     return devices;
 }
 
-pg::Result query_devices(
-    pg::Session& session,
-    const std::optional<std::string>& only,
-    const std::string& heartbeat,
-    bool has_page
-) {
-    const bool has_returns = level::has(session, level::Feature::stored_checks);
-    const std::string sql = fmt::format(
-        fmt::runtime(compat::fleet_sql(devices_sql)),
-        heartbeat,
-        has_page ? "c.bar" : "''",
-        has_page ? "c.examined_at" : "NULL::timestamptz",
-        has_returns ? "coalesce(c.returned_at, '-infinity')" : "c.last_seen",
-        level::has(session, level::Feature::fleet_upkeep) ? "j.heartbeat_s IS NOT NULL" : "false",
-        has_returns ? "c.findings_complete" : "false"
-    );
+pg::Result query_devices(pg::Session& session, const std::optional<std::string>& only) {
     pg::Result rows = session.query(
-        sql,
+        compat::fleet_sql(devices_sql),
         only,
         max_devices + 1,
         fleet::default_heartbeat_s,
@@ -230,9 +208,7 @@ pg::Result query_devices(
 }  // namespace
 
 std::vector<Device> read_devices(pg::Session& session, const std::optional<std::string>& only) {
-    const bool has_page = level::has(session, level::Feature::page);
-    const std::string heartbeat = fleet::heartbeat_sql(session);
-    const pg::Result rows = query_devices(session, only, heartbeat, has_page);
+    const pg::Result rows = query_devices(session, only);
     auto sorted = pg::decode_all<DeviceRow>(rows);
     std::ranges::sort(sorted, {}, [](const DeviceRow& row) {
         return std::tie(row.name, row.current_journal);
@@ -254,18 +230,14 @@ std::vector<Device> read_devices(pg::Session& session, const std::optional<std::
             named(row.text(0)).certificate_ends = when_of(row.text(3));
         }
     }
-    if (has_page) {
-        for (const pg::Row row : session.query(findings_sql, only)) {
-            std::string_view name;
-            pg::decode_into(row, name, named(row.text(0)).findings.emplace_back());
-        }
+    for (const pg::Row row : session.query(findings_sql, only)) {
+        std::string_view name;
+        pg::decode_into(row, name, named(row.text(0)).findings.emplace_back());
     }
-    if (bar::has_charge_records(session)) {
-        for (const pg::Row row : session.query(wrong_clocks_sql, only, fleet::wrong_clock_ms)) {
-            Device& device = named(row.text(0));
-            device.clock_offset_s = row.integer(1);
-            device.clock_accepted = row.boolean(2);
-        }
+    for (const pg::Row row : session.query(wrong_clocks_sql, only, fleet::wrong_clock_ms)) {
+        Device& device = named(row.text(0));
+        device.clock_offset_s = row.integer(1);
+        device.clock_accepted = row.boolean(2);
     }
     pg::ArrayBuilder suspects = repeated_names(sorted);
     for (const pg::Row row : session.query(compat::fleet_sql(shared_identities_sql), suspects)) {

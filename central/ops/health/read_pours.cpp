@@ -1,7 +1,6 @@
 #include "central/ops/health/read_pours.hpp"
 
 #include "central/db/compat/fleet_terms.hpp"
-#include "central/db/level/schema_level.hpp"
 #include "central/ingest/settle/core/flags.hpp"
 #include "central/ops/health/columns.hpp"
 
@@ -46,9 +45,6 @@ WHERE p.other <> p.controller AND p.other_reported_at > p.at AND NOT EXISTS (
 }  // namespace
 
 std::vector<Outage> read_outages(pg::Session& session) {
-    if (!level::has(session, level::Feature::bookings)) {
-        return {};
-    }
     return pg::decode_all<Outage>(
         session.query(outages_sql, settle::flag_booking_differs | settle::flag_price_differs)
     );

@@ -11,7 +11,6 @@
 namespace tapline::health {
 
 /// The last ten periods, within a day, in which the bar's backend charged pours in central's place.
-/// There are none before t0022_bookings.
 [[nodiscard]] std::vector<Outage> read_outages(pg::Session& session);
 
 /// For each device whose last pour came from the tap of another device: that device's name.

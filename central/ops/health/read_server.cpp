@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/ops/health/columns.hpp"
 
@@ -82,14 +81,12 @@ AND (coalesce(l.waitstart, a.state_change) < now() - interval '30 seconds'
 GROUP BY a.pid, a.usename, a.application_name ORDER BY 1 LIMIT 3
 )sql";
 
-// The columns of t0023_checks are read through JSON.
 constexpr std::string_view centrals_sql = R"sql(
 SELECT name, first_seen_at, seen_at, version, clock_offset_ms, database_hosts, disk_path, disk_free_bytes, NULL::bigint,
     root_ids, issuer_id, coalesce(extract(epoch FROM certificate_ends_at), 0)::bigint,
-    coalesce(extract(epoch FROM ca_ends_at), 0)::bigint, coalesce(later.report_s, $1), array_to_string(later.accepted_problems, ','),
-    coalesce(extract(epoch FROM later.page_certificate_ends_at), 0)::bigint, later.page_error, later.ungranted_role
-FROM tapline.central c, jsonb_to_record(to_jsonb(c))
-    AS later (report_s integer, accepted_problems text[], page_certificate_ends_at timestamptz, page_error text, ungranted_role text)
+    coalesce(extract(epoch FROM ca_ends_at), 0)::bigint, coalesce(report_s, $1), array_to_string(accepted_problems, ','),
+    coalesce(extract(epoch FROM page_certificate_ends_at), 0)::bigint, page_error
+FROM tapline.central
 WHERE name IN (SELECT name FROM tapline.central WHERE NOT stopped ORDER BY seen_at DESC LIMIT 100) ORDER BY name
 )sql";
 
@@ -138,19 +135,13 @@ std::vector<TableLock> read_table_locks(pg::Session& session, const std::set<std
     return pg::decode_all<TableLock>(session.query(table_locks_sql, tables));
 }
 
-std::optional<std::vector<Central>> read_centrals(pg::Session& session) {
-    if (!level::has(session, level::Feature::centrals)) {
-        return std::nullopt;
-    }
+std::vector<Central> read_centrals(pg::Session& session) {
     return pg::decode_all<Central>(session.query(centrals_sql, fleet::central_report_s));
 }
 
-std::optional<AlertDelivery> read_alert_delivery(pg::Session& session) {
+AlertDelivery read_alert_delivery(pg::Session& session) {
     constexpr std::string_view is_on_sql =
         "SELECT FROM tapline.alert_check WHERE checked_at > now() - interval '10 minutes'";
-    if (!level::has(session, level::Feature::fleet_upkeep)) {
-        return std::nullopt;
-    }
     if (session.run(is_on_sql).empty()) {
         return AlertDelivery{};
     }

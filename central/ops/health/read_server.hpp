@@ -17,9 +17,8 @@ namespace tapline::health {
     pg::Session& session, const std::set<std::string>& tables
 );
 
-/// Those that haven't shut down in order, the 100 that reported last. Returns nullopt before
-/// t0019_server.
-[[nodiscard]] std::optional<std::vector<Central>> read_centrals(pg::Session& session);
-[[nodiscard]] std::optional<AlertDelivery> read_alert_delivery(pg::Session& session);
+/// Those that haven't shut down in order, the 100 that reported last.
+[[nodiscard]] std::vector<Central> read_centrals(pg::Session& session);
+[[nodiscard]] AlertDelivery read_alert_delivery(pg::Session& session);
 
 }  // namespace tapline::health

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/ingest/fleet/devices/centrals.hpp"
 #include "central/ops/health/history_watch.hpp"
@@ -20,19 +19,15 @@ namespace {
 constexpr std::string_view report_central_sql = R"sql(
 WITH expired AS (DELETE FROM tapline.central WHERE name <> $1 AND seen_at < now() - interval '30 days')
 INSERT INTO tapline.central (name, stopped, version, clock_offset_ms, database_hosts, disk_path, disk_free_bytes,
-    root_ids, issuer_id, certificate_ends_at, ca_ends_at)
+    root_ids, issuer_id, certificate_ends_at, ca_ends_at, report_s, accepted_problems, page_certificate_ends_at, page_error)
 VALUES ($1, $2, $3, $4, $5, $6, $7, nullif($8, ''), nullif($9, ''),
-    to_timestamp(nullif($10::bigint, 0)), to_timestamp(nullif($11::bigint, 0)))
+    to_timestamp(nullif($10::bigint, 0)), to_timestamp(nullif($11::bigint, 0)),
+    $12, string_to_array($13, ','), to_timestamp(nullif($14::bigint, 0)), nullif($15, ''))
 ON CONFLICT (name) DO UPDATE SET seen_at = now(), stopped = $2, version = $3, clock_offset_ms = $4, database_hosts = $5,
     disk_path = $6, disk_free_bytes = $7, root_ids = excluded.root_ids, issuer_id = excluded.issuer_id,
-    certificate_ends_at = excluded.certificate_ends_at, ca_ends_at = excluded.ca_ends_at
-)sql";
-
-constexpr std::string_view report_settings_sql = R"sql(
-UPDATE tapline.central SET report_s = $2, accepted_problems = string_to_array($3, ','),
-    page_certificate_ends_at = to_timestamp(nullif($4::bigint, 0)), page_error = nullif($5, ''),
-    ungranted_role = CASE WHEN NOT has_table_privilege('tapline.check_result', 'INSERT') THEN current_user END
-WHERE name = $1
+    certificate_ends_at = excluded.certificate_ends_at, ca_ends_at = excluded.ca_ends_at, report_s = excluded.report_s,
+    accepted_problems = excluded.accepted_problems, page_certificate_ends_at = excluded.page_certificate_ends_at,
+    page_error = excluded.page_error
 )sql";
 
 /// A killed central is missed after three of these.
@@ -107,10 +102,6 @@ bool Reporter::store(bool stopped) {
     try {
         const Disk disk = fullest_of(measure_disks(directories_));
         pg::Session session = connect_for_checks(database_url_, "tapline report");
-        if (!level::has(session, level::Feature::centrals)) {
-            return false;
-        }
-        pg::Transaction transaction(session);
         session.query(
             report_central_sql,
             name_,
@@ -123,19 +114,12 @@ bool Reporter::store(bool stopped) {
             certificates.root_ids,
             certificates.issuer_id,
             certificates.ends_s,
-            certificates.ca_ends_s
+            certificates.ca_ends_s,
+            report_s,
+            joined(accepted_, ","),
+            page.certificate_ends_s,
+            page.error
         );
-        if (level::has(session, level::Feature::stored_checks)) {
-            session.query(
-                report_settings_sql,
-                name_,
-                report_s,
-                joined(accepted_, ","),
-                page.certificate_ends_s,
-                page.error
-            );
-        }
-        transaction.commit();
         watch_histories(session);
         warned_ = false;
         return true;

@@ -14,7 +14,7 @@ namespace {
 constexpr std::int64_t certificate_warning_s = 30 * day_s;
 /// Let's Encrypt's clients renew when 30 days are left, which must not raise a warning.
 constexpr std::int64_t page_certificate_warning_s = 14 * day_s;
-/// A rotation waits for every device, and an older agent can take 90 days for a step.
+/// A rotation waits for every device, also for one that is away for a season.
 constexpr std::int64_t ca_warning_s = 180 * day_s;
 /// PostgreSQL's WAL alone may grow by this much, with the default max_wal_size.
 constexpr std::int64_t low_disk_bytes = std::int64_t{1} << 30;
@@ -120,7 +120,7 @@ void add_replication_problems(
 void add_silent_centrals(
     const State& state, const std::vector<Central>& running, std::vector<Problem>& problems
 ) {
-    for (const Central& central : state.centrals.value_or(std::vector<Central>())) {
+    for (const Central& central : state.centrals) {
         const auto ran_beside = [&central](const Central& other) {
             return other.first_seen.utc_s <= central.seen.utc_s;
         };
@@ -160,7 +160,7 @@ void add_certificate_problems(
 }  // namespace
 
 std::vector<Central> running_centrals(const State& state) {
-    std::vector<Central> running = state.centrals.value_or(std::vector<Central>());
+    std::vector<Central> running = state.centrals;
     std::erase_if(running, [&state](const Central& one) { return !is_running(one, state.now); });
     return running;
 }
@@ -231,23 +231,21 @@ void add_server_problems(const State& state, std::vector<Problem>& problems) {
     add_replication_problems(state.replication, running, problems);
     add_silent_centrals(state, running, problems);
     add_certificate_problems(state, running, problems);
-    if (state.alerts) {
-        for (const auto& [id, error] : state.alerts->failing) {
-            problems.push_back({"webhook", id, {}, error});
-        }
+    for (const auto& [id, error] : state.alerts.failing) {
+        problems.push_back({"webhook", id, {}, error});
+    }
+    for (const std::string& role : state.stale_roles) {
+        problems.push_back({"missing_grants", role, {}, role});
     }
     for (const Central& central : running) {
         add_disk_problem(central.name, central.fullest_disk, problems);
         add_clock_problem(central.name, central.clock_offset_ms, problems);
         add_page_problems(central.name, central.page, state.now, problems);
-        if (const std::string& role = central.ungranted_role; !role.empty()) {
-            problems.push_back({"missing_grants", role, {}, central.name, role});
-        }
     }
 }
 
 std::optional<Problem> no_central_problem(const State& state) {
-    if (!state.centrals || state.unread.contains("centrals") || !running_centrals(state).empty()) {
+    if (state.unread.contains("centrals") || !running_centrals(state).empty()) {
         return std::nullopt;
     }
     return Problem{.kind = "central_silent", .subject = "service", .code = "no_central"};

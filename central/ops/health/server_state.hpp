@@ -47,7 +47,6 @@ struct Central {
     std::int64_t report_s = fleet::central_report_s;
     std::string accepted_problems;  ///< separated by commas
     PageState page;
-    std::string ungranted_role;  ///< its own, if that lacks the grants of t0023_checks
 };
 
 /// One line of a check that `serve` or the nightly job has run.

@@ -123,10 +123,9 @@ struct Outage {
 };
 
 struct OffsiteCopy {
-    When required_since;       ///< unknown if no central has a copy command
-    std::string error;         ///< of the last attempt
-    bool is_recorded = false;  ///< `newest` needs t0019_server and its grants
-    When newest;               ///< when the newest copied backup was begun
+    When required_since;  ///< unknown if no central has a copy command
+    std::string error;    ///< of the last attempt
+    When newest;          ///< when the newest copied backup was begun
 };
 
 struct Unread {
@@ -151,7 +150,7 @@ struct State {
     std::vector<std::pair<std::string, std::string>> journals_in_gap;
     std::vector<Outage> outages;
     When backup;  ///< when the newest verified one was begun, of those not known to be lost
-    std::vector<VerifiedBackup> backups;  ///< the newest first; empty before t0023_checks
+    std::vector<VerifiedBackup> backups;  ///< the newest first
     OffsiteCopy offsite;
     When hold_since;
     When hold_until;
@@ -160,10 +159,11 @@ struct State {
     When server_certificate_ends;          ///< of the caller, who sets it if it can
     DatabaseServer database;
     Replication replication;
-    std::optional<std::vector<Central>> centrals;    ///< absent before t0019_server
-    std::optional<AlertDelivery> alerts;             ///< absent before t0018_fleet
-    std::optional<std::vector<CheckResult>> checks;  ///< absent before t0023_checks
-    std::vector<std::string> disabled_settings;      ///< of PostgreSQL, that should be on
+    std::vector<Central> centrals;
+    std::vector<std::string> stale_roles;  ///< of central or the page, that lack rights
+    AlertDelivery alerts;
+    std::vector<CheckResult> checks;
+    std::vector<std::string> disabled_settings;  ///< of PostgreSQL, that should be on
     std::vector<OpenTransaction> open_transactions;
     std::set<std::string> rule_tables;  ///< that settling uses; empty if that isn't known
     std::vector<TableLock> table_locks;

@@ -28,7 +28,7 @@ enum class State {
     recovered,
     abandoned,
     /// It was approved as a whole, and `deploy` runs its steps as changes of their own. It is
-    /// stored as the event `abandoned`, so that older programs take it to be over too.
+    /// stored as the event `abandoned` with the member `split`.
     split,
 };
 
@@ -45,7 +45,7 @@ struct Person {
     std::string at;
 };
 
-/// It is stored as the event `abandoned`, so that older programs refuse to run the change too.
+/// It is stored as the event `abandoned` with the member `rejected`.
 struct Rejection {
     Person by;
     std::string comment;

@@ -80,24 +80,4 @@ void locate_revisions(Record& record, const std::string& given) {
     }
 }
 
-std::string recorded_files_at(
-    const std::string& directory, Plan plan, const std::vector<std::string>& app_heads
-) {
-    const std::vector<Change> changes = changes_of_database(directory, plan);
-    for (auto change = changes.rbegin(); change != changes.rend(); ++change) {
-        if (change->state != State::closed) {
-            continue;
-        }
-        const auto copy = unpack_revisions(Record(directory, change->id, {}));
-        // Its own files of tapline's lineage would hide those of a newer release.
-        if (copy && !std::filesystem::exists(*copy / "tapline")) {
-            plan.files = std::filesystem::weakly_canonical(*copy).string();
-            if (planned_files(plan).front().lineage.real_heads() == app_heads) {
-                return plan.files;
-            }
-        }
-    }
-    return "";
-}
-
 }  // namespace tapline::change

@@ -14,10 +14,4 @@ namespace tapline::change {
 /// record's own copy. Finding nothing is no error, because a restore needs no files.
 void locate_revisions(Record& record, const std::string& given);
 
-/// Returns the copy of revision files that a closed change of the plan's database has kept, if it
-/// ends at exactly these heads. Otherwise returns "".
-[[nodiscard]] std::string recorded_files_at(
-    const std::string& directory, Plan plan, const std::vector<std::string>& app_heads
-);
-
 }  // namespace tapline::change

@@ -9,27 +9,20 @@
 
 namespace tapline::change::legacy {
 
-std::string reason_for(RollbackOption option) {
-    return "asked for by " + to_cli_flags(option);
-}
-
 RollbackOption option_in_reason(std::string_view why) {
     for (const auto option :
          {RollbackOption::restore, RollbackOption::current_phase, RollbackOption::two_phases}) {
-        if (why == reason_for(option)) {
+        if (why == "asked for by " + to_cli_flags(option)) {
             return option;
         }
     }
     return RollbackOption::none;
 }
 
-std::string stepped_back_message(const std::string& target, const std::string& why) {
-    return fmt::format("it was rolled back to {}: {}", target, why);
-}
-
 RollbackOption option_in_message(std::string_view message, const std::string& target) {
-    return take_prefix(message, stepped_back_message(target, "")) ? option_in_reason(message)
-                                                                  : RollbackOption::none;
+    return take_prefix(message, fmt::format("it was rolled back to {}: ", target))
+               ? option_in_reason(message)
+               : RollbackOption::none;
 }
 
 bool commits_separately(const preflight::DryRunStatement& statement) {

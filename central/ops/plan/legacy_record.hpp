@@ -8,13 +8,8 @@
 
 namespace tapline::change::legacy {
 
-/// Returns the `why` by which 0.1.0 recognises the option. It is still written, so that 0.1.0 can
-/// finish a rollback that this release started.
-[[nodiscard]] std::string reason_for(RollbackOption option);
+/// These two read the `why` of the event `recovering`, and the `message` of `stepped_back`.
 [[nodiscard]] RollbackOption option_in_reason(std::string_view why);
-
-/// Returns the `message` of the event `stepped_back`, which 0.1.0 interprets too.
-[[nodiscard]] std::string stepped_back_message(const std::string& target, const std::string& why);
 [[nodiscard]] RollbackOption option_in_message(std::string_view message, const std::string& target);
 
 [[nodiscard]] bool commits_separately(const preflight::DryRunStatement& statement);

@@ -21,7 +21,7 @@ TAPLINE_JSON_WITH_DEFAULTS(
 )
 TAPLINE_JSON_WITH_DEFAULTS(ReplayedPours, revision, rows, settled, quarantined, refused, broken)
 
-namespace always_stored {
+namespace plain_members {
 TAPLINE_JSON_WITH_DEFAULTS(
     Plan,
     title,
@@ -44,14 +44,20 @@ TAPLINE_JSON_WITH_DEFAULTS(
     settings,
     writes,
     heads_text,
-    digest
+    digest,
+    keeps_alembic,
+    lock_limit_ms,
+    conversion,
+    backup_outside_hold,
+    outside_hold,
+    kept_in_hold
 )
-}  // namespace always_stored
+}  // namespace plain_members
 
 namespace {
 
-/// Format 2 adds keeps_alembic, and format 3 the lock limit and keep_frozen. A plan is written in
-/// the oldest format that can hold it, so that earlier releases can run it. Format 1 has no number.
+/// Format 2 has added keeps_alembic, and format 3 the lock limit and keep_frozen. Format 1 has no
+/// number.
 constexpr int newest_plan_format = 3;
 
 template <typename Value>
@@ -84,7 +90,7 @@ std::string digest_of(const Plan& plan) {
         {"begins_at", plan.begins_at},
         {"settings", settings_json(plan.settings)},
         {"steps", plan.steps}};
-    // An older release computes another digest, so it refuses to run a plan that it would misread.
+    // Stored plans from before these two keep their digests.
     if (plan.keeps_alembic) {
         what["keeps_alembic"] = true;
     }
@@ -168,6 +174,12 @@ bool brings_tapline(const Plan& plan) {
     return plan.begins_at.size() == lineages && plan.begins_at.back().empty() && !stays_without;
 }
 
+bool is_own_upgrade(const Plan& plan) {
+    const auto is_ours = [](const PlannedStep& step) { return step.lineage == "tapline"; };
+    return !plan.steps.empty() && std::ranges::all_of(plan.steps, is_ours) &&
+           !plan.rows_before.back().empty() && plan.stamp.empty() && plan.journals.empty();
+}
+
 bool is_written(const Writes& writes, const std::string& name) {
     return std::any_of(writes.begin(), writes.end(), [&name](const auto& step) {
         return std::any_of(step.second.begin(), step.second.end(), [&name](const auto& table) {
@@ -177,21 +189,15 @@ bool is_written(const Writes& writes, const std::string& name) {
 }
 
 void to_json(Json& json, const PlannedFinding& finding) {
-    json = Json::object();
-    // Earlier releases compare plans member by member, and wrote these two in another order.
-    if (finding.hazard == "unfrozen_backend" || finding.hazard == "price_history") {
-        json = {{"hazard", ""}, {"object", ""}, {"message", ""}, {"safe_way", ""}};
-    }
-    json.update(
-        {{"file", finding.file},
-         {"line", finding.line},
-         {"hazard", finding.hazard},
-         {"severity", lint::to_string(finding.severity)},
-         {"object", finding.object},
-         {"lock", lint::to_string(finding.lock)},
-         {"message", finding.message},
-         {"safe_way", finding.safe_way}}
-    );
+    json = {
+        {"file", finding.file},
+        {"line", finding.line},
+        {"hazard", finding.hazard},
+        {"severity", lint::to_string(finding.severity)},
+        {"object", finding.object},
+        {"lock", lint::to_string(finding.lock)},
+        {"message", finding.message},
+        {"safe_way", finding.safe_way}};
     if (!finding.limited_step.empty()) {
         json["limited_step"] = finding.limited_step;
     }
@@ -211,27 +217,8 @@ void from_json(const Json& json, PlannedFinding& finding) {
 }
 
 void to_json(Json& json, const Plan& plan) {
-    always_stored::to_json(json, plan);
-    json["settings"] = settings_json(plan.settings);
-    // Without these members everything runs in the hold, as in the plans of earlier releases.
-    if (plan.backup_outside_hold || !plan.outside_hold.empty() || !plan.kept_in_hold.empty()) {
-        json["backup_outside_hold"] = plan.backup_outside_hold;
-        json["outside_hold"] = plan.outside_hold;
-        json["kept_in_hold"] = plan.kept_in_hold;
-    }
-    if (plan.keeps_alembic) {
-        json["format"] = 2;
-        json["keeps_alembic"] = true;
-    }
-    if (plan.lock_limit_ms > 0 || plan.settings.keep_frozen) {
-        json["format"] = newest_plan_format;
-    }
-    if (plan.lock_limit_ms > 0) {
-        json["lock_limit_ms"] = plan.lock_limit_ms;
-    }
-    if (!plan.conversion.empty()) {
-        json["conversion"] = plan.conversion;
-    }
+    plain_members::to_json(json, plan);
+    json["format"] = newest_plan_format;
     if (plan.by_deploy) {
         json["deployment"] = {{"version", 1}, {"journals", plan.journals}};
     }
@@ -246,17 +233,11 @@ void from_json(const Json& json, Plan& plan) {
             "use that release to continue or read it"
         );
     }
-    always_stored::from_json(json, plan);
-    take(json, "keeps_alembic", plan.keeps_alembic);
-    take(json, "lock_limit_ms", plan.lock_limit_ms);
-    take(json, "conversion", plan.conversion);
+    plain_members::from_json(json, plan);
     if (const auto deployment = json.find("deployment"); deployment != json.end()) {
         plan.by_deploy = true;
         take(*deployment, "journals", plan.journals);
     }
-    take(json, "backup_outside_hold", plan.backup_outside_hold);
-    take(json, "outside_hold", plan.outside_hold);
-    take(json, "kept_in_hold", plan.kept_in_hold);
 }
 
 void to_json(Json& json, const Rehearsal& rehearsal) {

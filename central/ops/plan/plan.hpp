@@ -105,6 +105,9 @@ struct Plan {
     std::vector<PlannedJournal> journals;
 };
 
+/// Whether it only brings an installed tapline's own schema to a later revision.
+[[nodiscard]] bool is_own_upgrade(const Plan& plan);
+
 /// SHA-256 over database, stamp, where it begins and the steps: what is run later is this or
 /// nothing.
 [[nodiscard]] std::string digest_of(const Plan& plan);

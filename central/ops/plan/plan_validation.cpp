@@ -166,7 +166,8 @@ LineageSet planned_files(const Plan& plan) {
         options.need_files = true;
     }
     options.both = plan.both_lineages;
-    if (plan.keeps_alembic || (plan.own_tables && !options.directory)) {
+    if (plan.keeps_alembic ||
+        ((plan.own_tables || plan.begins_at.size() == 1) && !options.directory)) {
         options.only = revision::LineageName::tapline;
     }
     return revision::load_lineages(options);
@@ -181,7 +182,10 @@ LineageSet files_to_run(const Plan& plan) {
             throw;
         }
         throw revision::with_hint(
-            error, "if the files are in another checkout, pass --revisions DIR"
+            error,
+            "if the files are in another checkout, pass --revisions DIR, or to `change apply` "
+            "--dir "
+            "DIR"
         );
     }
     if (set.back().name != revision::LineageName::tapline || set.size() != plan.begins_at.size() ||

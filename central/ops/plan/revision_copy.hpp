@@ -5,7 +5,7 @@
 //   DIR/revisions/c0007/       the same files, unpacked on demand; safe to delete
 //   DIR/revisions/deployed/    what `deploy --recorded` has put together, listed in deployed.json
 //
-// The journals' files are a member of their own, because 0.4.0 refuses their paths in "files".
+// The journals' files are a member of their own.
 #pragma once
 
 #include <filesystem>

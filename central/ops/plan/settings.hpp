@@ -75,7 +75,7 @@ struct Settings {
     std::string page_role;                     ///< the same
     std::vector<webhook::Receiver> receivers;  ///< of notices
     std::map<std::string, std::string> texts;  ///< of notices, by event; see notice.hpp
-    std::int64_t failing_percent = 10;         ///< of what --watch looks at: take it back
+    std::int64_t failing_percent = 10;         ///< of what --monitor looks at: take it back
     std::int64_t slower_ask_percent = 50;      ///< a person decides
     std::int64_t slower_warn_percent = 20;
     RekeyMatrix rekey;

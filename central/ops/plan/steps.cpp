@@ -4,14 +4,13 @@
 
 #include <fmt/format.h>
 
+#include "central/db/access/current_schema.hpp"
 #include "central/db/access/grants.hpp"
-#include "central/db/level/schema_level.hpp"
 #include "central/ops/plan/reporter.hpp"
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/preflight/hazards.hpp"
 #include "central/schema/preflight/parity.hpp"
-#include "central/schema/revision/legacy_settings.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "central/schema/revision/user_sql.hpp"
 #include "common/error.hpp"
@@ -138,10 +137,9 @@ DowngradeTrialResult try_downgrade(
         revision::Runner runner(set, options);
         for (const revision::PartStep& one : runner.preview_revert(planned_ids(plan)).steps) {
             const revision::Revision& file = set[one.part].lineage.at(one.step.id);
-            const auto settings = revision::settings_of_step(
-                runner.session(), set[one.part].name, file, revision::Direction::downgrade
+            steps.push_back(
+                {file.id, file.downgrade, revision::settings_of(set[one.part].name, file)}
             );
-            steps.push_back({file.id, file.downgrade, settings});
         }
     }
     if (steps.size() < min_steps) {
@@ -286,13 +284,16 @@ void give_grants(const Plan& plan, const pg::ConnectOptions& connect) {
             session, access::plan_app_grants(session, plan.settings.app_role, false), false
         );
     }
+    // Between tapline's own steps, the running central keeps the grants that it has.
+    if (access::is_behind_head(session)) {
+        return;
+    }
     if (!plan.settings.gateway_role.empty()) {
         access::run_grants(
             session, access::plan_gateway_grants(session, plan.settings.gateway_role, false), false
         );
     }
-    // The step that brings the page's tables may still be ahead.
-    if (!plan.settings.page_role.empty() && level::has(session, level::Feature::page)) {
+    if (!plan.settings.page_role.empty()) {
         access::run_grants(session, access::plan_page_grants(session, plan.settings.page_role));
     }
     // Roles that the settings don't name must go on settling too.

@@ -59,10 +59,12 @@ void end_lost_changes(
         if (!open.is_running() || open.planned().steps.empty()) {
             continue;
         }
+        // The restore has applied tapline's own revisions.
         const bool is_at_start = std::ranges::all_of(open.planned().steps, [&](const auto& step) {
             const auto heads =
                 revision::Ledger(restored).heads(revision::parse_lineage_name(step.lineage));
-            return std::ranges::contains(open.planned().begins_at, heads);
+            return step.lineage == "tapline" ||
+                   std::ranges::contains(open.planned().begins_at, heads);
         });
         if (is_at_start) {
             change::Record(directory, open.id, author)

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
+#include "central/db/access/current_schema.hpp"
 #include "central/ingest/settle/recovery/gaps.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "common/counted.hpp"
@@ -40,9 +40,7 @@ std::string loss_text(const Report& report) {
         report.lost_until
     );
     if (!report.gap) {
-        return text +
-               "No gap is recorded, because the backup is older than the revision t0012_gaps.\n"
-               "Resent pours are charged by the backup's cards, kegs and prices, so review them.\n";
+        return text;
     }
     return text + fmt::format(
                       "This is gap {}. So far, taps have resent {} and announced {} more.\n",
@@ -65,7 +63,8 @@ Report read_report(pg::Session& session, const Progress& progress) {
         report.lost_from = progress.taken_at;
         report.lost_until = progress.restored_at;
     }
-    if (!level::has(session, level::Feature::gaps)) {
+    // A kept database isn't raised, and waits for `deploy`.
+    if (access::is_behind_head(session)) {
         return report;
     }
     // A database that was recovered from a continuous copy has brought its gap along.

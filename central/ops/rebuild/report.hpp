@@ -16,7 +16,7 @@ struct Report {
     std::vector<std::string> absent;
     std::vector<std::string>
         pending;  ///< they wait for approval, because the backup lacks their keys
-    std::optional<std::int64_t> gap;  ///< nullopt before t0012_gaps
+    std::optional<std::int64_t> gap;  ///< nullopt if a kept database has no open one
     std::string lost_from;            ///< empty if a kept database has no open gap
     std::string lost_until;
     std::int64_t resent_pours = 0;

@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/pg/sqlstate.hpp"
 #include "central/db/pg/texts.hpp"
@@ -165,13 +164,8 @@ void carry_histories(
             std::ranges::any_of(effects.writes, converts)) {
             continue;
         }
-        // An older copy lacks some of them.
-        if (has_table(failed, name) && has_table(copy, name)) {
-            static_cast<void>(
-                pg::add_new_rows(failed, copy, pg::shared_table(failed, copy, name), since)
-            );
-            pg::pass_sequences(copy, name);
-        }
+        std::ignore = pg::add_new_rows(failed, copy, pg::shared_table(failed, copy, name), since);
+        pg::pass_sequences(copy, name);
     }
 }
 
@@ -416,10 +410,7 @@ settle::Carried Carrier::carry_own_tables(pg::Session& failed, pg::Session& copy
     return pours ? *pours : settle::carry_pours(failed, copy, {}, settle::Pours::sent_again);
 }
 
-std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::Session& copy) {
-    if (!level::has(failed, level::Feature::epochs) || !level::has(copy, level::Feature::epochs)) {
-        return std::nullopt;
-    }
+std::vector<std::string> Carrier::carry(pg::Session& failed, pg::Session& copy) {
     std::string snapshot = pg::snapshot_of(failed);
     // A table of the bar's own design may have a name that we know, and mean something else.
     settle::Carried pours =

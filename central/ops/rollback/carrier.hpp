@@ -58,11 +58,8 @@ class Carrier {
           effects_(effects),
           live_rules_(live_rules) {}
 
-    /// -> journals that send the pours since the backup again all the same; nullopt: all do, since
-    /// the backup is of before they had epochs (t0007)
-    [[nodiscard]] std::optional<std::vector<std::string>> carry(
-        pg::Session& failed, pg::Session& copy
-    );
+    /// Returns the journals that send their pours since the backup again all the same.
+    [[nodiscard]] std::vector<std::string> carry(pg::Session& failed, pg::Session& copy);
 
     /// Whether the rows that came along are still the same there: a new card may have been locked.
     [[nodiscard]] bool is_still_true(pg::Session& failed, pg::Session& copy) const;

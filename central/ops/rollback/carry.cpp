@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/access/current_schema.hpp"
 #include "central/db/compat/fleet_terms.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
@@ -42,7 +43,7 @@ SELECT format('%I.%I', n.nspname, c.relname) FROM pg_class c JOIN pg_namespace n
 WHERE c.relkind IN ('r', 'p') AND $1::name IN ('', n.nspname) AND c.relname = $2::name
 )sql";
 constexpr std::string_view cursors_sql = R"sql(
-SELECT c.journal_id, c.epoch, c.cursor, greatest(c.prunable_through, (to_jsonb(c) ->> 'was_prunable_through')::bigint),
+SELECT c.journal_id, c.epoch, c.cursor, greatest(c.prunable_through, c.was_prunable_through),
     @in_use(j) IS NOT TRUE OR NOT @in_service(k), j.controller,
     -- A card that died: its controller goes on with another one, or isn't heard any more.
     @silent(j) OR j.reported_at IS NULL OR @replaced(j),
@@ -149,6 +150,7 @@ UNION ALL SELECT old_guest_id::uuid, old_keg_id::uuid, -old_volume_ml, -old_amou
 UNION ALL SELECT NULL, keg_id::uuid, volume_ml, 0 FROM tapline.write_off
 )sql";
 
+/// A change of tapline's own revisions takes its checksums at any level.
 std::string settled_join(pg::Session& session, const Account& account) {
     if (!has_receipts(session)) {
         return " CROSS JOIN (SELECT 0 AS settled) AS r";
@@ -376,10 +378,10 @@ std::vector<std::string> not_sent_again(pg::Session& failed, pg::Session& copy) 
     };
 
     std::vector<std::string> lines;
-    if (!level::has(failed, level::Feature::epochs)) {
+    if (!has_tapline(failed)) {
         return lines;
     }
-    const bool has_cursors = level::has(copy, level::Feature::epochs);
+    const bool has_cursors = has_tapline(copy);
     std::map<std::pair<std::string, std::int64_t>, std::int64_t> kept;
     if (has_cursors) {
         for (const CursorRow& row :
@@ -440,7 +442,7 @@ std::vector<std::string> not_sent_again(pg::Session& failed, pg::Session& copy) 
 }
 
 std::string charged_otherwise(pg::Session& failed, pg::Session& copy) {
-    if (!level::has(failed, level::Feature::epochs) || !level::has(copy, level::Feature::epochs)) {
+    if (!has_tapline(copy)) {
         return {};
     }
     const pg::Result all = failed.run(charged_sql);
@@ -467,12 +469,16 @@ std::string charged_otherwise(pg::Session& failed, pg::Session& copy) {
                  );
 }
 
+bool has_tapline(pg::Session& session) {
+    return level::has(session, level::Feature::settling) && !access::is_behind_head(session);
+}
+
 bool has_receipts(pg::Session& session) {
     return session.run(has_receipts_sql)[0].boolean(0);
 }
 
 bool has_own_tables(pg::Session& session) {
-    return level::has(session, level::Feature::epochs) && !has_receipts(session);
+    return has_tapline(session) && !has_receipts(session);
 }
 
 std::set<std::string> own_settled_tables(pg::Session& session) {
@@ -501,7 +507,8 @@ std::set<std::string> own_settled_tables(pg::Session& session) {
 
 std::set<std::string> tables_with_resent_pours(pg::Session& failed, pg::Session& copy) {
     const auto differs = [&](const char* table) {
-        return count_rows(failed, table) != count_rows(copy, table);
+        const std::string count = fmt::format("SELECT count(*) FROM {}", table);
+        return failed.integer(count) != copy.integer(count);
     };
     return has_own_tables(copy) &&
                    (differs("tapline.receipt") || std::ranges::any_of(adjustment_tables, differs))
@@ -509,19 +516,12 @@ std::set<std::string> tables_with_resent_pours(pg::Session& failed, pg::Session&
                : std::set<std::string>();
 }
 
-std::int64_t count_rows(pg::Session& session, const char* table) {
-    return has_table(session, table)
-               ? session.run(fmt::format("SELECT count(*) FROM {}", table))[0].integer(0)
-               : 0;
-}
-
 std::int64_t charged_cents(pg::Session& session) {
     return session.run(charged_sql)[0].integer(1);
 }
 
 std::int64_t decisions_since(pg::Session& failed, pg::Session& copy) {
-    if (!level::has(failed, level::Feature::settling) ||
-        !level::has(copy, level::Feature::settling)) {
+    if (!has_tapline(copy)) {
         return 0;
     }
     constexpr std::string_view count = "SELECT count(*) FROM tapline.quarantine_decision";

@@ -72,6 +72,10 @@ struct Subject {
 /// and prices. Empty: that is the same.
 [[nodiscard]] std::string charged_otherwise(pg::Session& failed, pg::Session& copy);
 
+/// Whether tapline is installed, and at its head. That holds for both databases of a restore,
+/// unless it undoes tapline's installation.
+[[nodiscard]] bool has_tapline(pg::Session& session);
+
 /// Whether receipts are there and refer to public.pours.
 [[nodiscard]] bool has_receipts(pg::Session& session);
 
@@ -89,9 +93,6 @@ struct Subject {
 
 /// Besides receipts, the rows of these tables move money or beer.
 inline constexpr const char* adjustment_tables[] = {"tapline.correction", "tapline.write_off"};
-
-/// Returns 0 if the table doesn't exist.
-[[nodiscard]] std::int64_t count_rows(pg::Session& session, const char* table);
 
 /// Returns the sum of all receipts.
 [[nodiscard]] std::int64_t charged_cents(pg::Session& session);

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <string>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/pg/texts.hpp"
+#include "central/ops/rollback/carry.hpp"
 #include "common/error.hpp"
 
 namespace tapline::change {
@@ -23,15 +23,10 @@ std::vector<std::string> listed_maintainers(pg::Session& session) {
     return pg::first_column(session.run(listed_maintainers_sql));
 }
 
-bool both_record_access(pg::Session& live, pg::Session& copy) {
-    return level::has(live, level::Feature::maintainers) &&
-           level::has(copy, level::Feature::maintainers);
-}
-
 }  // namespace
 
 void carry_access(pg::Session& live, pg::Session& copy) {
-    if (!both_record_access(live, copy)) {
+    if (!has_tapline(copy)) {
         return;
     }
     const pg::Transaction reading(live);
@@ -57,7 +52,7 @@ void carry_access(pg::Session& live, pg::Session& copy) {
 }
 
 void require_access_carried(pg::Session& live, pg::Session& copy) {
-    if (both_record_access(live, copy) && listed_maintainers(live) != listed_maintainers(copy)) {
+    if (has_tapline(copy) && listed_maintainers(live) != listed_maintainers(copy)) {
         throw Error(
             ErrorKind::refused,
             "access_changed",
@@ -68,7 +63,7 @@ void require_access_carried(pg::Session& live, pg::Session& copy) {
 }
 
 std::vector<std::string> find_revoked_roles(pg::Session& live, pg::Session& copy) {
-    if (!both_record_access(live, copy)) {
+    if (!has_tapline(copy)) {
         return {};
     }
     constexpr std::string_view granted_sql =

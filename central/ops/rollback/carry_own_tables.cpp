@@ -247,11 +247,7 @@ settle::Carried carry_receipts(
     pg::Session& failed, pg::Session& copy, const std::optional<std::string>& since
 ) {
     for (const char* name : adjustment_tables) {
-        if (has_table(copy, name)) {
-            insert_all_rows(failed, copy, {pg::shared_table(failed, copy, name)}, since);
-        } else if (count_rows(failed, name) > 0) {
-            refuse_to_carry(fmt::format("the backup is older than {}", name));
-        }
+        insert_all_rows(failed, copy, {pg::shared_table(failed, copy, name)}, since);
     }
     OwnTable receipts{pg::shared_table(failed, copy, "tapline.receipt")};
     // Beside a bar's own tables, receipts have no primary key.

@@ -14,10 +14,8 @@ namespace tapline::change {
 
 namespace {
 
-// A copy from before t0021_bar_days has no use for the bars that are marked as removed.
-constexpr std::string_view present_bars_sql = R"sql(
-SELECT coalesce(array_agg(b.name), ARRAY[]::text[]) FROM tapline.bar b WHERE (to_jsonb(b) ->> 'removed')::boolean IS NOT TRUE
-)sql";
+constexpr std::string_view present_bars_sql =
+    "SELECT coalesce(array_agg(name), ARRAY[]::text[]) FROM tapline.bar WHERE removed IS NOT TRUE";
 
 constexpr std::string_view other_bars_sql = R"sql(
 SELECT b.name FROM tapline.bar b WHERE b.name <> ALL ($1::text[])
@@ -27,10 +25,7 @@ AND NOT EXISTS (SELECT FROM tapline.controller c WHERE c.bar = b.name)
 void update_shared_columns(
     pg::Session& live, pg::Session& copy, const pg::SharedTable& table, std::string_view names
 ) {
-    std::vector<std::string> columns = names.empty() ? table.columns : split_at(names, ' ');
-    std::erase_if(columns, [&](const std::string& name) {
-        return !std::ranges::contains(table.columns, name);
-    });
+    const auto columns = names.empty() ? table.columns : split_at(names, ' ');
     pg::sync_columns(live, copy, table, columns, std::nullopt);
 }
 
@@ -43,9 +38,6 @@ std::string chosen_rows_sql(const TablePolicy& policy) {
 
 /// A renamed bar was merged as a new one, so its old name has to go.
 void drop_former_bars(pg::Session& live, pg::Session& copy) {
-    if (!level::has(live, level::Feature::bars) || !level::has(copy, level::Feature::bars)) {
-        return;
-    }
     const pg::SharedTable takings = pg::shared_table(live, copy, "tapline.archived_takings");
     pg::update_rows(live, copy, takings, "bar = r.bar", "t.bar IS DISTINCT FROM r.bar");
     const pg::Result present = live.run(present_bars_sql);
@@ -57,11 +49,11 @@ void drop_former_bars(pg::Session& live, pg::Session& copy) {
 }  // namespace
 
 void carry_records(
-    pg::Session& live, pg::Session& copy, const std::optional<std::vector<std::string>>& resending
+    pg::Session& live, pg::Session& copy, const std::vector<std::string>& resending
 ) {
-    const std::string journals = pg::array_literal(resending.value_or(std::vector<std::string>()));
+    const std::string journals = pg::array_literal(resending);
     pg::Params params;
-    resending ? params.add(journals) : params.add(nullptr);
+    params.add(journals);
     // Merging comes first, because its triggers write to tables that are then replaced.
     std::vector<std::pair<pg::SharedTable, std::string>> replaced;
     for (const TablePolicy& policy : table_policies()) {
@@ -71,9 +63,6 @@ void carry_records(
             continue;
         }
         pg::SharedTable table = pg::shared_table(live, copy, policy.table);
-        if (table.columns.empty()) {
-            continue;
-        }
         if (action == OnRestore::replace) {
             replaced.emplace_back(std::move(table), chosen_rows_sql(policy));
         } else if (action == OnRestore::merge) {

@@ -1,7 +1,6 @@
 // Copies tapline's records of devices, bars and people into a restored database (table_policy.hpp).
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,9 +9,7 @@
 namespace tapline::change {
 
 /// Both sessions are in a transaction, and the call may be repeated. The journals in `resending`
-/// keep the backup's position; without a list, all do.
-void carry_records(
-    pg::Session& live, pg::Session& copy, const std::optional<std::vector<std::string>>& resending
-);
+/// keep the backup's position.
+void carry_records(pg::Session& live, pg::Session& copy, const std::vector<std::string>& resending);
 
 }  // namespace tapline::change

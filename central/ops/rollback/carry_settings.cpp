@@ -9,8 +9,6 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/row_copy.hpp"
-#include "central/db/settling_rules/settings.hpp"
-#include "central/schema/revision/legacy_settings.hpp"
 
 namespace tapline::change {
 
@@ -63,13 +61,7 @@ void enter_conversion_zone(pg::Session& failed, pg::Session& copy) {
         }
     }
     set_carry_zone(failed, failed_utc_votes > 0);
-    set_carry_zone(copy, copy_utc_votes == 0 ? !bar::is_switched(failed) : copy_utc_votes > 0);
-}
-
-void carry_settings_switch(pg::Session& live, pg::Session& copy) {
-    if (bar::is_switched(live) && !bar::is_switched(copy)) {
-        revision::record_settings_switch(copy);
-    }
+    set_carry_zone(copy, copy_utc_votes > 0);
 }
 
 }  // namespace tapline::change

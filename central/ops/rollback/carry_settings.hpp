@@ -17,7 +17,4 @@ inline constexpr std::string_view exact_text_sql =
 /// whichever makes more of the rows equal that both databases have.
 void enter_conversion_zone(pg::Session& failed, pg::Session& copy);
 
-/// Repeats in the copy's open transaction an `sql-settings switch` that came after its backup.
-void carry_settings_switch(pg::Session& live, pg::Session& copy);
-
 }  // namespace tapline::change

@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/store.hpp"
@@ -47,9 +46,7 @@ std::string pour_lookup_sql(pg::Session& copy, const std::string& relation) {
 void ValueCarrier::carry(
     pg::Session& failed, pg::Session& copy, const std::optional<std::string>& since
 ) {
-    if (!level::has(failed, level::Feature::pour_values) ||
-        !level::has(copy, level::Feature::pour_values) ||
-        failed.run("SELECT FROM tapline.pour_value LIMIT 1").empty()) {
+    if (failed.run("SELECT FROM tapline.pour_value LIMIT 1").empty()) {
         return;
     }
     std::string lookups = pour_lookup_sql(copy, "tapline.receipt p");

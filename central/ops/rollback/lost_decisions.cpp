@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/ops/plan/plan_validation.hpp"
+#include "central/ops/rollback/carry.hpp"
 #include "central/ops/rollback/table_policy.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -72,7 +72,7 @@ pg::ArrayBuilder steps_that_may_write(
 }
 
 bool has_archived_pours_of(pg::Session& copy, pg::Session& failed) {
-    const bool has_cursors = level::has(copy, level::Feature::settling);
+    const bool has_cursors = has_tapline(copy);
     for (const pg::Row row : failed.run(last_archived_sql)) {
         if (!has_cursors ||
             copy.query(cursor_reaches_sql, row.text(0), row.text(1), row.text(2)).empty()) {
@@ -80,10 +80,8 @@ bool has_archived_pours_of(pg::Session& copy, pg::Session& failed) {
         }
     }
     std::vector<std::string> missing = pg::first_column(failed.run(archived_interruptions_sql));
-    for (const auto& [feature, sql] :
-         {std::pair(level::Feature::settling, settled_interruptions_sql),
-          std::pair(level::Feature::periods, archived_interruptions_sql)}) {
-        if (!missing.empty() && level::has(copy, feature)) {
+    if (has_cursors && !missing.empty()) {
+        for (const auto sql : {settled_interruptions_sql, archived_interruptions_sql}) {
             for (const pg::Row known : copy.run(sql)) {
                 std::erase(missing, known.text(0));
             }
@@ -97,7 +95,7 @@ bool has_archived_pours_of(pg::Session& copy, pg::Session& failed) {
 std::vector<LostDecisions> find_lost_decisions(
     pg::Session& failed, pg::Session& copy, const Plan& plan, const ChangeEffects& effects
 ) {
-    const bool is_set_up = level::has(copy, level::Feature::settling);
+    const bool is_set_up = has_tapline(copy);
     std::vector<LostDecisions> losses;
     for (const TablePolicy& policy : table_policies()) {
         if (policy.loss.name.empty() || (policy.loss.is_setting && !is_set_up)) {
@@ -130,9 +128,11 @@ std::vector<LostDecisions> find_lost_decisions(
 
 std::vector<LostTable> find_lost_tables(pg::Session& live, pg::Session& copy) {
     std::vector<LostTable> lost;
-    for (const auto& [name, feature, table, filter] : feature_losses()) {
-        if (level::has(copy, feature) || !level::has(live, feature) ||
-            (!lost.empty() && lost.back().name == name)) {
+    if (has_tapline(copy) || !has_tapline(live)) {
+        return lost;
+    }
+    for (const auto& [name, table, filter] : feature_losses()) {
+        if (!lost.empty() && lost.back().name == name) {
             continue;
         }
         const pg::Result count =
@@ -141,10 +141,9 @@ std::vector<LostTable> find_lost_tables(pg::Session& live, pg::Session& copy) {
             lost.push_back(
                 {name,
                  fmt::format(
-                     "{} of {}, because the backup is older than {}",
+                     "{} of {}, because the backup is older than tapline's installation",
                      counted(rows, "row"),
-                     table,
-                     level::revision_of(feature)
+                     table
                  )}
             );
         }
@@ -165,7 +164,7 @@ std::vector<std::string> decision_tables(pg::Session& session) {
 }
 
 void refuse_archived_pours(pg::Session& failed, pg::Session& copy) {
-    if (level::has(failed, level::Feature::periods) && !has_archived_pours_of(copy, failed)) {
+    if (has_tapline(failed) && !has_archived_pours_of(copy, failed)) {
         throw Error(
             ErrorKind::refused,
             "archived_since_backup",

@@ -30,6 +30,7 @@
 #include "central/ops/rollback/carry_settings.hpp"
 #include "central/ops/rollback/former_names.hpp"
 #include "central/ops/rollback/lost_decisions.hpp"
+#include "central/ops/rollback/restore_backup.hpp"
 #include "central/ops/rollback/restore_rights.hpp"
 #include "central/ops/rollback/swap.hpp"
 #include "central/schema/catalog/scratch_server.hpp"
@@ -94,6 +95,7 @@ class RestoreSequence {
 
     Restored run() {
         restore_beside();
+        raise_copy();
         inspect_change();
         carry_anew();
         const pg::ConnectOptions elsewhere = third_database();
@@ -133,6 +135,7 @@ class RestoreSequence {
 
     void preview() {
         restore_beside();
+        raise_copy();
         inspect_change();
         carry_anew();
         end_hold(at_copy(), std::nullopt);
@@ -209,6 +212,12 @@ class RestoreSequence {
         carry_access(live, copy);
     }
 
+    void raise_copy() const {
+        if (const std::string note = raise_restored_copy(at_copy()); !note.empty()) {
+            report_lines(fmt::format("{}: {}\n", copy_, note));
+        }
+    }
+
     void inspect_change() {
         pg::Session failed(connect_);
         pg::Session copy(at_copy());
@@ -229,7 +238,9 @@ class RestoreSequence {
 
     void carry(pg::Session& failed, pg::Session& copy) {
         refuse_archived_pours(failed, copy);
-        carry_settings_switch(failed, copy);
+        if (!has_tapline(copy)) {
+            return;
+        }
         enter_conversion_zone(failed, copy);
         const auto resending = carrier_->carry(failed, copy);
         failed.run(pg::fixed_settings_sql);

@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
-#include "central/db/pg/sqlstate.hpp"
+#include "central/db/access/current_schema.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/plan/change_traits.hpp"
-#include "central/ops/plan/legacy_record.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/restore_rights.hpp"
 #include "common/error.hpp"
@@ -19,6 +19,8 @@
 namespace tapline::change {
 
 namespace {
+
+constexpr std::string_view any_journal_sql = "SELECT FROM tapline.journal LIMIT 1";
 
 /// A recovery that was killed after its swap, and nothing has run since.
 bool is_swapped(pg::Session& session, const Record& record) {
@@ -61,6 +63,39 @@ std::vector<std::string> tapline_heads(pg::Session& session) {
     return revision::Ledger(session).heads(revision::LineageName::tapline);
 }
 
+bool is_own_revision(const std::string& id) {
+    static const auto ours =
+        revision::load_lineages({std::nullopt, revision::LineageName::tapline});
+    return ours.front().lineage.find(id) != nullptr;
+}
+
+bool had_tapline(const Plan& plan) {
+    return !plan.begins_at.empty() && !plan.begins_at.back().empty();
+}
+
+/// Whether an undo of the plan leaves tapline's own revisions as they are.
+bool keeps_own_schema(const Plan& plan) {
+    return had_tapline(plan) && !is_own_upgrade(plan);
+}
+
+/// Whether the revision is one of tapline's that is no obstacle to an undo of the plan: it stays,
+/// or goes with all of tapline.
+bool is_left_aside(const std::string& id, const Plan& plan) {
+    return (keeps_own_schema(plan) || brings_tapline(plan)) && is_own_revision(id);
+}
+
+/// Whether none of the steps that an undo would take back is applied.
+bool is_at_start(pg::Session& session, const Plan& plan) {
+    if (!keeps_own_schema(plan)) {
+        return plan.keeps_alembic ? tapline_heads(session) == plan.rows_before.at(0)
+                                  : backup::heads_of(session) == plan.heads_text;
+    }
+    std::vector<std::string> before = split_at(plan.heads_text, ' ');
+    std::erase_if(before, [](const std::string& id) { return id.empty() || is_own_revision(id); });
+    return plan.keeps_alembic ||
+           revision::Ledger(session).heads(revision::LineageName::app) == before;
+}
+
 /// The heads that the change neither began at nor applied.
 std::vector<std::string> later_heads(pg::Session& session, const Change& change) {
     std::set<std::string> own;
@@ -81,7 +116,7 @@ std::vector<std::string> later_heads(pg::Session& session, const Change& change)
     );
     std::vector<std::string> later;
     for (std::string head; heads >> head;) {
-        if (!own.contains(head)) {
+        if (!own.contains(head) && !is_left_aside(head, change.planned())) {
             later.push_back(head);
         }
     }
@@ -106,9 +141,13 @@ std::optional<bool> needs_plan(const std::string& id, const Plan& plan) {
     return std::nullopt;
 }
 
-/// Only a downgrade of the user's own revisions can leave a later revision in place.
+/// Apart from tapline's own, only a downgrade of the user's revisions can leave a later revision in
+/// place.
 bool is_independent(const std::string& id, const Change& change) {
-    const Plan& plan = change.planned();
+    if (is_left_aside(id, change.planned())) {
+        return true;
+    }
+    const Plan plan = undone_part(change).planned();
     const auto is_users = [](const PlannedStep& step) { return step.lineage == "app"; };
     return change.rehearsal && change.rehearsal->has_downgrade() && plan.conversion.empty() &&
            !plan.steps.empty() && std::ranges::all_of(plan.steps, is_users) &&
@@ -131,8 +170,6 @@ std::string moved_since(pg::Session& session, const Record& record, const Change
 RollbackStrategy choose(pg::Session& session, const Change& change, bool may_lose) {
     const std::string half = half_done_step(session);
     const Plan& plan = change.planned();
-    const bool at_start = plan.keeps_alembic ? tapline_heads(session) == plan.rows_before.at(0)
-                                             : backup::heads_of(session) == plan.heads_text;
     const auto is_reverted = [&] {
         return change.rollback && change.rollback->way == RollbackMethod::downgrade &&
                std::ranges::all_of(
@@ -140,7 +177,7 @@ RollbackStrategy choose(pg::Session& session, const Change& change, bool may_los
                    [&](const std::string& head) { return is_independent(head, change); }
                );
     };
-    if (half.empty() && (at_start || is_reverted())) {
+    if (half.empty() && (is_at_start(session, plan) || is_reverted())) {
         return {RollbackMethod::nothing, "no step is done: the schema is as it was"};
     }
     if (!half.empty() && !traits_of(plan).can_downgrade_half_done_step) {
@@ -166,29 +203,82 @@ RollbackStrategy choose(pg::Session& session, const Change& change, bool may_los
     return {RollbackMethod::downgrade, "proven by the rehearsal on restored rows"};
 }
 
-/// The downgrades of tapline's revisions raise object_in_use rather than drop people's decisions.
-void explain_refused_downgrade(const Error& error, const std::string& change_id) {
-    if (error.sqlstate() == pg::sqlstate::object_in_use) {
+[[noreturn]] void refuse_restore_of_own_upgrade(const Change& change, const std::string& why) {
+    throw Error(
+        ErrorKind::refused,
+        "no_restore",
+        fmt::format(
+            "{} has only tapline's own revisions, and a restore would apply them again ({})",
+            change.id,
+            why
+        ),
+        fmt::format(
+            "nothing was changed; only a rehearsed downgrade of finished steps takes them back: "
+            "`tapline-central change undo {} --downgrade`. `tapline-central deploy` finishes the "
+            "steps",
+            change.id
+        )
+    );
+}
+
+/// Rows are carried, and losses found, only between current schemas. An installation that no device
+/// has reached has neither, however far it got.
+void require_schema_for_restore(pg::Session& session, const Change& change) {
+    if (!had_tapline(change.planned()) &&
+        (!level::has(session, level::Feature::settling) || session.run(any_journal_sql).empty())) {
+        return;
+    }
+    if (const auto obstacle = access::find_schema_obstacle(session)) {
         throw Error(
-            error.kind(),
-            error.code(),
-            error.what(),
+            obstacle->kind(),
+            obstacle->code(),
             fmt::format(
-                "nothing was rolled back; `tapline-central change recover {} --restore` lists what "
-                "would be lost, and lets you accept it",
-                change_id
+                "{} can't be rolled back by a restore yet: {}", change.id, obstacle->what()
             ),
-            error.sqlstate()
+            change.state == State::closed
+                ? fmt::format("nothing was changed; {}, and repeat this command", obstacle->hint())
+                : fmt::format(
+                      "nothing was changed. `tapline-central backup restore {} --into NAME` "
+                      "restores its backup as a new database. To keep this one, run `change "
+                      "abandon {} --reason WHY`, and then `deploy`",
+                      change.backup,
+                      change.id
+                  )
         );
     }
 }
 
+bool is_in_force(const Change& change) {
+    return change.state >= State::running && change.state < State::recovered;
+}
+
 }  // namespace
+
+Change undone_part(Change change) {
+    if (change.plan && keeps_own_schema(*change.plan)) {
+        std::erase_if(change.plan->steps, [](const auto& step) {
+            return step.lineage == "tapline";
+        });
+    }
+    return change;
+}
 
 std::string newest_begun(const std::string& directory, const Plan& plan) {
     std::string newest;
     for (const Change& one : changes_of_database(directory, plan)) {
-        if (one.state >= State::running && one.state < State::recovered) {
+        if (is_in_force(one)) {
+            newest = one.id;
+        }
+    }
+    return newest;
+}
+
+std::string newest_to_undo(const std::string& directory, const Plan& plan) {
+    std::string newest;
+    for (const Change& one : changes_of_database(directory, plan)) {
+        const bool stays = one.state == State::closed && is_own_upgrade(one.planned()) &&
+                           is_left_aside(one.planned().steps.back().id, plan);
+        if (is_in_force(one) && !stays) {
             newest = one.id;
         }
     }
@@ -232,16 +322,23 @@ RollbackStrategy choose_rollback_strategy(
     if (is_swapped(session, record)) {
         return {RollbackMethod::nothing, "the restored database is in its place already", true};
     }
-    const Change change = fold(record);
+    const Change change = undone_part(fold(record));
+    const bool is_ours = is_own_upgrade(change.planned());
     const std::string moved = moved_since(session, record, change);
     // The operator must still accept each loss, so nothing is chosen for them here.
-    const bool may_lose = asked == RollbackMethod::downgrade || !moved.empty() ||
+    const bool may_lose = asked == RollbackMethod::downgrade || is_ours || !moved.empty() ||
                           (change.host_snapshot.empty() && missing_restore_right(connect));
     RollbackStrategy choice =
         asked == RollbackMethod::restore
-            ? RollbackStrategy{RollbackMethod::restore, legacy::reason_for(RollbackOption::restore)}
+            ? RollbackStrategy{RollbackMethod::restore, "asked for by --restore"}
             : choose(session, change, may_lose);
-    if (choice.way == RollbackMethod::restore && asked == RollbackMethod::downgrade) {
+    if (choice.way != RollbackMethod::restore) {
+        return choice;
+    }
+    if (is_ours) {
+        refuse_restore_of_own_upgrade(change, choice.why);
+    }
+    if (asked == RollbackMethod::downgrade) {
         throw Error(
             ErrorKind::refused,
             "no_downgrade",
@@ -249,7 +346,7 @@ RollbackStrategy choose_rollback_strategy(
             "nothing was changed; without --downgrade, its backup is restored"
         );
     }
-    if (choice.way == RollbackMethod::restore && !moved.empty()) {
+    if (!moved.empty()) {
         throw Error(
             ErrorKind::refused,
             "not_the_newest",
@@ -258,20 +355,21 @@ RollbackStrategy choose_rollback_strategy(
             "docs/guides/change-schema.md"
         );
     }
+    require_schema_for_restore(session, change);
     return choice;
 }
 
 void require_recoverable(
     const std::string& directory, const Change& change, const std::string& phases
 ) {
-    const std::string newest = newest_begun(directory, change.planned());
+    const std::string newest = newest_to_undo(directory, change.planned());
     // Without the option, the advice would roll back much more than was asked for.
     const std::string instead = phases.empty() ? newest : newest + " --phases " + phases;
     const bool begun = change.state >= State::running && change.state <= State::failed;
     std::vector<Change> blocking = changes_of_database(directory, change.planned());
     std::erase_if(blocking, [&](const Change& later) {
-        return later.id <= change.id || later.state < State::running ||
-               later.state >= State::recovered || (phases.empty() && can_stay(later, change));
+        return later.id <= change.id || !is_in_force(later) ||
+               ((phases.empty() || is_own_upgrade(later.planned())) && can_stay(later, change));
     });
     if (begun && !blocking.empty()) {
         const revision::IdSet ids = planned_ids(blocking.back().planned());
@@ -327,7 +425,7 @@ void require_own_heads(pg::Session& session, const Change& change) {
 void require_hotfixes_stand(const pg::ConnectOptions& connect, const Change& change) {
     if (pg::Session session(connect); !later_heads(session, change).empty()) {
         require_others_stand(
-            planned_files(change.planned()), planned_ids(change.planned()), connect
+            planned_files(change.planned()), planned_ids(undone_part(change).planned()), connect
         );
     }
 }
@@ -394,7 +492,7 @@ void roll_back_by_downgrade(
     // What is dropped is compared, and signed off where it isn't what the change itself left.
     run.discard_rows = true;
     std::size_t steps = 0;
-    try {
+    {
         pg::Session session(context.connect);
         const pg::Transaction writers_wait(session);
         losses.check_before_step(session);
@@ -405,9 +503,6 @@ void roll_back_by_downgrade(
             });
         losses.evaluate_trial(session, tried.whole);
         steps = tried.steps;
-    } catch (const Error& error) {
-        explain_refused_downgrade(error, change.id);
-        throw;
     }
     run.inside = [&losses, &steps](pg::Session& session, const std::string& step, bool done) {
         if (done) {

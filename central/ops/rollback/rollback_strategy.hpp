@@ -19,7 +19,8 @@ struct RollbackStrategy {
 
 /// asked: the method that the operator has chosen, if any. Changes nothing. Throws Error{refused,
 /// "other_files"} when a downgrade is the way and the planned files aren't there, "no_downgrade" if
-/// the rehearsal found none, and "not_the_newest" if a restore would undo more than this change.
+/// the rehearsal found none, and "not_the_newest" if a restore would undo more than this change. A
+/// restore also throws "no_restore" for an upgrade of tapline itself, and the gate's refusal.
 [[nodiscard]] RollbackStrategy choose_rollback_strategy(
     const pg::ConnectOptions& connect,
     pg::Session& session,
@@ -27,7 +28,11 @@ struct RollbackStrategy {
     std::optional<RollbackMethod> asked
 );
 
-/// Whether a downgrade of the change can leave the later one in force.
+/// Returns the change with only the steps that its undo takes back. Earlier releases mixed
+/// tapline's own revisions with the user's, and those stay.
+[[nodiscard]] Change undone_part(Change change);
+
+/// Whether a rollback of the change can leave the later one in force.
 [[nodiscard]] bool can_stay(const Change& later, const Change& change);
 
 /// Whether an earlier change of this directory was rolled back while this one stayed.
@@ -69,6 +74,9 @@ void roll_back_by_downgrade(
 
 /// The last change that the plan's database still has in it; empty: none.
 [[nodiscard]] std::string newest_begun(const std::string& directory, const Plan& plan);
+
+/// The same, apart from the upgrades of tapline itself that an undo of this plan leaves alone.
+[[nodiscard]] std::string newest_to_undo(const std::string& directory, const Plan& plan);
 
 /// If the last restore was interrupted before its swap, records that it has changed nothing. The
 /// next attempt then replaces its saved SQL: both scripts would apply a balance's difference twice.

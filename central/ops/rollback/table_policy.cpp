@@ -44,8 +44,10 @@ constexpr TablePolicy all_table_policies[] = {
     {"tapline.backup_cursor", OnRestore::keep_backup},
     {"tapline.hold", OnRestore::keep_backup},
 
-    // The key never changes, and `serve` writes the others again.
-    {"tapline.evidence_key", OnRestore::keep_backup},
+    // Raising an old backup makes a new key, and the devices hold evidence under the live one.
+    {"tapline.evidence_key", OnRestore::replace},
+
+    // `serve` writes these again.
     {"tapline.sample", OnRestore::keep_backup},
     {"tapline.alert_check", OnRestore::keep_backup},
     {"tapline.change_copy", OnRestore::keep_backup},
@@ -180,15 +182,15 @@ constexpr TablePolicy all_table_policies[] = {
 };
 
 constexpr FeatureLoss all_feature_losses[] = {
-    {"bars", level::Feature::bars, "tapline.bar", "time_zone IS NOT NULL"},
-    {"rollouts", level::Feature::rollouts, "tapline.rollout_event"},
-    {"added-values", level::Feature::pour_values, "tapline.pour_value"},
-    {"kegs", level::Feature::kegs, "tapline.keg"},
-    {"bar-moves", level::Feature::bar_days, "tapline.former_bar"},
-    {"day-starts", level::Feature::bar_days, "tapline.bar", "day_start_minute IS NOT NULL"},
-    {"page", level::Feature::page, "tapline.page_account"},
+    {"bars", "tapline.bar", "time_zone IS NOT NULL"},
+    {"rollouts", "tapline.rollout_event"},
+    {"added-values", "tapline.pour_value"},
+    {"kegs", "tapline.keg"},
+    {"bar-moves", "tapline.former_bar"},
+    {"day-starts", "tapline.bar", "day_start_minute IS NOT NULL"},
+    {"page", "tapline.page_account"},
     // Refused strangers don't count, because anybody could block a rollback that way.
-    {"page", level::Feature::page, "tapline.page_event", "who <> ''"},
+    {"page", "tapline.page_event", "who <> ''"},
 };
 
 }  // namespace

@@ -5,8 +5,6 @@
 #include <span>
 #include <string_view>
 
-#include "central/db/level/schema_level.hpp"
-
 namespace tapline::change {
 
 enum class OnRestore {
@@ -37,7 +35,7 @@ struct LossPolicy {
 struct TablePolicy {
     const char* table;
     OnRestore action;
-    /// For `replace`, which rows `t`. $1 has the journals that resend their pours, or NULL for all.
+    /// For `replace`, which rows `t`. $1 has the journals that resend their pours.
     std::string_view filter = "true";
     /// For `merge`, the columns to update, separated by spaces; empty for all.
     std::string_view columns{};
@@ -47,10 +45,9 @@ struct TablePolicy {
 /// In the order of their foreign keys.
 [[nodiscard]] std::span<const TablePolicy> table_policies();
 
-/// Data that is carried if the backup has the feature, and is otherwise reported as a whole.
+/// Data that is reported as a whole if the backup is from before tapline's installation.
 struct FeatureLoss {
     const char* name;  ///< for --lose
-    level::Feature feature;
     const char* table;
     const char* filter = "true";
 };

@@ -1,5 +1,4 @@
 tapline_library(tapline_setup SMALL
     SOURCES baseline.cpp config_edit.cpp database.cpp local_files.cpp machine_zone.cpp new_database.cpp
-        rules_check.cpp sample_rows.cpp sql_settings.cpp
-        systemd.cpp uninstall.cpp
+        rules_check.cpp sample_rows.cpp systemd.cpp uninstall.cpp
     LINK tapline_change tapline_offline tapline_trust)

@@ -4,7 +4,9 @@
 
 #include <fmt/format.h>
 
+#include "central/db/access/current_schema.hpp"
 #include "central/db/access/environment.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/settling_rules/settings.hpp"
@@ -151,7 +153,6 @@ offline::Trial run_trial(
     }
     if (fresh) {
         session.query(store_rules_sql, fresh->name, fresh->body);
-        session.run(bar::mark_new_rules_sql());
     }
     const std::int64_t volume_ml = options.pour.volume_ml;
     if (options.tap_id) {
@@ -166,7 +167,7 @@ offline::Trial run_trial(
     if (!rules.unfilled_columns.empty()) {
         return {rules.name, {}, {bar::partial_fit_text(rules.unfilled_columns)}};
     }
-    bar::apply_settings(session, rules);
+    bar::apply_settings(session);
     offline::Trial trial = offline::try_rules(
         session,
         rules.charges() ? insert_sample_rows(session, volume_ml)
@@ -181,24 +182,13 @@ offline::Trial run_trial(
     return trial;
 }
 
-/// Before the switch, storing rules may change the zone in which pours are settled.
-void note_rule_settings(pg::Session& session, offline::Trial& trial) {
-    if (!trial.faults.empty() || bar::is_switched(session)) {
-        return;
-    }
-    if (const auto settings = bar::differing_settings(session); !settings.empty()) {
-        trial.seen.push_back(fmt::format(
-            "note: these rules {} {} (docs/reference/sql-settings.md)",
-            bar::choose_rules(session).rules->keeps_utc ? "keep UTC instead of"
-                                                        : "no longer run in UTC, but with",
-            joined(settings, "; ")
-        ));
-    }
-}
-
 }  // namespace
 
 offline::Trial check_rules(pg::Session& session, const RulesCheck& options) {
+    // Without tapline's schema, the trial makes its own.
+    if (level::has(session, level::Feature::settling)) {
+        access::require_current_schema(session);
+    }
     pg::Transaction transaction(session);
     session.set_local_timeouts(std::chrono::seconds(5), std::chrono::seconds(30));
     std::optional<bar::StoredRules> fresh;
@@ -217,7 +207,6 @@ offline::Trial check_rules(pg::Session& session, const RulesCheck& options) {
             name
         ));
     }
-    note_rule_settings(session, trial);
     if (options.store && trial.faults.empty()) {
         transaction.commit();
     }

@@ -25,25 +25,28 @@ ChildEnd systemctl(const std::filesystem::path& root, const char* command, const
     );
 }
 
-void enable_and_restart(const std::filesystem::path& root, const char* unit) {
-    for (const char* command : {"enable", "restart"}) {
-        const ChildEnd end = systemctl(root, command, unit);
-        if (end.exit_code != 0) {
-            throw Error(
-                ErrorKind::unreachable,
-                "service_failed",
-                fmt::format(
-                    "the database is ready, but `systemctl {} {}` failed: {}",
-                    command,
-                    unit,
-                    end.late ? "it timed out" : printable(std::string(trimmed(end.err)))
-                ),
-                fmt::format(
-                    "`journalctl -u {}` shows the cause; fix it and run the command again", unit
-                )
-            );
-        }
+void run_systemctl(const std::filesystem::path& root, const char* command, const char* unit) {
+    const ChildEnd end = systemctl(root, command, unit);
+    if (end.exit_code != 0) {
+        throw Error(
+            ErrorKind::unreachable,
+            "service_failed",
+            fmt::format(
+                "the database is ready, but `systemctl {} {}` failed: {}",
+                command,
+                unit,
+                end.late ? "it timed out" : printable(std::string(trimmed(end.err)))
+            ),
+            fmt::format(
+                "`journalctl -u {}` shows the cause; fix it and run the command again", unit
+            )
+        );
     }
+}
+
+void enable_and_restart(const std::filesystem::path& root, const char* unit) {
+    run_systemctl(root, "enable", unit);
+    run_systemctl(root, "restart", unit);
 }
 
 }  // namespace
@@ -57,6 +60,10 @@ void start_service(const std::filesystem::path& root) {
     // A running service has to read the new files. With Type=notify, `restart` waits until it
     // serves.
     enable_and_restart(root, central_unit);
+}
+
+void restart_running_service(const std::filesystem::path& root) {
+    run_systemctl(root, "try-restart", central_unit);
 }
 
 void enable_timers(const std::filesystem::path& root) {

@@ -12,6 +12,9 @@ namespace tapline::setup {
 /// "service_failed"}.
 void start_service(const std::filesystem::path& root);
 
+/// Restarts the service if it runs. Throws as start_service().
+void restart_running_service(const std::filesystem::path& root);
+
 /// Enables and starts the timers of backups and reminders. Throws as start_service().
 void enable_timers(const std::filesystem::path& root);
 

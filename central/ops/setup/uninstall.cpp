@@ -106,7 +106,9 @@ constexpr std::array record_tables{
 RecordCounts count_records(pg::Session& session) {
     RecordCounts counts;
     for (const char* table : record_tables) {
-        counts[table] = change::count_rows(session, table);
+        counts[table] = change::has_table(session, table)
+                            ? session.integer(fmt::format("SELECT count(*) FROM {}", table))
+                            : 0;
     }
     return counts;
 }

@@ -14,8 +14,7 @@ namespace {
 
 using revision::Direction;
 
-// Lint reports the decisions too, but older programs and upgrades of an empty database don't ask
-// it.
+// Lint reports the decisions too, but an upgrade of an empty database doesn't ask it.
 constexpr std::string_view open_decisions_guard = R"sql(DO $guard$
 BEGIN
     RAISE EXCEPTION 'this draft has open decisions: resolve each DECIDE comment, then delete this block';

@@ -71,7 +71,7 @@ void write_accepted(
             session.query(write_sql, one.finding.object, rule_key(one.finding), one.reason, who);
             continue;
         }
-        // Older programs know only the first, and only the second fits a restored copy.
+        // The first is listed, and only the second fits a restored copy.
         for (const std::string& key : {digest(one.finding), parsed_digest(one.finding)}) {
             session.query(write_sql, one.finding.object, key, one.reason, who);
         }

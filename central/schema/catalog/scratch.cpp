@@ -8,7 +8,6 @@
 #include "central/db/pg/settings.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/schema/catalog/scratch_server.hpp"
-#include "central/schema/revision/legacy_settings.hpp"
 #include "central/schema/revision/scratch_run.hpp"
 #include "common/error.hpp"
 
@@ -43,11 +42,6 @@ constexpr std::string_view server_identity_sql = R"sql(
 SELECT ROW(pg_postmaster_start_time(), session_user, current_user, ARRAY(SELECT rolname FROM pg_roles ORDER BY 1))
 )sql";
 
-void inherit_variables(pg::Session& source, pg::ConnectOptions& scratch) {
-    revision::inherit_legacy_revisions(source, scratch);
-    revision::inherit_database_owner(source, scratch);
-}
-
 void sweep_left_databases(pg::Session& session, const ScratchKind& kind) {
     const pg::Result old =
         session.query(leftovers_sql, static_cast<std::int64_t>(kind.lifetime.count()), kind.prefix);
@@ -77,7 +71,7 @@ std::string describe_scratch_origin(const pg::ConnectOptions& server) {
     pg::ConnectOptions scratch = server;
     scratch.variables.merge(pg::read_database_settings(server));
     pg::Session session(server);
-    inherit_variables(session, scratch);
+    revision::inherit_database_owner(session, scratch);
     std::string text = std::string(session.run(server_identity_sql)[0].text(0));
     text += read_locale(session);
     for (const auto& [name, value] : scratch.variables) {
@@ -102,7 +96,7 @@ ScratchDatabase::ScratchDatabase(const pg::ConnectOptions& home, Placement place
     create(scratch_schema, read_locale(live), role);
     try {
         connect_ = pg::copy_settings(home, connect_);
-        inherit_variables(live, connect_);
+        revision::inherit_database_owner(live, connect_);
     } catch (const Error&) {
         pg::Session server(server_);
         pg::drop_database(server, name_);

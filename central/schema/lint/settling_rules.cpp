@@ -251,9 +251,8 @@ Report find_missing_columns(
 std::optional<bar::Rules> newest_rules(std::vector<bar::StoredRules> stored) {
     try {
         const auto columns = bar::take_column_rules(stored);
-        const auto& built_in = bar::built_in_rules();
         bar::Rules newest =
-            (stored.empty() ? built_in : bar::stored_rules(stored, built_in)).back();
+            (stored.empty() ? bar::built_in_rules() : bar::stored_rules(stored)).back();
         bar::require_pour_insert(newest);
         bar::add_columns(newest, columns);
         return newest;

@@ -13,7 +13,6 @@
 #include "central/schema/preflight/dry_run.hpp"
 #include "central/schema/preflight/hazards.hpp"
 #include "central/schema/preflight/live_data.hpp"
-#include "central/schema/preflight/utc_values.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/ledger_files.hpp"
 #include "central/schema/revision/own_tables.hpp"
@@ -64,7 +63,6 @@ auto preflight_gate(
                 if (!request.is_rehearsed) {
                     preflight::refuse_hazards(set, applied, steps, log, &session);
                 }
-                preflight::refuse_ambiguous_zones(session, set, steps);
                 warn_about_alembic(session, set, steps, log);
             } else if (!request.discard_rows) {
                 pg::Session session(scope.connect);

@@ -222,12 +222,8 @@ void refuse_row_losses(
     lint::Catalog catalog = catalog_at(set, applied);
     std::vector<std::string> non_empty;
     for (const revision::PartStep& step : steps) {
-        const revision::SqlSettings settings = revision::settings_of_step(
-            session,
-            set[step.part].name,
-            set[step.part].lineage.at(step.step.id),
-            step.step.direction
-        );
+        const revision::SqlSettings settings =
+            revision::settings_of(set[step.part].name, set[step.part].lineage.at(step.step.id));
         const pg::Transaction with_search_path(session, revision::user_settings_sql(settings));
         for (const std::string& table : dropped_tables(catalog, set[step.part], step.step)) {
             const pg::Result name = session.query("SELECT to_regclass($1)::text", table);

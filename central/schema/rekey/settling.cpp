@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "central/db/access/current_schema.hpp"
+#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
@@ -75,9 +77,9 @@ const bar::Rules* present_rules(pg::Session& session) {
 }
 
 /// PostgreSQL records the columns that a function's body uses, so no alias can mislead us.
-Names columns_used_by(pg::Session& session, const bar::Rules& rules, const std::string& sql) {
+Names columns_used_by(pg::Session& session, const std::string& sql) {
     const pg::Transaction rolled_back(session);
-    bar::apply_settings(session, rules);
+    bar::apply_settings(session);
     session.run("PREPARE rekey_probe AS " + sql);
     const std::string types(session.run(parameters_sql)[0].text(0));
     session.run("DEALLOCATE rekey_probe");
@@ -136,9 +138,14 @@ std::string old_columns_in_rules(pg::Session& session, const Conversion& convers
     if (rules == nullptr || !conversion.is_uuid()) {
         return {};
     }
+    // The rules read this table, so they can't be prepared without it.
+    if (level::has(session, level::Feature::settling) &&
+        !level::has(session, level::Feature::price_history)) {
+        access::require_current_schema(session);
+    }
     Names used = rules->needs;
     for (const bar::SqlStatement* text : bar::sections_of(*rules)) {
-        const Names more = columns_used_by(session, *rules, text->sql);
+        const Names more = columns_used_by(session, text->sql);
         used.insert(used.end(), more.begin(), more.end());
     }
     Names old;
@@ -160,7 +167,7 @@ std::vector<Translation> receipt_translations(pg::Session& session, const Conver
         return {};
     }
     const auto first = [&](const std::string& sql) {
-        return joined(pg::first_column(bar::query(session, *rules, sql)));
+        return joined(pg::first_column(bar::query(session, sql)));
     };
     std::vector<Translation> all;
     // A uuid is in one map only, which tells us the table that a column of the receipts refers to.

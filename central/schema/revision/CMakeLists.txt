@@ -1,7 +1,7 @@
 tapline_library(tapline_central_revision
     SOURCES alone.cpp alone_run.cpp batch_run.cpp blockers.cpp cluster_wide.cpp execute.cpp fleet_gate.cpp half_done.cpp
-        exclusion_guard.cpp ledger.cpp ledger_files.cpp legacy_settings.cpp lock_retry.cpp new_objects.cpp notices.cpp own_tables.cpp row_guard.cpp
-        rules_table.cpp scratch_run.cpp script.cpp step.cpp step_pieces.cpp user_sql.cpp version_state.cpp
+        exclusion_guard.cpp ledger.cpp ledger_files.cpp lock_retry.cpp new_objects.cpp notices.cpp own_tables.cpp row_guard.cpp
+        rules_table.cpp scratch_run.cpp script.cpp step.cpp step_pieces.cpp user_sql.cpp utc_mode.cpp version_state.cpp
         lineages/destination.cpp lineages/journal_lineage.cpp lineages/lineage_set.cpp lineages/plan_set.cpp
         lineages/revision_file.cpp lineages/selection.cpp
         lineages/journal_merge.cpp

@@ -9,10 +9,10 @@
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/half_done.hpp"
 #include "central/schema/revision/ledger_files.hpp"
-#include "central/schema/revision/legacy_settings.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
 #include "central/schema/revision/lock_retry.hpp"
 #include "central/schema/revision/own_tables.hpp"
+#include "central/schema/revision/utc_mode.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
 #include "common/revision/errors.hpp"
@@ -89,6 +89,28 @@ IdSet unstamped(
         gone.erase(id);
     }
     return gone;
+}
+
+/// Stops the user's revisions until a person has agreed to the end of the UTC mode.
+void refuse_in_utc_mode(pg::Session& session) {
+    if (!utc_mode_consequences(session).empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "utc_mode",
+            "this database is still in the UTC mode of tapline 0.1.0, and ending that may change "
+            "the results of your SQL",
+            "nothing was changed; run `tapline-central deploy`, which shows what may change"
+        );
+    }
+}
+
+/// Ends the UTC mode if no result can change. A half-done revision may be resumed with PGTZ=UTC,
+/// and that session can't tell.
+void end_harmless_utc_mode(pg::Session& session) {
+    if (keeps_utc(session) && HalfDoneLedger(session).all(LineageName::app).empty() &&
+        utc_mode_consequences(session).empty()) {
+        end_utc_mode(session);
+    }
 }
 
 }  // namespace
@@ -182,6 +204,7 @@ void Runner::take_runner_lock() {
 
 RunReport Runner::run(Preview planned) {
     auto& [heads, steps] = planned;
+    end_harmless_utc_mode(session_);
     store_files(session_, set_, heads, steps);
     RunReport report;
     report.heads = std::move(heads);
@@ -219,6 +242,11 @@ Runner::Preview Runner::preview(Direction direction, const std::string& target) 
 void Runner::check_steps(Direction direction, const Preview& planned) {
     const auto& [heads, steps] = planned;
     check_half_done(steps);
+    if (std::ranges::any_of(steps, [this](const PartStep& step) {
+            return !is_built_in(set_[step.part].name, set_[step.part].lineage.at(step.step.id));
+        })) {
+        refuse_in_utc_mode(session_);
+    }
     IdSet gone;
     for (const PartStep& step : steps) {
         if (direction == Direction::downgrade && set_[step.part].name == LineageName::app) {
@@ -339,12 +367,18 @@ std::optional<RunReport> Runner::stamp_if(const StampRequest& request) {
             // --purge records a repair by hand, which has already happened.
             if (!request.purge) {
                 compat::refuse_removal(session_, {gone.begin(), gone.end()});
+                if (std::ranges::any_of(after, [&](const std::string& id) {
+                        return !is_built_in(LineageName::app, set_[i].lineage.at(id));
+                    })) {
+                    refuse_in_utc_mode(session_);
+                }
             }
         }
     }
     if (request.look && !request.look(parts)) {
         return std::nullopt;
     }
+    end_harmless_utc_mode(session_);
     pg::Transaction transaction(session_);
     session_.set_local_timeouts(options_.lock_timeout, milliseconds(0));
     // Again, because looking takes its time and somebody may have been taken off the list.
@@ -409,7 +443,6 @@ void Runner::stamp_one(std::size_t index, const std::vector<std::string>& after)
         set_keeps_alembic(session_, false);
     }
     const std::map<std::string, std::string> known = ledger_.digests(one.name);
-    const std::vector<std::string> legacy = legacy_revisions(session_);
     LogEntry entry;
     entry.lineage = one.name;
     entry.action = "stamp";
@@ -428,11 +461,6 @@ void Runner::stamp_one(std::size_t index, const std::vector<std::string>& after)
         if (std::ranges::contains(after, id) || before == known.end() ||
             before->second != entry.digest) {
             ledger_.write(entry);
-        }
-        // Alembic and psql run with the database's settings.
-        if (before == known.end() && !std::ranges::contains(legacy, id) &&
-            !is_built_in(one.name, revision)) {
-            session_.run(mark_revision_sql(id, who()));
         }
     }
 }

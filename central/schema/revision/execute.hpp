@@ -13,6 +13,7 @@
 //   refused/"unknown_revision"  a version row that no file knows
 //   refused/"fleet_behind", "journal_unknown", "fleet_unknown"
 //                               a contract that requires a journal (central/db/compat/contract.hpp)
+//   refused/"utc_mode"          a revision of the user's, while utc_mode_consequences() isn't empty
 //   refused/"cluster_wide"      see scratch_run.hpp
 //   refused/"stopped"           RunOptions::stop was set
 //   usage/"not_alone"           a statement that transaction=off doesn't take

@@ -10,7 +10,6 @@
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/texts.hpp"
-#include "central/db/settling_rules/settings.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -94,13 +93,11 @@ CREATE TABLE IF NOT EXISTS tapline.revision_log (
     heads_before text[]
 )
 )sql";
-// 0: missing; 1: an earlier release made it; 2: as it is made now.
-constexpr std::string_view log_state_sql =
-    "SELECT CASE WHEN to_regclass('tapline.revision_log') IS NULL THEN 0 WHEN EXISTS ("
-    "SELECT FROM pg_attribute WHERE attrelid = to_regclass('tapline.revision_log') "
-    "AND attname = 'heads_before' AND NOT attisdropped) THEN 2 ELSE 1 END";
-constexpr std::string_view add_heads_before_sql =
-    "ALTER TABLE tapline.revision_log ADD COLUMN IF NOT EXISTS heads_before text[]";
+// A new log needs no conversion (utc_mode.hpp). A script runs this on any log.
+constexpr std::string_view new_installation_sql = R"sql(
+INSERT INTO tapline.revision_log (lineage, revision_id, action, outcome, heads_after, duration_ms, system_user_name)
+SELECT 'sql_settings', '*', 'stamp', 'done', '{}', 0, 'new installation'
+WHERE NOT EXISTS (SELECT FROM tapline.revision_log WHERE lineage IN ('app', 'tapline', 'sql_settings')))sql";
 constexpr std::string_view create_accepted_sql = R"sql(
 CREATE TABLE IF NOT EXISTS tapline.accepted_difference (
     object text NOT NULL,
@@ -175,12 +172,9 @@ void Ledger::bootstrap(LineageName lineage) {
     if (session_.run(role_finds_us_first_sql)[0].boolean(0)) {
         session_.run(session_.run(role_path_sql)[0].text(0));
     }
-    const std::int64_t log_state = session_.run(log_state_sql)[0].integer(0);
-    if (log_state < 2) {
-        session_.run(log_state == 0 ? create_log_sql : add_heads_before_sql);
-    }
-    if (log_state == 0) {
-        session_.run(bar::new_installation_sql());
+    if (!level::has(session_, level::Feature::revision_log)) {
+        session_.run(create_log_sql);
+        session_.run(new_installation_sql);
     }
     if (!level::has(session_, level::Feature::accepted_drift)) {
         session_.run(create_accepted_sql);
@@ -195,7 +189,7 @@ std::string bootstrap_script(LineageName lineage) {
         "{};\n{};\n{};\n{};\n{};\n",
         create_schema_sql,
         create_log_sql,
-        bar::new_installation_sql(),
+        new_installation_sql,
         create_accepted_sql,
         sql_of(lineage).create
     );
@@ -252,7 +246,7 @@ void Ledger::move_heads(
 
 std::map<std::string, std::string> Ledger::digests(LineageName lineage) {
     std::map<std::string, std::string> known;
-    if (session_.run(log_state_sql)[0].integer(0) == 0) {
+    if (!level::has(session_, level::Feature::revision_log)) {
         return known;
     }
     const pg::Result rows = session_.query(read_digests_sql, to_string(lineage));

@@ -7,8 +7,8 @@
 
 #include "central/db/pg/texts.hpp"
 #include "central/schema/revision/ledger.hpp"
-#include "central/schema/revision/legacy_settings.hpp"
 #include "central/schema/revision/lineages/known_heads.hpp"
+#include "central/schema/revision/user_sql.hpp"
 #include "common/revision/digest.hpp"
 #include "common/strings.hpp"
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 
-#include "central/db/level/capabilities.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/sql/text.hpp"
 #include "central/schema/revision/execute.hpp"

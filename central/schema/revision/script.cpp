@@ -5,7 +5,6 @@
 #include "central/db/access/environment.hpp"
 #include "central/db/pg/quote.hpp"
 #include "central/db/pg/settings.hpp"
-#include "central/db/settling_rules/settings.hpp"
 #include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/half_done.hpp"
@@ -100,30 +99,23 @@ std::string script_settings() {
     );
 }
 
-/// Only the database knows whether a downgrade belongs to a legacy revision.
-std::string step_settings(LineageName lineage, const Revision& revision, Direction direction) {
+/// Gives a revision of the user's the database's settings. Raises in the UTC mode (utc_mode.hpp).
+std::string step_settings(LineageName lineage, const Revision& revision) {
     if (is_built_in(lineage, revision)) {
         return {};
     }
     return fmt::format(
-        "DO $tapline$ BEGIN IF {} THEN\n"
+        "DO $tapline$ BEGIN\n"
+        "    IF NOT EXISTS (SELECT FROM tapline.revision_log WHERE lineage = 'sql_settings' AND "
+        "revision_id = '*') THEN\n"
+        "        RAISE EXCEPTION 'this database is still in the UTC mode of tapline 0.1.0'\n"
+        "            USING HINT = 'Run `tapline-central deploy` first.';\n"
+        "    END IF;\n"
         "    EXECUTE $settings${}$settings$;\n"
-        "END IF; END $tapline$;\n"
+        "END $tapline$;\n"
         "SET client_min_messages = notice;\n",
-        direction == Direction::downgrade ? "NOT " + is_legacy_sql(revision.id) : "true",
         user_settings_sql(SqlSettings::database)
     );
-}
-
-std::string settings_marks(LineageName lineage, const Revision& revision, Direction direction) {
-    if (direction == Direction::downgrade || is_built_in(lineage, revision)) {
-        return {};
-    }
-    std::string text = mark_revision_sql(revision.id, "offline script") + ";\n";
-    if (!rules_table_sql(revision.upgrade).empty()) {
-        text += fmt::format("{};\n", bar::mark_new_rules_sql());
-    }
-    return text;
 }
 
 std::string beginning(const LineageSet& set, const OfflineSteps& offline) {
@@ -225,7 +217,7 @@ std::string one_step(
         !tables.empty() && one.name == LineageName::app) {
         text += fmt::format("{};\n", tables);
     }
-    text += step_settings(one.name, revision, step.direction) + rows_guard(guarded);
+    text += step_settings(one.name, revision) + rows_guard(guarded);
     for (const Statement& statement : section.statements) {
         text += statement.text + ";\n";
     }
@@ -248,7 +240,7 @@ std::string one_step(
         pg::quote_literal(digest(revision)),
         pg::quote_literal(revision.downgrade.raw)
     );
-    return text + settings_marks(one.name, revision, step.direction) + "COMMIT;\n";
+    return text + "COMMIT;\n";
 }
 
 }  // namespace

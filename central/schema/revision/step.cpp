@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/settling_rules/settings.hpp"
 #include "central/schema/revision/exclusion_guard.hpp"
 #include "central/schema/revision/new_objects.hpp"
 #include "central/schema/revision/row_guard.hpp"
@@ -22,12 +21,6 @@ namespace {
 
 using std::chrono::milliseconds;
 using std::chrono::steady_clock;
-
-// The prepared form of mark_revision_sql(). It shares a round trip with the revision's log entry.
-constexpr pg::Statement mark_revision{"mark_revision", R"sql(
-INSERT INTO tapline.revision_log (lineage, revision_id, action, outcome, heads_after, duration_ms, system_user_name)
-VALUES ('sql_settings', $1, 'stamp', 'done', '{}', 0, $2)
-)sql"};
 
 /// raise_exception and object_in_use: what a revision's author raises in a DO block to stop it.
 bool raised_on_purpose(std::string_view sqlstate) {
@@ -83,6 +76,7 @@ StepRunner::StepRunner(
       section_(revision_.section(step.direction)),
       pieces_(pieces_of(revision_, step.direction)),
       contract_(contract_of(lineage.name, revision_)),
+      sql_settings_(settings_of(lineage.name, revision_)),
       ledger_(session),
       half_done_(session),
       retry_(options, state.watch) {}
@@ -108,7 +102,6 @@ void StepRunner::run() {
     if (lineage_.name == LineageName::app && !state_.scratch) {
         state_.scratch.emplace(session_, lineage_.lineage);
     }
-    sql_settings_ = settings_of_step(session_, lineage_.name, revision_, step_.direction);
     const bool whole = pieces_.size() == 1 && pieces_.front().kind == Piece::Kind::together;
     // Even a single piece has a row in the ledger where a half-done upgrade was turned around.
     if (whole && (section_.transaction || !half_done_.find(lineage_.name, step_.id))) {
@@ -184,10 +177,6 @@ void StepRunner::as_user(std::size_t first, const std::function<void()>& work) {
             run_sql(section_.statements[index]);
         }
     }
-    // Older programs began each transaction with `public`, whatever an earlier one had set.
-    if (sql_settings_ == SqlSettings::fixed && !session_statements_.empty()) {
-        session_.run(user_settings_sql(sql_settings_));
-    }
     work();
     // Deferred triggers are the user's SQL too, so they can't wait for our COMMIT.
     run_sql({"SET CONSTRAINTS ALL IMMEDIATE", section_.line});
@@ -213,10 +202,6 @@ void StepRunner::run_statements(const Piece& piece) {
         guard->check(step_.id, state_.scratch->is_live());
     }
     made.transfer_ownership();
-    if (sql_settings_ == SqlSettings::database && step_.direction == Direction::upgrade &&
-        !rules_table_sql(section_).empty()) {
-        session_.run(bar::mark_new_rules_sql());
-    }
 }
 
 void StepRunner::run_sql(const Statement& statement) {
@@ -243,13 +228,6 @@ void StepRunner::run_sql(const Statement& statement) {
     }
 }
 
-void StepRunner::mark_settings() {
-    if (sql_settings_ == SqlSettings::database && step_.direction == Direction::upgrade) {
-        static const std::string author = who();
-        session_.exec(mark_revision, step_.id, author);
-    }
-}
-
 void StepRunner::write_version_and_log() {
     LogEntry entry;
     entry.lineage = lineage_.name;
@@ -261,7 +239,6 @@ void StepRunner::write_version_and_log() {
     entry.downgrade_sql = revision_.downgrade.raw;
     ledger_.write_notices(step_, state_.notices);
     ledger_.record(entry);
-    mark_settings();
 }
 
 void StepRunner::run_whole() {

@@ -16,10 +16,10 @@
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/half_done.hpp"
 #include "central/schema/revision/ledger.hpp"
-#include "central/schema/revision/legacy_settings.hpp"
 #include "central/schema/revision/lock_retry.hpp"
 #include "central/schema/revision/run_options.hpp"
 #include "central/schema/revision/scratch_run.hpp"
+#include "central/schema/revision/user_sql.hpp"
 #include "common/revision/plan.hpp"
 
 namespace tapline::revision {
@@ -89,7 +89,6 @@ class StepRunner {
     void report(int line, std::string_view severity, std::string message);
     void run_sql(const Statement& statement);
     void run_statements(const Piece& piece);
-    void mark_settings();
     void tell(std::size_t index, bool executed = false) const;
 
     void say(const std::string& line) const { options_.reporter.say(line); }
@@ -104,7 +103,7 @@ class StepRunner {
     const Section& section_;
     std::vector<Piece> pieces_;
     std::optional<compat::Contract> contract_;  ///< it waits for the fleet
-    SqlSettings sql_settings_ = SqlSettings::fixed;
+    SqlSettings sql_settings_;
     std::vector<std::size_t> session_statements_;
     Ledger ledger_;
     HalfDoneLedger half_done_;

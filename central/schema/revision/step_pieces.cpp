@@ -89,7 +89,7 @@ class Rate {
     steady_clock::time_point told_;
 };
 
-/// "whole:piece,piece": releases before this one wrote the first part alone.
+/// Returns "whole:piece,piece,".
 std::string digest_by_pieces(
     const Revision& revision, const Section& section, const std::vector<Piece>& pieces
 ) {
@@ -252,7 +252,6 @@ HalfDone StepRunner::begin_or_resume() {
         compat::fix_minimum(session_, *contract_, who());
     }
     half_done_.write(at);
-    mark_settings();
     transaction.commit();
     return at;
 }

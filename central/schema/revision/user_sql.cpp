@@ -6,6 +6,9 @@
 
 #include "central/db/pg/settings.hpp"
 #include "central/db/sql/parse_tree.hpp"
+#include "central/schema/revision/lineages/embedded_files.hpp"
+#include "common/revision/digest.hpp"
+#include "common/revision/directory.hpp"
 
 namespace tapline::revision {
 
@@ -33,6 +36,19 @@ bool changes_only_session(sql::Node statement) {
 }
 
 }  // namespace
+
+bool is_built_in(LineageName lineage, const Revision& revision) {
+    if (lineage != LineageName::app) {
+        return true;
+    }
+    static const Lineage app = load(from_embedded(embedded_app()), Dialect::postgres);
+    const Revision* ours = app.find(revision.id);
+    return ours != nullptr && digest(*ours) == digest(revision);
+}
+
+SqlSettings settings_of(LineageName lineage, const Revision& revision) {
+    return is_built_in(lineage, revision) ? SqlSettings::fixed : SqlSettings::database;
+}
 
 std::string user_settings_sql(SqlSettings settings) {
     if (settings == SqlSettings::fixed) {

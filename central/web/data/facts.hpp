@@ -51,7 +51,7 @@ struct Charge {
     std::string card;   ///< as the tap wrote it; a receipt names no card
     std::int64_t volume_ml = 0;
     std::int64_t cents = 0;
-    std::string receipt;  ///< the id of its own page; empty if it has none
+    std::string receipt;  ///< the id of its own page
 };
 
 /// By the id in quarantine.

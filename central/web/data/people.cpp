@@ -8,7 +8,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
@@ -23,8 +22,6 @@ namespace {
 constexpr std::array<std::string_view, 3> role_names{"see", "settle", "approve"};
 constexpr std::size_t max_name_bytes = 100;
 
-constexpr std::string_view has_page_tables_sql =
-    "SELECT FROM pg_tables WHERE schemaname = 'tapline' AND tablename = 'page_account'";
 constexpr std::string_view add_account_sql = R"sql(
 INSERT INTO tapline.page_account (name, role, password_hash, form_key, server_user)
 VALUES ($1, $2, nullif($3, ''), $4, nullif($5, '')) ON CONFLICT DO NOTHING
@@ -121,12 +118,6 @@ Role role_of(std::string_view word) {
         );
     }
     return static_cast<Role>(found - role_names.begin());
-}
-
-void require_page_tables(pg::Session& session) {
-    if (session.run(has_page_tables_sql).empty()) {
-        level::throw_missing(level::Feature::page, "the page");
-    }
 }
 
 std::string hash_password(const std::string& password) {

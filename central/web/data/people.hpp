@@ -30,9 +30,6 @@ struct Account {
     std::string server_user{};  ///< the same person at the terminal; empty: as `name`
 };
 
-/// Error{refused, "behind_head"} before t0009_page.
-void require_page_tables(pg::Session& session);
-
 /// Argon2id. Error{usage, "bad_password"} if it is too short or too long.
 [[nodiscard]] std::string hash_password(const std::string& password);
 /// Takes as long with an empty hash, so that the time doesn't tell who has an account.

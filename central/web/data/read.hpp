@@ -18,21 +18,16 @@ inline constexpr std::int64_t max_quarantined_a_day = 20'000;
 
 /// Returns a subquery like tapline.receipt, with each pour's last correction applied. It adds the
 /// columns is_corrected, sold_ml and sold_amount. `key_type` is that of keg_id.
-[[nodiscard]] std::string corrected_receipts_sql(
-    bool has_charge_records, std::string_view key_type
-);
+[[nodiscard]] std::string corrected_receipts_sql(std::string_view key_type);
 
 /// What the parts of one reading share.
 struct Source {
     pg::Session& session;
     const bar::Rules* rules = nullptr;  ///< null if none fit
-    bool has_charge_records = false;
     std::string key_type;
     std::string now;
 
-    [[nodiscard]] std::string receipts_sql() const {
-        return corrected_receipts_sql(has_charge_records, key_type);
-    }
+    [[nodiscard]] std::string receipts_sql() const { return corrected_receipts_sql(key_type); }
 };
 
 /// Fills the kegs and their counts, if the rules have the section `on tap`.

@@ -102,7 +102,6 @@ class DashboardReader {
             source_.emplace(Source{
                 session_,
                 bar::readable(there.rules, there.schema),
-                bar::has_charge_records(session_),
                 std::string(key_type()),
                 std::string(now())});
         }
@@ -139,11 +138,7 @@ class DashboardReader {
 
 }  // namespace
 
-std::string corrected_receipts_sql(bool has_charge_records, std::string_view key_type) {
-    if (!has_charge_records) {
-        return "(SELECT *, false AS is_corrected, volume_ml AS sold_ml, amount AS sold_amount"
-               " FROM tapline.receipt)";
-    }
+std::string corrected_receipts_sql(std::string_view key_type) {
     return fmt::format(
         with_corrections_sql,
         pours::join_last_correction,

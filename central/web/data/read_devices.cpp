@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/array.hpp"
-#include "central/db/settling_rules/choose.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
@@ -65,7 +64,7 @@ void add_last_taps(pg::Session& session, const std::string& names, DeviceVersion
         const std::string match =
             pours::key_equals("p.id", pours::column_type(session, rows, "p.id"), "r.pour_id::text");
         for (const pg::Row row :
-             bar::query(session, store.rules(), fmt::format(last_taps_sql, rows, match), names)) {
+             bar::query(session, fmt::format(last_taps_sql, rows, match), names)) {
             versions[std::string(row.text(0))].taps = row.text(1);
         }
     } catch (const Error&) {
@@ -125,15 +124,13 @@ DeviceDetails read_device(
     );
     details.keeps = read_keep_times(session, {name});
     details.journals = pg::decode_all<JournalLine>(session.query(journals_sql, name));
-    const bool has_records = bar::has_charge_records(session);
-    const std::string sql =
-        fmt::format(last_pours_sql, corrected_receipts_sql(has_records, "text"));
+    const std::string sql = fmt::format(last_pours_sql, corrected_receipts_sql("text"));
     for (const pg::Row row : session.query(sql, name)) {
         PourLine& line = details.pours.emplace_back();
         pours::ReceiptId receipt;
         pg::decode_into(row, receipt, line.poured, line.arrived, line.volume_ml, line.cents);
         line.id = receipt.seq;
-        line.receipt = has_records ? pours::to_string(receipt) : "";
+        line.receipt = pours::to_string(receipt);
     }
     const auto taps = pg::decode_all<std::int64_t>(
         session.query("SELECT tap_id FROM tapline.controller_tap WHERE controller = $1", name)

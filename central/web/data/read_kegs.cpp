@@ -1,7 +1,6 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/kegs.hpp"
@@ -53,7 +52,7 @@ FROM (SELECT *, count(*) OVER () AS kegs, count(*) FILTER (WHERE ml <= 0) OVER (
 ORDER BY k.is_due DESC, k.lasts_s, k.ml, k.tap
 )sql";
 
-// The size isn't a column of `on tap`, because that must go on working with older grants.
+// The section `on tap` has no size, so it is read from the bar's table where that is possible.
 constexpr std::string_view has_keg_sizes_sql = R"sql(
 SELECT count(*) = 3 FROM pg_attribute WHERE attrelid = to_regclass('public.kegs')
 AND attname IN ('keg_id', 'initial_volume_ml', 'current_volume_ml') AND has_column_privilege(attrelid, attnum, 'SELECT')
@@ -153,14 +152,12 @@ void read_keg_sizes(pg::Session& session, bool is_recorded, std::vector<Keg>& ke
 }  // namespace
 
 void read_kegs(const Source& source, DashboardData& dashboard) {
-    const bool is_recorded = source.rules != nullptr && pours::keeps_kegs(*source.rules) &&
-                             level::has(source.session, level::Feature::kegs);
+    const bool is_recorded = source.rules != nullptr && pours::keeps_kegs(*source.rules);
     if (source.rules == nullptr || (source.rules->on_tap.empty() && !is_recorded)) {
         return;
     }
     const auto rows = pg::decode_all<KegRow>(bar::query(
         source.session,
-        *source.rules,
         is_recorded ? recorded_kegs_sql(*source.rules)
                     : fmt::format(
                           kegs_sql,

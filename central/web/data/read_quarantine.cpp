@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/actions/quarantine_actions.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
 #include "central/ops/health/columns.hpp"
@@ -56,7 +55,6 @@ std::vector<PourLine> read_waiting(
 
 Charges read_charges(pg::Session& session, const std::vector<std::int64_t>& ids) {
     Charges charges;
-    const bool has_records = bar::has_charge_records(session);
     const std::string array = fmt::format("{{{}}}", joined(ids, ","));
     for (const pg::Row row : session.query(charges_sql, array)) {
         std::int64_t id = 0;
@@ -64,7 +62,7 @@ Charges read_charges(pg::Session& session, const std::vector<std::int64_t>& ids)
         Charge charge;
         pours::ReceiptId receipt;
         pg::decode_into(row, id, charge.guest, raw, charge.volume_ml, charge.cents, receipt);
-        charge.receipt = has_records ? pours::to_string(receipt) : "";
+        charge.receipt = pours::to_string(receipt);
         charge.card = line_of(raw.value).card;
         charges[id] = std::move(charge);
     }

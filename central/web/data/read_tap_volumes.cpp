@@ -39,7 +39,7 @@ void read_tap_volumes(const Source& source, DashboardData& dashboard) {
         source.key_type,
         days.join_day("x.journal_id", "x.at")
     );
-    bar::with_settings(source.session, *source.rules, [&] {
+    bar::with_settings(source.session, [&] {
         dashboard.tap_volumes =
             pg::decode_all<TapVolume>(source.session.query(sql, bars, todays, max_tap_volumes));
     });

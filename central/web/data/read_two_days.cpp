@@ -27,7 +27,7 @@ LEFT JOIN unnest($1::text[], $2::timestamptz[], $3::timestamptz[], $4::timestamp
 // {0} the rules' `pours`, {1} the type of keys, {2} the receipts, {3} whether an edit is accepted,
 // {4} the joins, {5} before_setup_sql or nothing; $5 and $6 the span of all yesterdays, in seconds
 //
-// Every revision indexes settled_at, and settling believes an unchecked clock that is up to a day
+// settled_at is indexed, and settling believes an unchecked clock that is up to a day
 // ahead. Pours that are today's in every bar skip the costly lookup in the bar's table. Other days
 // form a group instead of being filtered, so that the planner expects many rows and joins the fleet
 // by hash.
@@ -124,11 +124,11 @@ class TwoDaysReader {
         }
     }
 
-    [[nodiscard]] std::string joins(std::string_view journal_id, std::string_view time) const {
-        return days_.join_bar(journal_id, time).append(join_two_days_sql);
+    [[nodiscard]] static std::string joins(std::string_view journal_id, std::string_view time) {
+        return pours::join_bar_sql(journal_id, time).append(join_two_days_sql);
     }
 
-    [[nodiscard]] std::string for_quarantine(std::string_view sql) const {
+    [[nodiscard]] static std::string for_quarantine(std::string_view sql) {
         const std::string_view time = pours::quarantined_time_sql;
         return fmt::format(fmt::runtime(sql), joins("q.journal_id", time), time);
     }
@@ -146,13 +146,13 @@ class TwoDaysReader {
             has_pours ? source_.rules->pours.sql : fmt::format(receipts_as_pours_sql, receipts),
             source_.key_type,
             receipts,
-            source_.has_charge_records ? edit_accepted_sql : "false",
+            edit_accepted_sql,
             joins("x.journal_id", "x.at"),
             source_.session.query(older_device_sql, from_s_).empty() ? before_setup_sql : ""
         );
         pg::Result rows;
         const auto run = [&] { rows = query(sql, from_s_, until_s_); };
-        has_pours ? bar::with_settings(source_.session, *source_.rules, run) : run();
+        has_pours ? bar::with_settings(source_.session, run) : run();
         for (const DaySums& sums : pg::decode_all<DaySums>(rows)) {
             if (sums.is_today.value_or(false)) {
                 Today& today = today_[sums.bar];
@@ -170,9 +170,6 @@ class TwoDaysReader {
     }
 
     void read_write_offs() {
-        if (!source_.has_charge_records) {
-            return;
-        }
         for (const pg::Row row : query(for_quarantine(written_off_sql))) {
             takings_[std::string(row.text(0))].written_off_ml = row.integer(1);
         }

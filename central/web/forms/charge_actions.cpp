@@ -94,7 +94,6 @@ http::Response mark_listed_pours_seen(Action& action) {
 }
 
 http::Response mark_gap_seen(Action& action) {
-    pours::require_charge_records(action.session);
     settle::mark_gap_seen(action.session, action.fields.number("id").value_or(0), action.who());
     return redirect_to("/");
 }

@@ -1,5 +1,4 @@
 // The forms for devices and rollouts. Blocking.
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/actions/device_actions.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/fleet/devices/controllers.hpp"
@@ -56,13 +55,11 @@ http::Response move_device(Action& action) {
 }
 
 http::Response pause_rollout(Action& action) {
-    bar::require_rollout_tables(action.session);
     rollout::pause(action.session, "", action.who());
     return redirect_to("/rollout");
 }
 
 http::Response resume_rollout(Action& action) {
-    bar::require_rollout_tables(action.session);
     rollout::resume(action.session, {}, action.who());
     return redirect_to("/rollout");
 }

@@ -15,7 +15,6 @@ std::string_view tab_of(std::string_view path) {
     static const std::map<std::string_view, std::string_view> tabs{
         {"/bars", "/"},
         {"/charge", "/pours"},
-        {"/taps", "/kegs"},
         {"/device", "/devices"},
         {"/enrol", "/devices"},
         {"/approve", "/devices"},

@@ -108,11 +108,10 @@ std::string audit_line(const View& view, const AuditEntry& entry) {
 
 Page record_page(
     const View& view,
-    const access::AuditLog& log,
+    const std::vector<AuditEntry>& entries,
     const std::map<std::int64_t, pours::ChargeValues>& refunds,
     const Labels& labels
 ) {
-    const auto& entries = log.entries;
     Table table(view, {"column.time", "column.action", "column.address", "column.outcome"});
     for (const AuditEntry& entry :
          std::span(entries).first(std::min(entries.size(), rows_per_page))) {
@@ -137,9 +136,7 @@ Page record_page(
              outcome_text(view, entry.outcome)}
         );
     }
-    Html list = log.unread.empty()
-                    ? Html()
-                    : paragraph(warning(view.translate("audit.unread", {joined(log.unread)})));
+    Html list;
     if (!view.query.has("previews")) {
         list += note(link_to("/record?previews=1", view.translate("audit.previews")));
     }

@@ -16,7 +16,7 @@ namespace tapline::page {
 /// `refunds` has what was refunded, by the id of its entry.
 [[nodiscard]] Page record_page(
     const View& view,
-    const access::AuditLog& log,
+    const std::vector<AuditEntry>& entries,
     const std::map<std::int64_t, pours::ChargeValues>& refunds,
     const Labels& labels
 );

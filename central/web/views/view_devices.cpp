@@ -141,7 +141,7 @@ Html last_pours(const View& view, const DeviceDetails& details) {
              time_of(pour.arrived),
              written_volume(view, pour.volume_ml),
              view.money(pour.cents),
-             pour.receipt.empty() ? Html(pour.id) : link_to(charge_address(pour.receipt), pour.id)}
+             link_to(charge_address(pour.receipt), pour.id)}
         );
     }
     return html("<div class='rows'>{}</div>", {pours.whole("pours.none")});

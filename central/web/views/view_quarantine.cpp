@@ -165,12 +165,10 @@ Html charge_facts(const View& view, const Charges& charges, const Labels& labels
                 ? volume
                 : fact(translate("charged.guest"), name_and_id(labels, view.card(charge.guest))) +
                       volume + fact(translate("charged.money"), view.money(charge.cents));
-        if (!charge.receipt.empty()) {
-            facts += fact(
-                translate("part.corrections"),
-                link_to(charge_address(charge.receipt), translate("charged.open"))
-            );
-        }
+        facts += fact(
+            translate("part.corrections"),
+            link_to(charge_address(charge.receipt), translate("charged.open"))
+        );
     }
     return facts;
 }

@@ -32,7 +32,7 @@ Html tap_summary(const View& view, const DashboardData& dashboard) {
     return section(
         view,
         "taps",
-        html("<a class='all' href='/taps'>{}</a>", {view.translate("takings.7_days")}) +
+        html("<a class='all' href='/kegs'>{}</a>", {view.translate("takings.7_days")}) +
             tap_table(view, dashboard, newest)
     );
 }

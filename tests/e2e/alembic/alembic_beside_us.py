@@ -106,7 +106,7 @@ class AlembicBesideUs(unittest.TestCase):
             down = f"{self.directory}/down.sql"
             self.write("down.sql", f"DROP TABLE t_{name};")
             arguments = ["revision", "-m", f'about "{name}" \\o', "--rev-id", name, "--dir", files, *more]
-            must("tapline-central", [*arguments, "--sql", "-", "--downgrade-sql", down], stdin=sql)
+            must("tapline-central", [*arguments, "--upgrade-sql", "-", "--downgrade-sql", down], stdin=sql)
 
         shutil.copy(glob.glob(f"{ROOT}/migrations/postgres/app/0001_*.sql")[0], files)
         new("lef1", "--branch-label", "left")

@@ -166,7 +166,7 @@ class ImportAlembic(ImportCase):
         self.run_import("--no-verify")
         self.rewrite("0001_guests", ", \n    CONSTRAINT ck_guests_balance CHECK (balance > -500)", "")
         self.rewrite("0003_seed", "('8C5EFC0C', 1, 'active'), ", "")
-        result = self.run_import("--check", self.files, code=1)
+        result = self.run_import("--verify", self.files, code=1)
         constraint, row = [each for each in result["steps"] if each["outcome"] != "equal"]
         self.assertEqual([each["object"] for each in constraint["findings"]],
                          ["table guests constraint ck_guests_balance"])
@@ -188,7 +188,7 @@ class ImportAlembic(ImportCase):
                 return done.stdout
 
             def same(a, b, where):
-                command = ["diff", "--from", url(a), "--to", url(b), "--json"]
+                command = ["diff", "--reference", url(a), "--compare", url(b), "--json"]
                 done = run_command("tapline-central", command, timeout_s=60)
                 found = json.loads(done.stdout)["findings"]
                 left = [each for each in found if "tapline" not in each["object"]]
@@ -264,7 +264,7 @@ class ImportAlembic(ImportCase):
         _, text = self.read("0003_asks")
         (guard,) = [line for line in text.splitlines() if line.startswith("DO LANGUAGE")]
         self.rewrite("0003_asks", guard, "")
-        result = self.run_import("--check", self.files, code=1)
+        result = self.run_import("--verify", self.files, code=1)
         self.assertEqual(self.outcomes(result, "upgrade")["0003_asks"], "equal")
         self.assertEqual(self.outcomes(result, "downgrade")["0003_asks"], "equal")
 

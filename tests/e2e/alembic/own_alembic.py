@@ -70,7 +70,7 @@ class OwnAlembic(ExistingBar):
         self.assertEqual(self.cluster.one("SELECT version_num FROM tapline.alembic_version"), HEAD)
 
         self.migrate_bar("0018", "ALTER TABLE guests DROP nickname, ADD note text DEFAULT 'kept'")
-        self.assertEqual(self.refusal("change", "recover", "--restore", *CONFIRM), "not_the_newest")
+        self.assertEqual(self.refusal("change", "recover", "--restore", *CONFIRM), "no_restore")
         self.assertEqual(self.central("change", "recover", *CONFIRM)["way"], "downgrade")
         self.assertEqual(self.cluster.one("SELECT version_num FROM tapline.alembic_version"), PREVIOUS)
         self.assertEqual(self.cluster.rows("SELECT note, version_num FROM guests, alembic_version"), [("kept", "0018")])

@@ -26,7 +26,8 @@ class Backup(unittest.TestCase):
     def verb(self, *arguments, env=None):
         # In /var/tmp other tests make private servers too, and sweep away those that were left.
         environment = {"DATABASE_URL": self.stage.database_url, "TMPDIR": self.stage.directory, **(env or {})}
-        done = run_command("tapline-central", ["backup", *arguments, "--dir", self.directory, "--json"], env=environment)
+        done = run_command("tapline-central", ["backup", *arguments, "--backups", self.directory, "--json"],
+                           env=environment)
         return done.returncode, json.loads(done.stdout or "{}"), done.stderr
 
     def taken(self, *arguments):
@@ -40,7 +41,7 @@ class Backup(unittest.TestCase):
     @unittest.skipUnless(os.geteuid() == 0, "only root can become another user")
     def test_a_user_who_may_not_read_the_backups_is_told_to_use_sudo(self):
         os.mkdir(self.directory, 0o700)
-        done = run_command("tapline-central", ["backup", "list", "--dir", f"{self.directory}/inner", "--json"],
+        done = run_command("tapline-central", ["backup", "list", "--backups", f"{self.directory}/inner", "--json"],
                            user="daemon")
         self.assertEqual(done.returncode, 5, done.stderr)
         self.assertIn("sudo", json.loads(done.stdout)["error"]["hint"])
@@ -84,7 +85,7 @@ class Backup(unittest.TestCase):
         self.addCleanup(blocker.close)
         blocker.cursor().execute(f"BEGIN; REINDEX TABLE {toast}")  # pg_dump stops at the one long note
         taking = Program("take", self.stage.directory,
-                         [program("tapline-central"), "backup", "take", "--dir", self.directory],
+                         [program("tapline-central"), "backup", "take", "--backups", self.directory],
                          env={"DATABASE_URL": self.stage.database_url})
         taking.start()
         self.addCleanup(taking.stop)
@@ -266,7 +267,7 @@ class Backup(unittest.TestCase):
         self.stage.cluster.rows("CREATE TABLE ballast AS SELECT gen_random_uuid() FROM generate_series(1, 200000)")
         url = self.stage.database_url.replace("beer_user@", "beer_user:sesame-open@")
         taking = Program("take", self.stage.directory,
-                         [program("tapline-central"), "backup", "take", "--dir", self.directory],
+                         [program("tapline-central"), "backup", "take", "--backups", self.directory],
                          env={"DATABASE_URL": url})
         taking.start()
         self.addCleanup(taking.stop)

@@ -14,7 +14,7 @@ from unittest import mock
 from lab import wait_until
 from lab.change_case import MORE, WORD, ChangeCase
 from lab.long_run import only_long
-from lab.old_release import OLD_BIN, OLD_RELEASE, needs_old_release
+from lab.old_release import OLD_BIN, needs_old_release
 
 SHORT = "backup_offsite.devices_prune_only_what_rclone_has_copied_and_the_copy_restores"
 TOKEN = "hunter2-token"
@@ -253,7 +253,7 @@ class Offsite(ChangeCase):
         shutil.rmtree(self.backups)
         self.good("backup", "unseal", f"{self.remote}/{theirs}.sealed", "--recovery-key", self.key)
         missing = self.good("backup", "verify", theirs)["missing"]
-        self.assertEqual(any("only the database" in line for line in missing), OLD_RELEASE == "067108c3")
+        self.assertNotIn("only the database", str(missing))
 
 
 if __name__ == "__main__":

@@ -20,8 +20,7 @@ from lab.cluster import Cluster
 from lab.journals import sql
 from lab.long_run import LONG, only_long
 from lab.manual_page import read_page, steps_of
-from lab.old_release import needs_067108c3, old_program, use_old
-from lab.programs import ROOT, Program, clean_environment, must, program, run_command
+from lab.programs import ROOT, Program, must, program, run_command
 from lab.small_disk import SmallDisk
 from lab.waiting import wait_until
 from planting.trees import write
@@ -126,8 +125,8 @@ class LostServer(ChangeCase):
         central.start().wait_ready()
 
     def rebuild(self, *words, code=0, source=None, wait_s=0, **env):
-        source = source or ["--from", str(self.safe / "tapline"), "--recovery-key", self.key]
-        done = run_command("tapline-central", ["rebuild", "--root", str(self.root), f"--wait={wait_s}", "--json",
+        source = source or ["--source", str(self.safe / "tapline"), "--recovery-key", self.key]
+        done = run_command("tapline-central", ["rebuild", "--root", str(self.root), f"--timeout={wait_s}", "--json",
                                                *source, *words],
                            env={"DATABASE_URL": self.stage.cluster.url("postgres"), **env}, timeout_s=120)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
@@ -198,7 +197,7 @@ class LostServer(ChangeCase):
         self.copy_off_site()
         self.device("bar-1").start()
         self.assertEqual(self.good("backup", "take")["missing"], [])
-        must("tapline-central", ["tls", "init", "--name", "other", "--dir", str(self.safe / "other")])
+        must("tapline-central", ["tls", "init", "--name", "other", "--tls", str(self.safe / "other")])
         key = (self.etc / "tls/ca.key").read_text()
         shutil.copy(self.safe / "other/ca.key", self.etc / "tls")
         taken = self.good("backup", "take")
@@ -233,9 +232,9 @@ class LostServer(ChangeCase):
         self.copy_off_site()
         self.make_change(run=False)
         renewed, off = self.device("renewed").start(), self.device("off").start()
-        stage.verb("tls", "rotate", "--dir", stage.tls)
+        stage.verb("tls", "rotate", "--tls", stage.tls)
         self.good("backup", "take")
-        stage.verb("tls", "rotate", "--finish", "--force", "--dir", stage.tls)
+        stage.verb("tls", "rotate", "--finish", "--force", "--tls", stage.tls)
         self.serve()
         wait_until(lambda: "is renewed" in renewed.log_text(), 60, renewed.log_tail)
         self.device("late").start()
@@ -256,7 +255,7 @@ class LostServer(ChangeCase):
             return said["returned"], said["absent"], said["pending"]
 
         wait_until(lambda: devices() == (["renewed"], ["off"], ["late"]), 60, lambda: str(devices()), 1)
-        stage.verb("controllers", "approve", "late")
+        stage.verb("devices", "approve", "late")
         off.start()
         self.settle()
         self.good("audit", "verify")
@@ -285,12 +284,12 @@ class LostServer(ChangeCase):
         self.assertRegex(dropped["message"], "backup.copy_command.*--listen")
         os.remove(self.config)
         shutil.rmtree(self.var)
-        one_file = ["--from", str(self.safe / f"tapline/{newest}.sealed"), "--recovery-key", self.key]
+        one_file = ["--source", str(self.safe / f"tapline/{newest}.sealed"), "--recovery-key", self.key]
         self.assertEqual(self.rebuild("--check", source=one_file)["backup"], newest)
         self.assertEqual(list((self.var / "backups").iterdir()), [])
         self.assertEqual(stage.cluster.rows(ROLES, database="postgres"), [])
 
-        copy, other = ["--from", str(self.safe / "tapline")], str(self.safe / "other.key")
+        copy, other = ["--source", str(self.safe / "tapline")], str(self.safe / "other.key")
         write(self.safe, "other/central.toml", "")
         must("tapline-central", ["backup", "key", other, "--config", str(self.safe / "other/central.toml")])
         self.assertEqual(self.rebuild(code=2, source=copy)["kind"], "recovery_key")
@@ -364,8 +363,8 @@ class LostServer(ChangeCase):
         shutil.copytree(self.var / "backups", self.safe / "backups")
         shutil.copy(self.etc / "tls/ca.key", self.safe)
         self.lose_server()
-        must("tapline-central", ["tls", "init", "--name", "other", "--dir", str(self.safe / "other")])
-        return ["--from", str(self.safe / "backups")]
+        must("tapline-central", ["tls", "init", "--name", "other", "--tls", str(self.safe / "other")])
+        return ["--source", str(self.safe / "backups")]
 
     @only_long(SHORT)
     def test_ca_key_completes_a_backup_without_a_recovery_key(self):
@@ -376,43 +375,6 @@ class LostServer(ChangeCase):
         self.assertEqual(self.missing("--ca-key", str(self.safe / "other/ca.key"), source=source), ["wrong_ca_key"])
         shown = self.follow(WITH_CA_KEY, DATABASE_URL=self.stage.database_url)
         self.assertRegex(shown, "(?s)till has no password.*Devices back: 1 of 1")
-        self.settle()
-
-    @only_long(SHORT)
-    @needs_067108c3
-    def test_ca_key_and_a_backup_of_the_old_release_are_enough(self):
-        stage = self.stage
-
-        def old(*words):
-            subprocess.run([old_program("tapline-central"), *words], check=True, timeout=120, stdout=subprocess.DEVNULL,
-                           env=clean_environment({"DATABASE_URL": stage.database_url}))
-
-        stage.central.stop()
-        shutil.rmtree(stage.tls)
-        stage.cluster.rows("DROP DATABASE bar WITH (FORCE)", database="postgres")
-        stage.cluster.create_database("bar")
-        old("upgrade")
-        with contextlib.closing(stage.cluster.connect()) as connection:
-            stage.bar.seed(connection)
-        old("grants", "--gateway-role", "gate")
-        old("tls", "init", "--name", "127.0.0.1", "--dir", stage.tls)
-        stage.central.command[stage.central.command.index("--tls") + 1] = stage.tls
-        use_old(stage.central).start().wait_ready()
-        use_old(self.device("old")).start()
-        self.device("new").start()
-        self.settle()
-        old("backup", "take", "--config", self.config)
-        source = self.keep_only_backups_and_ca_key()
-        self.assertEqual(self.missing(source=source), ["no_ca_key", "no_name"])
-        wrong = self.rebuild("--ca-key", str(self.safe / "other/ca.key"), "--name", "x", source=source, code=3)
-        self.assertEqual(wrong["kind"], "wrong_ca_key")
-        self.assertIn("Devices back: 2 of 2", self.follow(WITH_CA_KEY, DATABASE_URL=stage.database_url))
-        self.settle()
-
-        for name in ("ca.pem", "server.pem"):
-            os.remove(self.etc / "tls" / name)
-        self.assertIn("2 enrolled", stage.verb("tls", "init", "--name", "127.0.0.1", "--dir", stage.tls)["next_step"])
-        self.serve()
         self.settle()
 
 

@@ -9,7 +9,6 @@ import unittest
 from lab import Cluster
 from lab.change_case import MORE, WORD, ChangeCase, revision
 from lab.long_run import only_long
-from lab.old_release import with_every_release
 from lab.programs import run_command
 
 ROLE = "CREATE ROLE keeper LOGIN CREATEDB IN ROLE pg_signal_backend, pg_read_all_stats"
@@ -85,7 +84,6 @@ class RestoreNeeds(ChangeCase):
                       "FOR ALL TABLES", "beer_user owns objects"):
             self.assertIn(words, said["error"]["message"])
 
-    @with_every_release
     @only_long(SHORT)
     def test_roles_are_created_for_an_old_backup_and_a_killed_restore_can_be_repeated(self):
         self.sql("CREATE ROLE clerk ROLE keeper; CREATE SCHEMA books AUTHORIZATION clerk;"

@@ -41,7 +41,7 @@ class Bars(ChangeCase):
         self.assertEqual(self.good("bars", "rename", "Ёрш", "Joe's")["bar"], {
             "name": "Joe's", "time_zone": "Europe/Berlin", "hours": "mon-sun 00:00-24:00", "open_now": True,
             "day_starts": "00:00", "devices": ["pi-1"], "taps": [1, 3]})
-        self.good("controllers", "bar", "Hafen", "pi-2")
+        self.good("devices", "bar", "Hafen", "pi-2")
         self.good("bars", "remove", "Old Town")
         for kind, *words in (("bad_bar_name", "set", " "), ("bad_bar_name", "rename", "Hafen", "x" * 101),
                              ("bad_time_zone", "set", "New", "--time-zone", "CET"),
@@ -54,9 +54,9 @@ class Bars(ChangeCase):
                              ("bar_has_devices", "remove", "Hafen")):
             self.assertEqual(self.verb("bars", *words)[1]["error"]["kind"], kind, words)
         self.assertEqual(self.members(), {"Hafen": (["pi-2"], [2]), "Joe's": (["pi-1"], [1, 3])})
-        self.good("controllers", "revoke", "pi-2", "--reason", "sold")
+        self.good("devices", "revoke", "pi-2", "--reason", "sold")
         self.good("bars", "remove", "Hafen")
-        self.good("controllers", "bar", "", "pi-1")
+        self.good("devices", "bar", "", "pi-1")
         self.assertEqual(self.members(), {"Joe's": ([], [])})
 
     def test_hours_pass_midnight_and_the_end_of_the_week_and_follow_summer_time(self):
@@ -75,16 +75,17 @@ class Bars(ChangeCase):
     def test_labels_become_records_and_a_downgrade_refuses_to_lose_hours(self):
         self.good("bars", "set", "Old Town", "--time-zone", "UTC", "--hours", "closed")
         self.assertIn("opening hours", str(self.verb("downgrade", "t0014_periods")[1]["error"]))
+        self.good("upgrade")  # The later revisions are already undone.
         self.good("bars", "set", "Old Town", "--hours", "none", "--time-zone", "none")
         self.good("downgrade", "t0014_periods")
         self.refused("behind_head", "bars", "list")
-        self.good("controllers", "bar", "Hafen", "pi-2")
+        self.sql("UPDATE tapline.controller SET bar = 'Hafen' WHERE name = 'pi-2'")
         self.good("upgrade")
         self.assertEqual(self.members(), {"Hafen": (["pi-2"], []), "Old Town": (["pi-1"], [])})
 
     @needs_old_release
     def test_an_older_central_still_assigns_devices_to_a_new_bar(self):
-        must(old_program("tapline-central"), ["controllers", "bar", "Hafen", "pi-2"],
+        must(old_program("tapline-central"), ["devices", "bar", "Hafen", "pi-2"],
              env={"DATABASE_URL": self.stage.database_url})
         self.assertEqual(self.members()["Hafen"], (["pi-2"], []))
 

@@ -72,8 +72,8 @@ class Reconcile(unittest.TestCase):
         self.assertEqual(out.count("\n"), 1, "one JSON document on one line")
         return json.loads(out)
 
-    def bar_with_three_pours(self, *revision):
-        self.verb("upgrade", *revision)
+    def bar_with_three_pours(self):
+        self.verb("upgrade")
         self.run_sql(BAR)
         self.run_sql("INSERT INTO tapline.controller (name, status) VALUES ('t', 'loopback');"
                      f"INSERT INTO tapline.journal (journal_id, controller) VALUES ('{JOURNAL}', 't');"
@@ -115,8 +115,8 @@ class Reconcile(unittest.TestCase):
         self.verb("reconcile", "--day", "2026-11-20")
 
     def test_what_cost_a_wrong_price_is_shown_and_then_booked_once(self):
-        self.bar_with_three_pours("t0008_rules")
-        self.assertEqual(self.json_of("--accept", "--reason", "x", code=3)["error"]["kind"], "behind_head")
+        self.bar_with_three_pours()
+        self.store_rules_without_amend()
         self.assertIn("No pour was found", self.verb("reconcile", "--correct"))
         known = ("--correct", "--beverage", "beer", "--price", "450.00", "--until", "2026-11-21")
         self.assertIn("guests owe 891.00", self.verb("reconcile", *known, code=1))
@@ -132,8 +132,8 @@ class Reconcile(unittest.TestCase):
         self.assertEqual(self.json_of(*known, "--reason", "again")["pours"], [])
         self.assertEqual(self.verb("reconcile", "--correct"), self.verb("reconcile", "--correct", "--guest", GUEST))
         self.verb("reconcile")
-        self.verb("upgrade")
-        self.assertEqual(self.json_of(*known, "--reason", "after the upgrade")["pours"], [])
+        self.run_sql("DELETE FROM tapline.settling_rules WHERE name = 'mine'")
+        self.assertEqual(self.json_of(*known, "--reason", "with the built-in rules")["pours"], [])
         # A price that was changed since is known without being told.
         self.run_sql("UPDATE beverages SET sell_price_per_liter = 5; UPDATE tapline.price_history"
                      " SET old_price_per_liter = 4.40, changed_at = '2026-11-22'")
@@ -154,15 +154,10 @@ class Reconcile(unittest.TestCase):
         guest, = self.json_of(code=1)["guests"]["listed"]
         self.assertEqual([cause["amount"] for cause in guest["causes"]], [-100])
 
-    def test_stored_rules_without_amend_book_with_their_section_correct(self):
-        self.bar_with_three_pours()
+    def store_rules_without_amend(self):
         rules = pathlib.Path(ROOT, "migrations/postgres/rules/bar_0001.sql").read_text().replace("Rules: bar_0001", "Rules: mine")
         self.run_sql("INSERT INTO tapline.settling_rules (name, body) VALUES ('mine', %(body)s)",
                      body=re.sub(r"^-- tapline: amend\n.*?(?=^-- tapline: |\Z)", "", rules, flags=re.S | re.M))
-        known = ("--correct", "--beverage", "beer", "--price", "4.00", "--until", "2026-11-21", "--reason", "happy hour")
-        self.assertEqual([self.json_of(*known)["difference_cents"] for _ in range(2)], [100, 0])
-        self.assertEqual(self.cluster.one("SELECT count(*) FROM transactions"), 2)
-        self.verb("reconcile")
 
     def run_sql(self, text, **values):
         connection = self.cluster.connect("bar")

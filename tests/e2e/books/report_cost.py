@@ -64,7 +64,7 @@ class ReportCost(unittest.TestCase):
         self.assert_reads_little(["pours", "receipt", "transactions", "balance_change"], "reconcile")
 
     def test_fleet_and_quarantine_read_neither_old_receipts_nor_dismissed_pours(self):
-        self.assert_reads_little(["receipt", "quarantine"], "fleet")
+        self.assert_reads_little(["receipt", "quarantine"], "devices")
         self.assert_reads_little(["quarantine"], "quarantine", "list")
         self.assert_reads_little(["quarantine_decision"], "quarantine", "show", "1")
 

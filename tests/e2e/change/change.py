@@ -195,7 +195,7 @@ class Watched(ChangeCase):
         failing = threading.Thread(target=fail)
         failing.start()
         try:
-            self.assertEqual(self.run_it("--watch", "60s")[0], 5)
+            self.assertEqual(self.run_it("--monitor", "60s")[0], 5)
             code, said, errors = self.run_it()  # Nothing is mended, so the repeat monitors too.
         finally:
             stop.set()
@@ -208,7 +208,7 @@ class Watched(ChangeCase):
     def test_a_watch_that_cannot_connect_at_its_end_does_not_close_the_change(self):
         with contextlib.closing(self.stage.cluster.connect("postgres")) as other:
             run = self.enterContext(subprocess.Popen(
-                [program("tapline-central"), "change", "run", "--confirm", WORD, "--spread", "0", "--watch", "5s",
+                [program("tapline-central"), "change", "run", "--confirm", WORD, "--spread", "0", "--monitor", "5s",
                  "--config", self.config], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,
                 env=clean_environment({"DATABASE_URL": self.stage.database_url})))
             self.addCleanup(run.kill)
@@ -222,7 +222,7 @@ class Watched(ChangeCase):
 
     @begins_with(ChangeCase.more_is_approved)
     def test_a_quiet_bar_is_closed_at_the_end_of_its_watch(self):
-        code, said, errors = self.run_it("--watch", "6s")
+        code, said, errors = self.run_it("--monitor", "6s")
         self.assertEqual((code, said.get("state")), (0, "closed"), errors)
 
 

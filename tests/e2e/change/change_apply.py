@@ -37,10 +37,11 @@ class Apply(ChangeCase):
 
     def test_taplines_own_revisions_need_no_directory_after_one_of_the_bar(self):
         self.commit_with_snapshot(aaaa=revision("aaaa", BASE, INDEX, DROP_INDEX))
+        self.good("environment", "production")
+        self.expect(0, "closed", "--dir", self.files)
         self.good("environment", "dev", "--confirm", WORD)
         self.good("downgrade", "-1", "--lineage", "tapline")
         self.good("environment", "production")
-        self.expect(0, "closed", "--dir", self.files, "--to", "aaaa")
         self.commit(bbbb=revision("bbbb", "aaaa", DROP_INDEX, INDEX))
         self.expect(0, "closed")
         self.assertEqual([each["at_head"] for each in self.good("current", "--dir", self.files)["lineages"]],

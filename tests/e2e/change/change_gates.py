@@ -181,16 +181,16 @@ class Gates(ChangeCase):
     def test_a_change_runs_as_planned_by_a_release_that_has_more_revisions_of_its_own(self):
         older = os.path.join(self.files, "tapline")
         shutil.copytree(os.path.join(ROOT, "migrations/postgres/tapline"), older,
-                        ignore=lambda _, names: [name for name in names if name >= "t0009"])
-        self.good("downgrade", "t0008_rules", "--lineage", "tapline")
-        self.commit(aaaa=MORE)
+                        ignore=lambda _, names: [name for name in names if name >= "t0025"])
+        self.good("downgrade", "t0022_bookings", "--lineage", "tapline")
+        self.commit()
         self.prepared()
         shutil.rmtree(older)  # the built-in revisions take over
         self.commit()
         self.good("change", "rehearse")
         code, said, errors = self.run_it()
         self.assertEqual(code, 0, (said, errors))
-        self.assertEqual(self.verb("current", "--dir", self.files)[1]["current"], ["aaaa", "t0008_rules"])
+        self.assertEqual(self.stage.cluster.one("SELECT version_num FROM tapline.alembic_version"), "t0024_values")
 
     def test_an_allow_that_no_approver_has_seen_opens_no_gate(self):
         self.settings(self.SETTINGS + "lock_limit_ms = 0\n")

@@ -123,7 +123,7 @@ class Nights(ChangeCase):
         self.settings(self.SETTINGS + f'smoke = ["{check}"]\n')
         self.approved()
         self.stage.cluster.rows("INSERT INTO system_states (key, value) VALUES ('other', 'x')")
-        for kind, words in (("time", ("--watch", "ten minutes")), ("unknown_check", ("--despite", "SELECT true"))):
+        for kind, words in (("time", ("--monitor", "ten minutes")), ("unknown_check", ("--despite", "SELECT true"))):
             code, said, _ = self.run_it(*words)
             self.assertEqual((code, said["error"]["kind"]), (2, kind))
         self.assertEqual(self.heads(), ["0001_m1_baseline"])

@@ -9,14 +9,12 @@ import signal
 import subprocess
 import unittest
 from typing import Any
-from unittest import mock
 
 from lab import wait_until
 from lab.change_case import WORD, ChangeCase
 from lab.cluster import USER
 from lab.kept import begins_with
 from lab.long_run import only_long
-from lab.old_release import OLD_BIN, needs_067108c3
 from lab.programs import clean_environment, program
 from lab.waiting import freeze
 
@@ -205,22 +203,6 @@ class SharedRecords(ChangeCase):
         self.assertIn(str(marker), hint)
         marker.unlink()
         self.good("change", "abandon", "--reason", "alone")
-
-    @needs_067108c3
-    @begins_with(ChangeCase.more_is_approved)
-    def test_what_the_old_release_appends_is_shared_and_can_win_a_conflict(self) -> None:
-        old_release = mock.patch.dict("os.environ", TAPLINE_BIN=OLD_BIN)
-        with old_release:
-            self.good(*APPROVE)
-        self.assert_same_everywhere()
-        with old_release:
-            self.good("audit", "verify", *self.elsewhere)
-            self.good("change", "abandon", "--reason", "rain")
-        self.good(*APPROVE, *self.elsewhere)
-        self.assertEqual(self.verb("change", "sync")[1]["error"]["kind"], "record_diverged")
-        self.good("change", "sync", "--keep", "local")
-        self.good("change", "sync", "--keep", "shared", *self.elsewhere)
-        self.assertIn(b"rain", self.assert_same_everywhere())
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ from lab.change_case import revision
 from lab.long_run import LONG
 from lab.programs import ROOT, clean_environment
 
-# It asks the whole fleet, whose tables are older than this program.
+# It asks the whole fleet.
 CONTRACT = revision("aaaa", "0001_m1_baseline", "CREATE TABLE more (id int PRIMARY KEY);", "DROP TABLE more;",
                     more="-- Requires Journal: j0001\n").replace("Phase: expand", "Phase: contract")
 RELEASED = sorted(os.path.basename(path)[:-4] for path in glob.glob(f"{ROOT}/migrations/postgres/tapline/t*.sql"))
@@ -79,15 +79,18 @@ class Starts(unittest.TestCase):
             number = RELEASED.index(at)
             with self.subTest(at):
                 self.database(f"from{number}", at)
-                planned = self.good("change", "plan", "--title", "x", "--dir", self.files)
-                self.assertEqual([step["id"] for step in planned["steps"]], ["aaaa", *RELEASED[number + 1:]])
+                plan, pending = ("change", "plan", "--title", "x"), RELEASED[number + 1:]
+                if pending:
+                    self.assertEqual(self.verb(*plan, "--dir", self.files)[1]["error"]["kind"], "behind_head")
+                planned = self.good(*plan) if pending else self.good(*plan, "--dir", self.files)
+                self.assertEqual([step["id"] for step in planned["steps"]], pending or ["aaaa"])
                 code, said, errors = self.verb("change", "run", "--gates")
                 self.assertEqual(code, 3, f"{said}\n{errors}")
                 shut = [gate["gate"] for gate in said["gates"] if not gate["open"]]
                 self.assertEqual(shut, ["roles", "rehearsal", "growth", "backup"])  # what a person does next
 
-    def test_what_was_made_by_hand_is_accepted_inside_a_change_and_the_next_one_is_ours(self):
-        self.database("bar", RELEASED[-2])
+    def test_what_was_made_by_hand_is_accepted_inside_a_change_and_stays_so_in_the_next(self):
+        self.database("bar", RELEASED[-1])
         self.cluster.rows("CREATE EXTENSION pg_stat_statements")
         # As databases of an older server have it: told, and in nobody's way.
         self.cluster.rows("GRANT CREATE ON SCHEMA public TO PUBLIC")
@@ -99,8 +102,9 @@ class Starts(unittest.TestCase):
         self.good("change", "abandon", "--reason", "x")
         self.assertEqual(self.change("--to", "aaaa", "--accept", "extension pg_stat_statements=monitoring")[0], 0)
         self.assertEqual([kept["reason"] for kept in self.good("accepted")["accepted"]], ["monitoring"])
+        self.commit("bbbb", revision("bbbb", "aaaa", "CREATE TABLE later (id int);", "DROP TABLE later;"))
         self.assertEqual(self.change()[0], 0)
-        self.assertEqual(self.cluster.one("SELECT version_num FROM tapline.alembic_version"), RELEASED[-1])
+        self.assertEqual(self.cluster.one("SELECT version_num FROM alembic_version"), "bbbb")
         self.cluster.rows("REVOKE CREATE ON SCHEMA public FROM PUBLIC")
         self.assertEqual(self.good("check", "--dir", self.files)["accepted"], 1)
 

@@ -32,7 +32,7 @@ class Failover(WithStandby, unittest.TestCase):
         both = f"postgresql://{stage.cluster.USER}@/bar?host={hosts}&port={stage.cluster.PORT}"
         for url in (self.standby.url("bar"), both):
             with self.subTest(url):
-                done = run_command("tapline-central", ["backup", "take", "--dir", stage.path("backups"), "--json"],
+                done = run_command("tapline-central", ["backup", "take", "--backups", stage.path("backups"), "--json"],
                                    env={"DATABASE_URL": url})
                 self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
                 self.assertTrue(json.loads(done.stdout)["verified_at"])

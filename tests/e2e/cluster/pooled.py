@@ -71,7 +71,7 @@ class Pooled(WithPooler, unittest.TestCase):
 
     def test_no_command_leaves_a_setting_in_a_pool_of_transactions(self):
         url = self.pooler("transaction")
-        for verb in (["doctor"], ["fleet"], ["backup", "take", "--dir", self.stage.path("backups")]):
+        for verb in (["doctor"], ["devices"], ["backup", "take", "--backups", self.stage.path("backups")]):
             done = run_command("tapline-central", verb, env={"DATABASE_URL": url})
             self.assertIn("pool_mode=session", done.stdout + done.stderr)
         for till in [psycopg2.connect(url) for _ in range(3)]:

@@ -55,13 +55,13 @@ class TwoCentrals(unittest.TestCase):
             self.stage.wait_quiet()
 
     def kinds(self) -> set[str]:
-        return {one["kind"] for one in self.stage.verb("fleet")["problems"] if one["code"] not in NEW_SERVER}
+        return {one["kind"] for one in self.stage.verb("devices")["problems"] if one["code"] not in NEW_SERVER}
 
     def test_a_device_renews_once_although_the_new_ca_reaches_one_central_late(self) -> None:
         agent = self.device("bar-1")
-        self.stage.verb("tls", "rotate", "--dir", self.first.tls)
+        self.stage.verb("tls", "rotate", "--tls", self.first.tls)
         self.restart_second_with_the_same_files()
-        self.stage.verb("tls", "rotate", "--finish", "--force", "--dir", self.first.tls)
+        self.stage.verb("tls", "rotate", "--finish", "--force", "--tls", self.first.tls)
         self.first.stop()
         self.first.start().wait_ready()
         self.pour_at(agent, self.first, self.second, self.first)
@@ -108,7 +108,7 @@ class TwoCentrals(unittest.TestCase):
 
     @only_long(SHORT)
     def test_a_problem_of_one_central_is_one_alert(self) -> None:
-        must("tapline-central", ["tls", "renew", "--dir", self.second.tls], env=shifted_clock("-810d"))
+        must("tapline-central", ["tls", "renew", "--tls", self.second.tls], env=shifted_clock("-810d"))
         os.remove(os.path.join(self.second.tls, "ca.key"))
         # Nothing listens there, so every message stays in the outbox.
         Path(self.stage.path("central.toml")).write_text(

@@ -176,7 +176,7 @@ class CentralVerbs(unittest.TestCase):
     def test_a_suggested_command_quotes_its_directory_for_the_shell(self):
         with tempfile.TemporaryDirectory(suffix=" of the bar") as directory:
             self.assertEqual(shlex.split(self.verb("init", directory)[1].splitlines()[-1])[-2:], ["--dir", directory])
-            tls_init = ("tls", "init", "--dir", directory, "--name", "localhost")
+            tls_init = ("tls", "init", "--tls", directory, "--name", "localhost")
             self.assertEqual(self.verb(*tls_init)[0], 0)
             self.assertIn(f"--tls {shlex.quote(directory)}", self.hint_of(*tls_init, code=3)[1])
 
@@ -195,7 +195,7 @@ class CentralVerbs(unittest.TestCase):
                 file.write('metrics = "127.0.0.1:70000"\n')
             said = self.hint_of("serve", "--config", config, code=2)[1]
             self.assertIn(f"metrics in {config}", said)
-            kind, said = self.hint_of("tls", "show", "--dir", directory, code=2)
+            kind, said = self.hint_of("tls", "show", "--tls", directory, code=2)
             self.assertIn("tls init", said)
         self.json_of("upgrade")
         port = free_port()

@@ -115,7 +115,7 @@ class DailyUse(BooksCase):
         self.assertIn("There is a bar 'Harbour'", self.type("bars set Harbor"))
         self.assertIn("devices bar BAR DEVICE", self.type("devices move town-5 Harbour", code=2))
         self.assertIn("mean `tapline-central devices retire`?", self.type("devices remove town-5", code=2))
-        self.type("tls init --name central.example --dir elsewhere")
+        self.type("tls init --name central.example --tls elsewhere")
         with open("daily.toml", "a", encoding="utf-8") as settings:
             settings.write('[tls]\ndir = "elsewhere"\n')
         self.assertIn("central.example", self.type("tls show"))

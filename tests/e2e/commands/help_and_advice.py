@@ -8,8 +8,8 @@ import signal
 import unittest
 from collections import defaultdict
 
-from lab.interface import read_help
-from lab.programs import ROOT, must, program, run_command
+from lab.interface import read_commands
+from lab.programs import ROOT, must, run_command
 
 NAMES = ("tapline-central", "tapline-agent")
 PARSE_ONLY = {"TAPLINE_TEST_STOP_AT": "command.parsed:1"}
@@ -24,7 +24,8 @@ def objection(words):
 
 
 def setUpModule():
-    COMMANDS.update({command.path: command for name in NAMES for command in read_help(program(name), name)})
+    for name in NAMES:
+        COMMANDS.update(read_commands(name))
     OPTIONS.extend((path, option.names[-1], option.value.partition(" ")[0], option.text)
                    for path, command in COMMANDS.items() for option in command.options)
     for name in NAMES:
@@ -99,7 +100,8 @@ class Help(unittest.TestCase):
         self.assertIn("needs a unit", objection("tapline-central pours amend --volume 0.5 --help".split()))
 
     def test_a_typo_gets_a_suggestion(self):
-        for typed, meant in (("stauts", "status`"), ("flet", "devices`"), ("refund", "pours void`"),
+        for typed, meant in (("stauts", "status`"), ("refund", "pours void`"), ("fleet", "devices`"),
+                             ("controllers list", "devices`"), ("devices enrol", "devices enroll`"),
                              ("devices lst", "devices list`"), ("pours list --gest x", "--guest")):
             self.assertRegex(objection(["tapline-central", *typed.split()]), f"did you mean [^?]*{meant}")
 

@@ -16,16 +16,6 @@ from lab.programs import ROOT
 PROGRAMS = ("tapline-agent", "tapline-central", "tapline-tap-sim")
 DOCS = Path(ROOT, "docs").resolve()
 PAGES = list(DOCS.rglob("*.md"))
-# The programs of released commits name these. They are listed because a shallow clone lacks those commits.
-RELEASED_PAGES = """added-values alerts backups bars capacity central-doctor changes cluster commands containers
-    diagnostics doctor forks handover hold images import-alembic install journal-format journal-revisions lint network
-    onboarding own-alembic page pour-time pours rebuild reconcile rekey restore-needs retention revision-file revisions
-    rollouts room runbooks/failed-step runbooks/failover runbooks/hotfix runbooks/lost-server runbooks/onboarding
-    runbooks/partial-state runbooks/point-in-time runbooks/restore salvage service settling shared-records sql-settings
-    tap-migrations timeouts trust undo wire deploy hosted leaving
-    reference/restore-needs reference/room reference/uninstall""".split()
-INSTALLED_LINKS = {name: os.path.join(os.path.dirname(name), target) for name, target in
-                   re.findall(r"^(\S+) (\S+)$", Path(ROOT, "cmake/packages/doc_links.txt").read_text("utf-8"), re.M)}
 
 # Outside of a real completion bash refuses compopt; here it tells what it was asked for.
 COMPLETE = """
@@ -213,15 +203,11 @@ class Links(unittest.TestCase):
         named = {(file.name, *link) for file in [*files, Path(ROOT, "Containerfile")] for link in
                  re.findall(r"docs/([\w/-]+\.(?:md|yaml))(?:#([\w-]+))?", file.read_text("utf-8", "replace"))}
         self.assertTrue(named)
-        # Released revisions and their snapshots are frozen.
-        named = {(file, INSTALLED_LINKS.get(page, page) if re.match(r"t\d{4}_", file) else page, anchor)
+        # Released revisions and their snapshots are frozen, so cmake/packages/install.cmake links the names in them.
+        named = {(file, f"reference/{page.removeprefix('reference/')}" if re.match(r"t\d{4}_", file) else page, anchor)
                  for file, page, anchor in named}
         self.assertEqual([f"{file}: {page}#{anchor}" for file, page, anchor in sorted(named)
                           if not exists(DOCS / page, anchor)], [])
-
-    def test_the_pages_that_released_programs_name_are_installed(self):
-        names = [f"{name}.md" for name in RELEASED_PAGES]
-        self.assertEqual([name for name in names if not (DOCS / INSTALLED_LINKS.get(name, name)).exists()], [])
 
     def test_the_sources_have_no_links(self):
         self.assertEqual([file for file in DOCS.rglob("*") if file.is_symlink()], [])

@@ -101,18 +101,18 @@ class ImportPours(unittest.TestCase):
         agent, journal = self.offline_device(connected=0, alone=200, name="bar-9")
         path = self.export(journal)
         self.refused(path, "unknown_journal", 3)
-        self.refused(path, "unknown_controller", 2, "--controller", "bar-9")
-        must("tapline-central", ["controllers", "enroll", "bar-9", "--tls", self.some_tls()],
+        self.refused(path, "unknown_controller", 2, "--device", "bar-9")
+        must("tapline-central", ["devices", "enroll", "bar-9", "--tls", self.some_tls()],
              env={"DATABASE_URL": stage.database_url})
-        said = self.bring(path, "--controller", "bar-9")
+        said = self.bring(path, "--device", "bar-9")
         self.assertEqual((said["new_journal"], said["taken"]), (True, 200))
-        self.refused(path, "not_yours", 3, "--controller", "bar-8")
+        self.refused(path, "not_yours", 3, "--device", "bar-8")
         agent.start()
         self.all_is_there_once()
 
     def some_tls(self):
         directory = self.stage.path("authority")
-        must("tapline-central", ["tls", "init", "--name", "localhost", "--dir", directory])
+        must("tapline-central", ["tls", "init", "--name", "localhost", "--tls", directory])
         return directory
 
     def test_a_file_with_any_byte_changed_or_cut_anywhere_changes_nothing(self):
@@ -179,7 +179,7 @@ class ImportPours(unittest.TestCase):
     def test_a_gap_and_a_copy_of_the_journal_are_refused_and_named(self):
         stage = self.stage_with()
         _, journal = self.offline_device(alone=300)
-        self.refused(self.export(journal, "gap.jsonl", "--from", "25"), "gap")
+        self.refused(self.export(journal, "gap.jsonl", "--from-seq", "25"), "gap")
         copy = stage.path("copy.db")
         for end in ("", "-wal"):
             shutil.copy(journal + end, copy + end)
@@ -192,7 +192,7 @@ class ImportPours(unittest.TestCase):
         self.assertIn("without --all", self.refused(self.export(copy, "fork.jsonl"), "fork")["hint"])
         sql(copy, "INSERT INTO pours (client_tx_id, card_uid, tap_id, volume_ml) VALUES ('longer', '00', 1, 500)")
         self.refused(self.export(copy, "longer.jsonl"), "fork")
-        self.refused(self.export(copy, "behind.jsonl", "--from", "325"), "fork")
+        self.refused(self.export(copy, "behind.jsonl", "--from-seq", "325"), "fork")
 
     def test_a_killed_import_is_run_again_and_completes(self):
         stage = self.stage_with()
@@ -256,9 +256,9 @@ class ImportPours(unittest.TestCase):
         adopt(backup)
         sql(backup, "INSERT INTO pours (client_tx_id, card_uid, tap_id, volume_ml) VALUES ('one more', 'nobody', 1, 500)")
         path = self.export(backup)
-        plan = self.bring(path, "--controller", "bar-1", "--dry-run")
+        plan = self.bring(path, "--device", "bar-1", "--dry-run")
         self.assertEqual((plan["would_settle"], plan["already_there"]), (1, 30))
-        said = self.bring(path, "--controller", "bar-1")
+        said = self.bring(path, "--device", "bar-1")
         self.assertEqual((said["new_journal"], said["taken"], said["already_there"]), (True, 1, 30))
 
     def test_pours_that_go_row_by_row_because_of_one_are_counted_too(self):

@@ -7,7 +7,6 @@ from typing import Any
 
 from lab import Stage, must, wait_until
 from lab.long_run import only_long
-from lab.old_release import OLD_HEAD, needs_old_release, use_old
 from lab.poor_link import PoorLink
 from lab.programs import Agent
 
@@ -57,16 +56,6 @@ class PoorLinks(unittest.TestCase):
     @only_long(SHORT)
     def test_a_backlog_passes_a_slow_link_that_breaks_every_three_seconds(self) -> None:
         self.connect(kbit=128, break_after_s=3)
-        self.settle_backlog()
-
-    @only_long(SHORT)
-    @needs_old_release
-    def test_a_metered_agent_reaches_an_old_central_that_allows_ten_seconds(self) -> None:
-        self.connect(kbit=32)
-        self.stage.central.stop()
-        self.stage.verb("downgrade", OLD_HEAD, "--discard-rows")
-        use_old(self.stage.central).start().wait_ready()
-        self.agent.env["TAPLINE_HEARTBEAT_S"] = "1800"
         self.settle_backlog()
 
     def test_a_metered_device_reports_only_news(self) -> None:

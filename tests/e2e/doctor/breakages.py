@@ -671,12 +671,6 @@ def the_synchronous_standby_is_missing(bar):
     bar.set_postgres("synchronous_standby_names", "")
 
 
-@breakage("missing_grants", "warning")
-def grants_was_not_repeated_after_an_upgrade(bar):
-    bar.sql(f"REVOKE ALL ON tapline.check_result FROM {Stage.GATEWAY_ROLE}")
-    bar.follow((yield))
-
-
 @outage("database")
 def postgresql_is_stopped(bar):
     bar.stage.cluster.halt()
@@ -739,7 +733,7 @@ def the_pages_certificate_runs_out(bar):
 @breakage("server_certificate", "warning")
 def the_servers_certificate_nears_its_end(bar):
     tls, elsewhere = bar.stage.path("second-tls"), bar.stage.path("ca.key")
-    must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--dir", tls], env=shifted_clock("-815d"))
+    must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--tls", tls], env=shifted_clock("-815d"))
     shutil.move(f"{tls}/ca.key", elsewhere)
     config = Path(bar.stage.path("second.toml"))
     config.write_text(f'backup.dir = "{bar.backups}"')
@@ -748,7 +742,7 @@ def the_servers_certificate_nears_its_end(bar):
     second.start().wait_ready()
     yield
     shutil.move(elsewhere, f"{tls}/ca.key")
-    must("tapline-central", ["tls", "renew", "--dir", tls])
+    must("tapline-central", ["tls", "renew", "--tls", tls])
     second.stop()
     second.start().wait_ready()
 

@@ -122,7 +122,7 @@ class Bundle(unittest.TestCase):
         said = json.loads(done.stdout)
         self.assertEqual((done.returncode, said["journals"][0]["depth"]), (5, 12))
         self.assertEqual(len(said["settings_troubles"]), 2)
-        done = run_command("tapline-agent", ["record", "--wait", "0", "--json", "--config", self.config])
+        done = run_command("tapline-agent", ["record", "--timeout", "0", "--json", "--config", self.config])
         self.assertEqual(json.loads(done.stdout)["seq"], 13)
         self.assertIn("agent.toml:3:", done.stderr)
 

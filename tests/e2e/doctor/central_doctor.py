@@ -1,4 +1,4 @@
-"""`tapline-central doctor` finds faults that are really there, and says the same as `fleet` and the page."""
+"""`tapline-central doctor` finds faults that are really there, and says the same as `devices` and the page."""
 
 import contextlib
 import glob
@@ -57,7 +57,7 @@ class CentralDoctor(unittest.TestCase):
         self.assertEqual(self.exit_code, exit_code, self.found)
 
     def expect_in_fleet(self, *codes: str) -> None:
-        listed = {one["code"]: one["remedy"] for one in self.stage.verb("fleet")["problems"]}
+        listed = {one["code"]: one["remedy"] for one in self.stage.verb("devices")["problems"]}
         for code in codes:
             self.assertEqual(listed.get(code), self.found[code]["what_to_do"])
 
@@ -80,7 +80,7 @@ class CentralDoctor(unittest.TestCase):
         self.restart_central()
         self.expect(1, *NEW_SERVER)
         self.assertFalse(os.path.exists(stage.path("backups")))
-        self.assertEqual([one["kind"] for one in stage.verb("fleet")["problems"]][:2], ["backup", "no_copy_command"])
+        self.assertEqual([one["kind"] for one in stage.verb("devices")["problems"]][:2], ["backup", "no_copy_command"])
 
         self.assertEqual(self.backup("key", stage.path("recovery.key")), 0)
         self.configure(f'backup.copy_command = "cp {{file}} {stage.path("offsite")}/"', ignore=[])
@@ -146,10 +146,20 @@ class CentralDoctor(unittest.TestCase):
         stage.central.stop()
         self.expect(5, "no_central")
 
+        self.sql(f"REVOKE ALL ON tapline.check_result FROM {Stage.GATEWAY_ROLE}")
+        self.expect(5, "missing_grants")
+        self.url = stage.database_url
+        self.assertIn("missing_grants", self.examine())
+        self.assertEqual(self.found["missing_grants"]["verdict"], "warn")
+        self.assertIn("tapline-central deploy", self.found["missing_grants"]["what_to_do"])
+
         stage.verb("downgrade", "t0018_fleet")
-        self.expect(0)
-        self.assertEqual([one["id"] for one in self.checks if one["verdict"] == "unknown"],
-                         ["centrals", "drift", "balances"])
+        self.expect(5, "behind_head")
+        self.assertIn("tapline-central deploy", self.found["behind_head"]["what_to_do"])
+        self.assertIn("disk_space", [one["id"] for one in self.checks])
+        status = run_command("tapline-central", ["status", "--config", self.config], env={"DATABASE_URL": self.url})
+        self.assertEqual(status.returncode, 5)
+        self.assertRegex(" ".join(status.stdout.split()), "^1 critical problem.*keep pouring.*tapline-central deploy")
         self.url = stage.cluster.create_database("empty")
         self.assertIn("behind_head", self.examine())
 
@@ -225,13 +235,13 @@ class CentralDoctor(unittest.TestCase):
         self.expect(1, "server_clock")
         self.expect_in_fleet("server_clock")
         self.restart_central(LD_PRELOAD="")
-        stage.verb("tls", "rotate", "--dir", stage.tls)
+        stage.verb("tls", "rotate", "--tls", stage.tls)
         self.expect(1, "tls_not_loaded")
         os.kill(stage.central.pid, signal.SIGHUP)
         self.expect(0)
 
         shutil.rmtree(stage.tls)
-        must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--dir", stage.tls], env=shifted_clock("-7200d"))
+        must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--tls", stage.tls], env=shifted_clock("-7200d"))
         self.expect(1, "ca_certificate")
         os.remove(stage.path("tls/ca.key"))
         self.expect(5, "ca_certificate", "server_certificate")

@@ -91,7 +91,7 @@ class DoctorAndCentral(unittest.TestCase):
         self.addCleanup(shutil.rmtree, os.path.dirname(state), ignore_errors=True)
         shutil.copytree(self.state, state)
         other = os.path.join(os.path.dirname(state), "tls")
-        must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--dir", other])
+        must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--tls", other])
         path = os.path.join(state, "identity.pem")
         with open(path, encoding="utf-8") as file:
             text = file.read()

@@ -47,7 +47,7 @@ class Record(unittest.TestCase):
         self.stage.finish_taps()
         wait_until(lambda: unmarked(self.journal) == 0, 60, "all pours at central")
         before = self.money()
-        code, said, errors = record(self.journal, "--wait", "30")
+        code, said, errors = record(self.journal, "--timeout", "30")
         self.assertEqual(code, 0, (said, errors))
         self.assertEqual((said["acked"], said["tap"]), (True, 1))
         self.assertEqual(self.at_central(said), 1)
@@ -57,7 +57,7 @@ class Record(unittest.TestCase):
         self.assertEqual(self.stage.verb("quarantine", "list")["quarantine"], [], "no work for anybody")
 
     def test_without_an_agent_the_tap_goes_on_and_the_pour_goes_later(self):
-        code, said, _ = record(self.journal, "--wait", "0", "--tap", "7")
+        code, said, _ = record(self.journal, "--timeout", "0", "--tap", "7")
         self.assertEqual(code, 1)
         self.assertEqual((said["acked"], said["taken_by_agent"], said["status"], said["tap"]), (False, False, "held", 7))
         self.assertIn("No agent", said["what_it_means"])
@@ -73,7 +73,7 @@ class Record(unittest.TestCase):
         self.stage.central.stop()
         self.addCleanup(self.stage.central.start)
         self.agent()
-        code, said, _ = record(self.journal, "--wait", "5")
+        code, said, _ = record(self.journal, "--timeout", "5")
         self.assertEqual(code, 1)
         self.assertEqual((said["acked"], said["taken_by_agent"], said["status"]), (False, True, "held"))
         self.doCleanups()
@@ -84,13 +84,14 @@ class Record(unittest.TestCase):
     def test_interrupted_or_killed_it_leaves_no_pour_that_closes_the_tap(self):
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGKILL):
             with self.subTest(number.name):
-                writing = subprocess.Popen([program("tapline-agent"), "record", "--journal", self.journal, "--wait", "60"],
+                writing = subprocess.Popen([program("tapline-agent"), "record", "--journal", self.journal,
+                                            "--timeout", "60"],
                                            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
                 wait_until(lambda: sql(self.journal, NEW)[0][0] == 1, 20, "it is written")
                 writing.send_signal(number)
                 writing.wait(20)
                 if number == signal.SIGKILL:
-                    record(self.journal, "--wait", "0")  # the next one mends it
+                    record(self.journal, "--timeout", "0")  # the next one mends it
                 self.assertEqual(sql(self.journal, NEW)[0][0], 0)
 
     def test_killed_after_its_commit_the_pour_is_sent_all_the_same(self):

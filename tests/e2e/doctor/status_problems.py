@@ -84,7 +84,7 @@ class StatusProblems(DoctorCase):
         sql(self.journal, INSERT, (name, name[:6], card or self.card))
 
     def record(self):
-        must("tapline-agent", ["record", "--journal", self.journal, "--wait", "30"])
+        must("tapline-agent", ["record", "--journal", self.journal, "--timeout", "30"])
 
     def dismiss_all(self):
         for row, in self.stage.cluster.rows("SELECT quarantine_id FROM tapline.quarantine WHERE state = 'waiting'"):

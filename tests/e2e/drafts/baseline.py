@@ -33,7 +33,8 @@ class Baseline(DraftCase):
     def test_after_a_stamp_an_upgrade_does_not_blame_alembic(self):
         self.cluster.rows("CREATE TABLE mugs ()")
         self.central("baseline")
-        self.central("revision", "-m", "lids", "--irreversible", "test", "--sql", "-", stdin="CREATE TABLE lids ();")
+        self.central("revision", "-m", "lids", "--irreversible", "test", "--upgrade-sql", "-",
+                     stdin="CREATE TABLE lids ();")
         done = must("tapline-central", ["upgrade", "--dir", self.revisions], env={"DATABASE_URL": self.cluster.url()})
         self.assertNotIn("Alembic", done.stderr)
 

@@ -36,7 +36,7 @@ class DraftData(DraftCase):
         schema = "CREATE TABLE a ({0} int); CREATE TABLE b ({0} int);"
         (self.revisions / "start.sql").write_text(START.format(schema.format("x")))
         for stated in ("x", "x=y", "a.x=b.y"):
-            report = self.central("revision", "-m", "x", "--from", "-", "--rename", stated,
+            report = self.central("revision", "-m", "x", "--from-schema", "-", "--rename", stated,
                                   stdin=schema.format("y"), code=2)
             self.assertEqual(report["error"]["kind"], "bad_rename")
 
@@ -47,7 +47,8 @@ class DraftData(DraftCase):
         self.addCleanup(os.close, keyboard)
         self.addCleanup(os.close, terminal)
         os.write(keyboard, b"n\ny\n")
-        subprocess.run([program("tapline-central"), *"revision -m x --from wanted --dir . --accept-proposals".split()],
+        subprocess.run([program("tapline-central"),
+                        *"revision -m x --from-schema wanted --dir . --accept-proposals".split()],
                        cwd=self.revisions, stdin=terminal, stdout=terminal, timeout=120, check=True,
                        env=clean_environment({"DATABASE_URL": self.cluster.url()}))
         self.central("upgrade")
@@ -78,7 +79,7 @@ class DraftData(DraftCase):
         (self.revisions / "start.sql").write_text(START.format(
             "CREATE TABLE mugs (ml int, note text);"
             "CREATE FUNCTION most() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT max(ml) FROM mugs); END';"))
-        self.central("revision", "-m", "x", "--irreversible", "test", "--sql", "-",
+        self.central("revision", "-m", "x", "--irreversible", "test", "--upgrade-sql", "-",
                      stdin="-- Written by `rekey write` with the digest 0\nALTER TABLE mugs DROP ml;")
         self.assertIn("breaks_function", str(self.central("lint", code=1)))
 

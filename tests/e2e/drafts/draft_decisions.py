@@ -41,7 +41,7 @@ class DraftDecisions(DraftCase):
         (self.revisions / "start.sql").write_text(START.format("CREATE TABLE mugs (ml int);"))
         wanted = ("CREATE PROCEDURE install() LANGUAGE plpgsql AS "
                   "$$ BEGIN CREATE ROLE waiter; CREATE TABLE mugs (ml int); END $$; CALL install();")
-        report = self.central("revision", "-m", "x", "--from", "-", stdin=wanted, code=3)
+        report = self.central("revision", "-m", "x", "--from-schema", "-", stdin=wanted, code=3)
         self.assertEqual(report["error"]["kind"], "cluster_wide")
         self.assertEqual([file.name for file in self.revisions.glob("*.sql")], ["start.sql"])
 
@@ -115,7 +115,7 @@ class DraftDecisions(DraftCase):
         wanted = re.sub(r"(?s)(CREATE TABLE kegs .*?);",
                         r"\1 PARTITION BY LIST (keg_id); CREATE TABLE all_kegs PARTITION OF kegs DEFAULT;",
                         baseline.split("-- tapline: downgrade")[0].split("-- tapline: upgrade")[1])
-        report = self.central("revision", "-m", "x", "--from", "-", "--accept-proposals", stdin=wanted)
+        report = self.central("revision", "-m", "x", "--from-schema", "-", "--accept-proposals", stdin=wanted)
         allow_findings(report, self.revisions)
         for command in ("upgrade", "downgrade 0001_m1_baseline --discard-rows"):
             self.central(*command.split())

@@ -78,7 +78,7 @@ class DraftPairs(unittest.TestCase):
             self.fail(difference)
 
     def assert_restores_equal(self, directory):
-        must("tapline-central", ["backup", "take", "--dir", str(directory / "backups")],
+        must("tapline-central", ["backup", "take", "--backups", str(directory / "backups")],
              env={"DATABASE_URL": self.cluster.url()}, timeout_s=300)
 
     def check_pair(self, before, after, directory):
@@ -97,7 +97,8 @@ class DraftPairs(unittest.TestCase):
         before_dump, data = dump(self.cluster.url()), self.shared_data(before, after)
 
         report = json.loads(self.central("revision", "-m", "pair", "--rev-id", "draft", "--json",
-                                         "--from", directory / "wanted.sql", "--accept-proposals", "--no-renames"))
+                                         "--from-schema", directory / "wanted.sql", "--accept-proposals",
+                                         "--no-renames"))
         self.assertTrue(report["proven"], report["remaining"])
         allow_findings(report, self.revisions)
         if report["revisions"]:

@@ -38,7 +38,7 @@ class DraftRenames(DraftCase):
             self.central("upgrade", code=3 if is_open else 0)
             self.assertEqual(self.values(), original if is_open else meant, self.file.read_text())
 
-        self.central("revision", "-m", "x", "--rev-id", "cascade", "--sql", "-", stdin=pair.cascade + ";")
+        self.central("revision", "-m", "x", "--rev-id", "cascade", "--upgrade-sql", "-", stdin=pair.cascade + ";")
         self.cluster.rows(pair.cascade)
         for lost in meant.keys() - self.values().keys():
             self.assertIn(lost, str(self.central("lint", "cascade", code=1)), pair.cascade)

@@ -107,7 +107,7 @@ class Outage(unittest.TestCase):
 
         self.central_returns()
         self.assert_books([1, 450], ["", *["booked_by_backend"] * 3])
-        (outage,) = [problem for problem in self.stage.verb("fleet")["problems"] if problem["kind"] == "outage"]
+        (outage,) = [problem for problem in self.stage.verb("devices")["problems"] if problem["kind"] == "outage"]
         self.assertRegex(outage["summary"], "for 1 minute.*booked 3 of them; 0 of those differ")
         self.one.endpoint.authorise(self.bob)
         self.assertFalse(os.path.exists(self.one.journal + ".tapline.booked"))

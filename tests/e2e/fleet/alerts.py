@@ -65,7 +65,7 @@ class Alerts(unittest.TestCase):
         self.stage = self.enterContext(Stage(central_url=Stage.as_gateway_role, central_toml="[alerts]\n" + settings))
         self.agent = self.stage.add_agent(self.stage.new_journal(), "north-1").start()
         self.wait_for("SELECT count(reported_at) FROM tapline.journal")
-        self.stage.verb("controllers", "bar", BAR, "north-1")
+        self.stage.verb("devices", "bar", BAR, "north-1")
 
     def wait_for(self, query: str, *values: object) -> None:
         wait_until(lambda: self.stage.cluster.one(query, values), 30, query)

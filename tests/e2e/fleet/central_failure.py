@@ -97,6 +97,20 @@ class CentralFailure(unittest.TestCase):
         self.recovers(*["problem start_failed"] * 4, "resolved start_failed")
         self.assertNotIn("s3cret", self.central.log_text())
 
+    def test_a_wait_for_deploy_is_announced_once_and_so_is_its_end(self) -> None:
+        self.stage.verb("downgrade", "t0009_page")
+        self.central.start()
+        wait_until(lambda: list(Path(self.state).glob("start-waiting.*")), 30, self.central.log_tail)
+        self.assertIn("tapline-central deploy", self.texts[0])
+        self.run_timer()
+        self.central.stop()
+        self.central.start()
+        wait_until(lambda: self.central.log_text().count("no pour is settled") == 2, 30, self.central.log_tail)
+        self.stage.verb("deploy")
+        self.central.wait_ready()
+        wait_until(lambda: len(self.events) >= 2, 30, self.central.log_tail)
+        self.assertEqual(self.events[:2], ["problem start_failed", "resolved start_failed"])
+
     def test_a_start_that_fails_again_under_systemd_waits_before_it_exits(self) -> None:
         systemd = Systemd(self.stage.directory)
         self.central.env.update(systemd.environment())
@@ -108,7 +122,7 @@ class CentralFailure(unittest.TestCase):
         self.assertTrue(self.central.running)
 
     def test_the_timer_announces_a_dead_central_once_but_no_restart(self) -> None:
-        self.run_timer()  # An older release, which leaves no lock file, may be serving.
+        self.run_timer()  # No central has run here yet.
         self.central.start().wait_ready()
         self.central.stop()
         self.configure(delay_s=60)

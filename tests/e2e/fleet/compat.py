@@ -54,7 +54,7 @@ class Compat(unittest.TestCase):
         return self.central("upgrade", "--dir", self.files)
 
     def compat(self, revision):
-        return self.central("fleet", "compat", revision, "--dir", self.files)
+        return self.central("devices", "compat", revision, "--dir", self.files)
 
     def agent(self, name, binary, journal=None):
         agent = self.stage.add_agent(journal or self.stage.new_journal(), name)
@@ -67,7 +67,7 @@ class Compat(unittest.TestCase):
         return agent
 
     def line(self, name):
-        return next((each for each in self.central("fleet")[1]["fleet"] if each["controller"] == name), None)
+        return next((each for each in self.central("devices")[1]["fleet"] if each["controller"] == name), None)
 
     def wait_revision(self, name, revision):
         wait_until(lambda: (self.line(name) or {}).get("revision") == revision, 30,
@@ -130,7 +130,7 @@ class Compat(unittest.TestCase):
         wait_until(lambda: stage.settled() == stage.oracle.written, 60, "the last old pour is acked")
         code, out, err = self.upgrade()
         self.assertEqual(code, 0, err)
-        self.assertEqual(self.central("fleet")[1]["journal_minimum"], "j0002")
+        self.assertEqual(self.central("devices")[1]["journal_minimum"], "j0002")
         self.assertEqual(stage.cluster.rows("SELECT lineage, contract, revision FROM tapline.journal_minimum"),
                          [("app", "c0001_glass", "j0002")])
 
@@ -152,7 +152,7 @@ class Compat(unittest.TestCase):
         verdict = stage.compare()
         self.assertTrue(verdict["ok"], json.dumps(verdict, indent=1))
         self.assertEqual(self.central("downgrade", "0001_m1_baseline", "--dir", self.files)[0], 0)
-        self.assertEqual(self.central("fleet")[1]["journal_minimum"], None)
+        self.assertEqual(self.central("devices")[1]["journal_minimum"], None)
 
     def below(self, agent):
         try:
@@ -201,13 +201,14 @@ class Compat(unittest.TestCase):
         wait_until(lambda: stage.settled() == 4, 30, "its first pours are settled")
         lost.stop()
         self.assertEqual(self.upgrade()[1]["error"]["blockers"][0]["controller"], "lost")
-        self.assertEqual(self.central("controllers", "retire", "lost", "--reason", " ")[0], 2)
-        self.assertEqual(self.central("controllers", "retire", "nobody", "--reason", "x")[1]["error"]["kind"],
+        self.assertEqual(self.central("devices", "retire", "lost", "--reason", " ")[0], 2)
+        self.assertEqual(self.central("devices", "retire", "nobody", "--reason", "x")[1]["error"]["kind"],
                          "unknown_controller")
-        self.assertEqual(self.central("controllers", "retire", "lost", "--reason", "drowned")[0], 0)
-        self.assertEqual(self.central("controllers", "retire", "lost", "--reason", "again")[0], 3)
-        (listed,) = self.central("controllers", "list")[1]["controllers"]
-        self.assertEqual((listed["status"], listed["reason"]), ("retired", "drowned"))
+        self.assertEqual(self.central("devices", "retire", "lost", "--reason", "drowned")[0], 0)
+        self.assertEqual(self.central("devices", "retire", "lost", "--reason", "again")[0], 3)
+        (listed,) = self.central("devices", "list")[1]["fleet"]
+        self.assertEqual(listed["status"], "retired")
+        self.assertEqual(stage.cluster.one("SELECT status_reason FROM tapline.controller"), "drowned")
         stage.add_tap(lost.journals[0], 1, count=3).run()
         lost.start()
         wait_until(lambda: stage.settled() == 7, 30, "late pours are taken")

@@ -1,4 +1,4 @@
-"""`fleet` and the page show one list of problems, which includes a tap that has stopped pouring."""
+"""`devices` and the page show one list of problems, which includes a tap that has stopped pouring."""
 # ctest: quick
 
 import datetime
@@ -7,7 +7,6 @@ import unittest
 import uuid
 
 from lab.chain import Sender, furnish, plant_seven_problems
-from lab.long_run import only_long
 from lab.page_case import PageCase
 from lab.programs import must
 from lab.wire_calls import hello
@@ -20,17 +19,17 @@ WHERE j.journal_id = r.journal_id AND j.controller = ANY (%s) AND r.corrected_at
 
 class Problems(PageCase):
     def fleet(self, *words, url=None):
-        return must("tapline-central", ["fleet", *words], env={"DATABASE_URL": url or self.stage.database_url}).stdout
+        return must("tapline-central", ["devices", *words], env={"DATABASE_URL": url or self.stage.database_url}).stdout
 
     def devices_with(self, kind):
-        return [one["controller"] for one in self.good("fleet")["problems"] if one["kind"] == kind]
+        return [one["controller"] for one in self.good("devices")["problems"] if one["kind"] == kind]
 
     def test_fleet_and_the_page_give_the_same_problems_and_remedies(self):
         furnish(self.stage.cluster, 60)
         plant_seven_problems(self.stage)
         self.sql("UPDATE tapline.certificate SET state = 'pending' WHERE controller = 'pi-8';"
                  "UPDATE tapline.controller SET clock_offset_ms = (name = 'pi-9')::int * 3 * 86400000")
-        problems, text, page = self.good("fleet")["problems"], self.fleet(), dict(self.serve().get("/").needs())
+        problems, text, page = self.good("devices")["problems"], self.fleet(), dict(self.serve().get("/").needs())
         self.assertEqual({one["kind"]: one["controller"] for one in problems},
                          {"backup": None, "quarantine": None, "silent": "pi-3", "certificate": "pi-7",
                           "pending": "pi-8", "clock": "pi-9", "room": "pi-25", "fork": "pi-44"})
@@ -49,7 +48,7 @@ class Problems(PageCase):
                      "UPDATE tapline.journal SET reported_at = now() - %(ago)s WHERE controller = 'pi-3'",
                      {"ago": datetime.timedelta(minutes=minutes)})
             self.assertEqual(self.devices_with("silent"), silent)
-            self.assertEqual([one["controller"] for one in self.good("fleet")["silent"]], silent)
+            self.assertEqual([one["controller"] for one in self.good("devices")["silent"]], silent)
 
     def test_a_tap_that_stopped_beside_its_neighbours_is_named_unless_there_is_a_reason(self):
         furnish(self.stage.cluster, 7, 1_900, days=10)
@@ -60,7 +59,7 @@ class Problems(PageCase):
         self.assertEqual(self.devices_with("idle"), stopped)
 
         # These are alone in a bar, without a keg, with a new keg, offline, and behind with sending.
-        self.good("controllers", "bar", "Closed", "pi-3")
+        self.good("devices", "bar", "Closed", "pi-3")
         self.sql("UPDATE taps SET keg_id = NULL WHERE tap_id IN (4, 5);"
                  "UPDATE taps SET keg_id = md5('keg4')::uuid WHERE tap_id = 5;"
                  "UPDATE tapline.controller SET last_seen = now() - interval '2 days' WHERE name = 'pi-6';"
@@ -92,14 +91,6 @@ class Problems(PageCase):
         self.assertEqual(self.devices_with("shared_identity"), [])
         sender.send("/v1/hello", hello(sender.journal, fingerprint="first"))
         self.assertEqual(self.devices_with("shared_identity"), ["pi"])
-
-    @only_long("fleet_problems.fleet_and_the_page_give_the_same_problems_and_remedies")
-    def test_the_oldest_supported_database_has_its_problems_too(self):
-        Sender(self.stage.central, "pi").pour(card_uid="DEADBEEF")
-        self.stage.central.stop()
-        self.good("downgrade", "t0008_rules")
-        self.assertEqual([one["kind"] for one in self.good("fleet")["problems"]],
-                         ["backup", "no_copy_command", "quarantine"])
 
 
 if __name__ == "__main__":

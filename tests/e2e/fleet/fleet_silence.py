@@ -1,4 +1,4 @@
-"""`fleet` names who went silent after an upgrade. Central has the gateway's role; time passes by SQL."""
+"""`devices` names who went silent after an upgrade. Central has the gateway's role; time passes by SQL."""
 
 import json
 import unittest
@@ -32,10 +32,10 @@ class FleetSilence(unittest.TestCase):
     def silent(self):
         """{name: (version, evidence, the new version)}"""
         return {one["controller"]: (one["agent_version"], *map((one["upgrade"] or {}).get, ("evidence", "to")))
-                for one in self.stage.verb("fleet")["silent"]}
+                for one in self.stage.verb("devices")["silent"]}
 
     def text(self, url=None):
-        return must("tapline-central", ["fleet"], env={"DATABASE_URL": url or self.stage.database_url}).stdout
+        return must("tapline-central", ["devices"], env={"DATABASE_URL": url or self.stage.database_url}).stdout
 
     def test_an_agent_that_fell_silent_and_one_that_never_started_are_named_until_they_return(self):
         self.report("0.1.0", "off-before")
@@ -61,7 +61,7 @@ class FleetSilence(unittest.TestCase):
     def test_a_wave_in_which_no_agent_started_is_named_without_the_busy_and_the_retired(self):
         self.report("0.1.0", "bar-1", "bar-2", "busy", "gone")
         self.assertNotIn("silent", self.text())
-        self.stage.verb("controllers", "retire", "gone", "--reason", "sold")
+        self.stage.verb("devices", "retire", "gone", "--reason", "sold")
         self.let_pass("181 seconds")
         self.post("busy", f"/v1/journals/{journal_of('busy')}/1/pours", batch())
         self.assertEqual(self.silent(), dict.fromkeys(("bar-1", "bar-2"), ("0.1.0", None, None)))
@@ -74,7 +74,7 @@ class FleetSilence(unittest.TestCase):
             body["journal"].update(max_seq=2)
             self.post("bar-1", HELLO, body)
         self.post("bar-1", f"/v1/journals/{old}/1/pours", batch())
-        lines = self.stage.verb("fleet")["fleet"]
+        lines = self.stage.verb("devices")["fleet"]
         self.assertEqual({one["journal"]: one["waiting"] for one in lines}, {old: 0, new: 2})
         self.assertRegex(self.text(), rf" 0  .*\(journal {old[:8]}\)")
 

@@ -10,7 +10,6 @@ from lab import Stage, sql
 from lab.cluster import server_programs
 from lab.journals import unmarked
 from lab.long_run import only_long
-from lab.old_release import needs_067108c3, use_old
 from lab.waiting import wait_until
 
 SHORT = "copied_journals.test_copies_of_a_used_card_settle_every_pour_once"
@@ -56,7 +55,7 @@ class CopiedJournals(unittest.TestCase):
         self.assertTrue(verdict["ok"], verdict)
 
     def assert_no_alarm(self):
-        self.assertEqual(self.stage.verb("controllers", "forks")["forks"], [])
+        self.assertEqual(self.stage.verb("devices", "forks")["forks"], [])
         self.assertEqual(self.stage.cluster.one("SELECT count(*) FROM tapline.gap"), 0)
         self.stage.verb("reconcile")
 
@@ -123,40 +122,6 @@ class CopiedJournals(unittest.TestCase):
         self.pour(self.card, 1)
         self.first.start()
         self.assert_settled_once()
-
-    @needs_067108c3
-    @only_long(SHORT)
-    def test_older_programs_refuse_a_copy_and_serve_it_once_it_has_its_id(self):
-        self.make_image()
-        stage = self.stage
-        copy, second = self.flash(2)
-
-        def assert_refused(words):
-            second.start()
-            wait_until(lambda: words in second.log_text(), 30, words)
-            second.stop()
-            self.assertEqual(journal_id(copy), journal_id(self.card))
-
-        def serve(old):
-            stage.central.stop()
-            use_old(stage.central, old).start().wait_ready()
-
-        stage.central.stop()
-        stage.verb("downgrade", "t0009_page", "--discard-rows")
-        serve(old=True)
-        assert_refused("not_yours")
-        serve(old=False)
-        assert_refused("t0018")
-        stage.verb("upgrade")
-        use_old(second)
-        assert_refused("upgrade an older one")
-        self.first.start()
-        for old in (False, True):
-            use_old(second, old).start()
-            self.pour(copy, 2)
-            self.assert_settled_once()
-            second.stop()
-        self.assert_no_alarm()
 
 
 if __name__ == "__main__":

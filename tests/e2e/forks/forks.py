@@ -67,7 +67,7 @@ class Forks(unittest.TestCase):
     def forks(self, *options):
         done = run_command(
             "tapline-central",
-            ["controllers", "forks", *options, "--json"],
+            ["devices", "forks", *options, "--json"],
             env={"DATABASE_URL": self.stage.database_url},
         )
         return done.returncode, json.loads(done.stdout)["forks"]
@@ -159,7 +159,7 @@ class Forks(unittest.TestCase):
         wait_until(lambda: all(len(tap.lines()) > n + 40 for tap, n in zip(taps, written)), 30, "the taps go on")
         self.assertEqual(stage.settled(), settled)
         sides = {side["fingerprint"]: side["side"] for side in forks[0]["sides"]}
-        decide = ["controllers", "forks", "grant", forks[0]["journal"][:8], "--reason", "the bar has two now"]
+        decide = ["devices", "forks", "grant", forks[0]["journal"][:8], "--reason", "the bar has two now"]
         made = stage.verb(*decide, "--side", str(sides["pi-1"]), "--side", str(sides["pi-2"]))
         self.assertEqual(made["chosen"], 2)
         wait_until(lambda: self.epochs() == 3, 60, "each has an epoch of its own")
@@ -208,7 +208,7 @@ class Forks(unittest.TestCase):
         code, forks = self.forks()
         self.assertEqual((code, forks[0]["state"]), (1, "shown_elsewhere"))
         made = stage.verb(
-            "controllers", "move", forks[0]["journal"], "--to", "bar-2", "--reason", "bar-1 was renamed"
+            "devices", "move", forks[0]["journal"], "--device", "bar-2", "--reason", "bar-1 was renamed"
         )
         self.assertEqual((made["from"], made["to"]), ("bar-1", "bar-2"))
         agent.stop()
@@ -239,7 +239,7 @@ class Forks(unittest.TestCase):
         self.restore(dump)
         self.pour_all(journals, 30)
         wait_until(lambda: self.listed("bar-3") == "pending", 90, "the new device waits for an operator")
-        stage.verb("controllers", "approve", "bar-3")
+        stage.verb("devices", "approve", "bar-3")
         self.agree(120)
         self.assertEqual(self.epochs(), 3)
         # The restored centre starts from what it knows: that the backup was verified it doesn't.
@@ -259,7 +259,7 @@ class Forks(unittest.TestCase):
         self.stage.finish_taps()
 
     def listed(self, name):
-        listed = {one["name"]: one["status"] for one in self.stage.verb("controllers", "list")["controllers"]}
+        listed = {one["controller"]: one["status"] for one in self.stage.verb("devices", "list")["fleet"]}
         return listed.get(name)
 
     def postgres(self, name, *arguments):

@@ -118,7 +118,7 @@ class OpenApi(WireCase):
         tried = self.stage.token("bar-4").split("-")[2]
         self.stage.cluster.rows("UPDATE tapline.enrollment SET attempts = max_attempts WHERE controller = 'bar-4'")
         self.ask(ENROLL, "403 code_locked", {"code": tried, "csr": csr})
-        image = self.stage.verb("controllers", "token", "create", self.tls.url, "--devices", "1", "--tls", self.stage.tls)
+        image = self.stage.verb("devices", "token", "create", self.tls.url, "--devices", "1", "--tls", self.stage.tls)
         shared = image["token"].split("-")[2]
         self.ask(ENROLL, "200", {"code": shared, "csr": csr, "name": "copy", "taps": [1]})
         self.ask(ENROLL, "403 code_used_up", {"code": shared, "csr": self.csr(self.key("surplus"))})
@@ -203,7 +203,7 @@ class OpenApi(WireCase):
         self.ask(POURS, "409 two_alive", batch(ids="fork"), **asked)
         side = self.stage.cluster.one(
             "SELECT side_id FROM tapline.journal_side WHERE journal_id = %s AND fingerprint = 'pi-2'", (asked["journal"],))
-        self.stage.verb("controllers", "forks", "grant", asked["journal"], "--side", str(side), "--reason", "test")
+        self.stage.verb("devices", "forks", "grant", asked["journal"], "--side", str(side), "--reason", "test")
         self.ask(HELLO, "409 epoch_closed", first, **asked)
         self.ask(POURS, "409 epoch_closed", batch(ids="fork"), **asked)
         self.ask(EPOCHS, "409 not_chosen", epoch_wanted("pi-1"), **asked)
@@ -235,7 +235,7 @@ class OpenApi(WireCase):
         rows("DELETE FROM tapline.journal_revision WHERE revision = 'j0002'")
         lost = {"identity": self.lost, "journal": JOURNAL.replace("6", "d")}
         self.ask(HELLO, "200", hello(lost["journal"]), **lost)
-        self.stage.verb("controllers", "retire", "lost", "--reason", "test")
+        self.stage.verb("devices", "retire", "lost", "--reason", "test")
         self.ask(HELLO, "200", hello(lost["journal"]), **lost)
         self.assertEqual(self.quarantined(batch(ids="lost"), **lost), {"retired_controller"})
 
@@ -308,7 +308,7 @@ class OpenApi(WireCase):
         self.ask(REVISION, "403 certificate_expired", method="GET", identity=ended)
         long_ago = self.signed("bar-1", -40)
         self.ask(RENEW, "403 grace_over", {"csr": self.csr(long_ago)}, identity=long_ago)
-        self.stage.verb("controllers", "revoke", "bar-1", "--reason", "test")
+        self.stage.verb("devices", "revoke", "bar-1", "--reason", "test")
         for path, body in bodies:
             time.sleep(6 if path == POURS else 0)
             self.ask(path, "403 revoked", body, identity=self.identity)
@@ -338,7 +338,8 @@ class OpenApi(WireCase):
         fresh = {"code": "0" * 32, "csr": self.csr(self.key("late"))}
         # This address has to wait for the first one, after its wrong codes.
         spare = self.second("spare", self.stage.tls)
-        self.stage.cluster.rows("UPDATE tapline.alembic_version SET version_num = 't0001_settling'")
+        # On an earlier revision, central would stop listening.
+        self.stage.cluster.rows("UPDATE tapline.alembic_version SET version_num = 'mistyped'")
         self.ask("/readyz", "503 wrong_schema", method="GET")
         self.stage.cluster.stop()
         self.ask("/readyz", "503 not_ready", method="GET")

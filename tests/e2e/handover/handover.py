@@ -50,7 +50,7 @@ class Handover(HandoverCase):
             with self.subTest(expect), mock.patch.object(self.endpoint, "sync", sync), ThreadPoolExecutor() as pool:
                 self.setUp()
                 self.tap_program(SYNC_INTERVAL_SECONDS=YEAR)
-                watch = pool.submit(self.handover, "--check", "--wait", "90", expect=expect)
+                watch = pool.submit(self.handover, "--check", "--timeout", "90", expect=expect)
                 wait_until(lambda: sql(self.journal, TESTS) == [(1, "held")], 60, "the test pour frees the tap")
                 self.pi.pour("ffffffff", 300)
                 self.assertIn("pour 2", watch.result()[0]["old_loop"]["measured"])
@@ -62,12 +62,12 @@ class Handover(HandoverCase):
         other = os.path.join(self.home, "controller", "local_journal.db")
         os.mkdir(os.path.dirname(other))
         TapSim(self.stage.directory, other, "elsewhere", create=True, count=1).run()
-        checks, _ = self.handover("--check", "--wait", "1", expect=("old_loop_unknown", 1))  # too short to tell
+        checks, _ = self.handover("--check", "--timeout", "1", expect=("old_loop_unknown", 1))  # too short to tell
         self.assertEqual(checks["stray_journal"]["verdict"], "warn", checks["stray_journal"])
         self.assertIn(other, checks["stray_journal"]["measured"])
         shutil.rmtree(os.path.dirname(other))
         self.nothing_changed_but_tests()
-        checks, _ = self.handover("--wait", "1", "--unproven", expect=("handed_over", 0))
+        checks, _ = self.handover("--timeout", "1", "--unproven", expect=("handed_over", 0))
         self.assertEqual(checks["old_loop"]["verdict"], "unknown", checks["old_loop"])
         self.assertIn("Overdraft risk", checks["endpoint"]["measured"])
         self.assertIn('tap_gate = "ack"', checks["endpoint"]["what_to_do"])

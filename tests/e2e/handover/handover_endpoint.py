@@ -71,7 +71,7 @@ class HandoverEndpoint(HandoverCase):
         for options, code in (((), "handed_over"), (("--undo", "--keep-agent"), "undone")):
             before = (self.pi.pid(TAP_UNIT), self.pi.pid(AGENT_UNIT), self.drop_in.exists())
             pour = self.pi.reader.insert(self.card, 200)
-            self.handover(*options, "--wait", "1", expect=("tap_busy", 1))
+            self.handover(*options, "--timeout", "1", expect=("tap_busy", 1))
             self.assertEqual((self.pi.pid(TAP_UNIT), self.pi.pid(AGENT_UNIT), self.drop_in.exists()), before)
             self.pi.reader.remove()
             self.handover(*options, expect=(code, 0))
@@ -82,7 +82,7 @@ class HandoverEndpoint(HandoverCase):
     def test_a_guest_who_comes_just_before_the_restart_keeps_the_pour(self):
         tap = self.pi.pid(TAP_UNIT)
         with ThreadPoolExecutor() as pool:
-            running = pool.submit(run_command, "tapline-agent", self.command("--wait", "5"), timeout_s=90,
+            running = pool.submit(run_command, "tapline-agent", self.command("--timeout", "5"), timeout_s=90,
                                   env={"TAPLINE_TEST_SLOW_AT": "handover.idle:10000"})
             wait_until(self.drop_in.exists, 30, "the restart is next")
             for _ in range(20):  # The command sees its idle second meanwhile.
@@ -96,7 +96,7 @@ class HandoverEndpoint(HandoverCase):
     def test_an_idle_phase_of_a_hung_program_does_not_count(self):
         self.pi.reader.wait_for("idle")
         os.kill(self.pi.pid(TAP_UNIT), signal.SIGSTOP)
-        self.handover("--wait", "1", expect=("tap_busy", 1))
+        self.handover("--timeout", "1", expect=("tap_busy", 1))
 
     def test_a_killed_handover_or_undo_leaves_a_working_tap_and_can_be_repeated(self):
         steps = (f"handover.step:{n}" for n in range(1, 30)) if LONG else ()
@@ -116,7 +116,7 @@ class HandoverEndpoint(HandoverCase):
                 break
 
     def test_a_pi_that_was_handed_over_without_the_endpoint_shows_its_second_sender(self):
-        self.handover("--no-endpoint", "--unproven", "--wait", "1", expect=("handed_over", 0))
+        self.handover("--no-endpoint", "--unproven", "--timeout", "1", expect=("handed_over", 0))
         self.assertEqual(self.doctor("second_sender")["verdict"], "warn")
         self.pour_ahead_of_agent(UNKNOWN_CARD, 100)
         self.pour_ahead_of_agent(self.card, 100)
@@ -148,7 +148,7 @@ class HandoverEndpoint(HandoverCase):
         os.remove(self.pi.phase_file)
         self.pi.start_tap(self.journal, self.endpoint.base_url, release="gen5")
         tap = self.pi.pid(TAP_UNIT)
-        self.handover("--wait", "1", expect=("restart_needed", 1))
+        self.handover("--timeout", "1", expect=("restart_needed", 1))
         self.assertEqual(self.pi.pid(TAP_UNIT), tap)
         self.pi.restart_tap()
         self.handover(expect=("already_handed_over", 0))

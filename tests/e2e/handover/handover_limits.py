@@ -29,7 +29,7 @@ class HandoverLimits(HandoverCase):
         handover.wait(10)
         self.wait_for_free_lock()
         self.assertEqual(sql(self.journal, TESTS)[1][1], "new", "it had no time for anything")
-        self.handover("--check", "--wait", "1", expect=("old_loop_unknown", 1))
+        self.handover("--check", "--timeout", "1", expect=("old_loop_unknown", 1))
         self.nothing_switched_on()
         self.assertEqual([status for _, status in sql(self.journal, TESTS)], ["held"] * 3)
 
@@ -47,19 +47,19 @@ class HandoverLimits(HandoverCase):
         return process
 
     def test_where_nothing_can_be_told_it_says_unknown_and_switches_nothing_on(self):
-        checks, _ = self.handover("--wait", "1", expect=("old_loop_unknown", 1))
+        checks, _ = self.handover("--timeout", "1", expect=("old_loop_unknown", 1))
         self.assertIn("no tap program", checks["old_loop"]["measured"])
         self.assertEqual(checks["tap_program"]["verdict"], "skip")
         silent = f"http://operator:{SECRET}@127.0.0.1:{free_port()}"
         self.tap_program(SYNC_INTERVAL_SECONDS="1", SERVER_URL=silent)
-        checks, _ = self.handover("--wait", "3", expect=("old_loop_unknown", 1))
+        checks, _ = self.handover("--timeout", "3", expect=("old_loop_unknown", 1))
         self.assertIn("doesn't answer", checks["old_loop"]["measured"])
         self.nothing_switched_on()
 
     def test_without_an_address_of_central_no_test_pour_keeps_guests_waiting(self):
         self.settings = "# central isn't named\n"
         write("/", self.config, self.settings)
-        checks, _ = self.handover("--wait", "1", expect=("not_ready", 1))
+        checks, _ = self.handover("--timeout", "1", expect=("not_ready", 1))
         self.assertEqual(checks["old_loop"]["verdict"], "skip")
         self.assertEqual(sql(self.journal, TESTS), [])
         self.nothing_switched_on()
@@ -68,7 +68,7 @@ class HandoverLimits(HandoverCase):
         sql(self.journal, "INSERT INTO pours (client_tx_id, tap_id, volume_ml, status) VALUES ('one', 1, 300, 'confirmed')")
         self.stage.cluster.rows("INSERT INTO tapline.controller (name, status) VALUES (%s, 'trusted')", (f"tap-{self.number}",))
         self.stage.cluster.rows("INSERT INTO tapline.controller_tap (controller, tap_id) VALUES (%s, 2)", (f"tap-{self.number}",))
-        checks, _ = self.handover("--wait", "1", expect=("not_ready", 1))
+        checks, _ = self.handover("--timeout", "1", expect=("not_ready", 1))
         self.assertEqual([checks[name]["verdict"] for name in ("central_accepts", "old_loop")], ["fail", "skip"])
         self.assertEqual(sql(self.journal, TESTS), [])
 
@@ -76,23 +76,23 @@ class HandoverLimits(HandoverCase):
         with self.subTest("another journal is named in agent.toml"):
             self.settings += "journal = \"/elsewhere.db\"\n"
             write("/", self.config, self.settings)
-            checks, _ = self.handover("--unproven", "--wait", "1", expect=("not_switched_on", 1))
+            checks, _ = self.handover("--unproven", "--timeout", "1", expect=("not_switched_on", 1))
             self.assertIn(f"journal = [\"/elsewhere.db\", \"{self.journal}\"]", checks["agent_settings"]["what_to_do"])
             self.assertEqual([checks[i]["verdict"] for i in ("drop_in", "service_enabled", "serving")], ["skip"] * 3)
             self.nothing_switched_on()
         with self.subTest("systemd has no such unit"):
             self.setUp()
             write(self.root, "run/units/broken", "")
-            checks, _ = self.handover("--unproven", "--wait", "1", expect=("not_switched_on", 1))
+            checks, _ = self.handover("--unproven", "--timeout", "1", expect=("not_switched_on", 1))
             self.assertIn("does not exist", checks["service_enabled"]["measured"])
             self.assertEqual([checks[i]["verdict"] for i in ("agent_settings", "drop_in", "serving")], ["ok", "ok", "skip"])
             os.remove(f"{self.root}/run/units/broken")
-            checks, _ = self.handover("--unproven", "--wait", "1", expect=("handed_over", 0))
+            checks, _ = self.handover("--unproven", "--timeout", "1", expect=("handed_over", 0))
             self.assertIn("already", checks["drop_in"]["measured"])
         with self.subTest("no systemd"):
             self.setUp()
             shutil.rmtree(os.path.join(self.root, "run/systemd"))
-            _, said = self.handover("--unproven", "--wait", "1", expect=("no_systemd", 1))
+            _, said = self.handover("--unproven", "--timeout", "1", expect=("no_systemd", 1))
             self.assertIn(f"sudo -u root tapline-agent run --config {self.config}", said["commands"])
             self.nothing_switched_on()
 
@@ -100,7 +100,7 @@ class HandoverLimits(HandoverCase):
         with self.subTest("not adopted"):
             self.journal = os.path.join(self.home, "old.db")
             TapSim(self.stage.directory, self.journal, f"raw-{self.number}", release="gen8", create=True, count=2).run()
-            checks, _ = self.handover("--wait", "1", expect=("not_ready", 1))
+            checks, _ = self.handover("--timeout", "1", expect=("not_ready", 1))
             self.assertIn("journal adopt", checks["journal_adopted"]["what_to_do"])
             self.assertEqual(sql(self.journal, "SELECT count(*) FROM pours"), [(2,)])
         with self.subTest("an agent that hides has it"):
@@ -109,7 +109,7 @@ class HandoverLimits(HandoverCase):
             self.addCleanup(agent.stop)
             agent.start()
             wait_until(lambda: os.path.getsize(self.journal + ".tapline.lock") > 0, 20, "the agent has the journal")
-            checks, _ = self.handover("--wait", "1", expect=("locked", 3))
+            checks, _ = self.handover("--timeout", "1", expect=("locked", 3))
             self.assertIn(f"process {agent.pid}", checks["lock"]["measured"])
             self.assertEqual(sql(self.journal, TESTS), [])
 

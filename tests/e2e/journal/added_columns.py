@@ -133,14 +133,14 @@ class AddedColumns(unittest.TestCase):
             self.pour(journal, card="nobody's")
         path = self.stage.path("pours.jsonl")
         must("tapline-agent", ["journal", "export", journal, "-o", path])
-        must("tapline-central", ["controllers", "enroll", "bar-9", "--tls", self.some_tls()],
+        must("tapline-central", ["devices", "enroll", "bar-9", "--tls", self.some_tls()],
              env={"DATABASE_URL": self.stage.database_url})
-        self.assertEqual(self.stage.verb("import", path, "--controller", "bar-9")["taken"], 3)
+        self.assertEqual(self.stage.verb("import", path, "--device", "bar-9")["taken"], 3)
         self.assertEqual([row["more"]["temperature_c"] for row in self.raw_rows()], [4.5] * 3)
 
     def some_tls(self):
         directory = self.stage.path("some-tls")
-        must("tapline-central", ["tls", "init", "--name", "localhost", "--dir", directory])
+        must("tapline-central", ["tls", "init", "--name", "localhost", "--tls", directory])
         return directory
 
 

@@ -115,7 +115,7 @@ class JournalVerbs(unittest.TestCase):
                           " VALUES ('odd', 'TWICE', 'c', 1, -1), ('even', 'TWICE', 'c', 1, 100)")
         by_seq = self.verb("show", "3")["pours"]
         self.assertEqual(by_seq, self.verb("show", lines[2]["id"])["pours"])
-        export = json.loads(self.export("one.jsonl", "--from", "3")[1].splitlines()[1])
+        export = json.loads(self.export("one.jsonl", "--from-seq", "3")[1].splitlines()[1])
         self.assertEqual(len(by_seq[0]["row_hash"]), 64)
         self.assertNotEqual(by_seq[0]["row_hash"], export["prev_hash"])
         self.assertEqual(self.verb("show", "2")["pours"][0]["row_hash"], export["prev_hash"])
@@ -153,8 +153,9 @@ class JournalVerbs(unittest.TestCase):
         sql(self.journal, "UPDATE tapline_journal SET acked_through = 6, acked_hash = ?", (digest,))
         self.assertEqual(self.export("a")[0]["first_seq"], 7)
         self.assertEqual(self.export("b", "--all")[0]["first_seq"], 1)
-        self.assertEqual(self.export("c", "--from", "9")[0]["rows"], 2)
-        refused = run_command("tapline-agent", ["journal", "export", self.journal, "-o", self.path("d"), "--from", "99"])
+        self.assertEqual(self.export("c", "--from-seq", "9")[0]["rows"], 2)
+        refused = run_command("tapline-agent", ["journal", "export", self.journal, "-o", self.path("d"),
+                                                "--from-seq", "99"])
         self.assertEqual(refused.returncode, 2)
         self.assertFalse(os.path.exists(self.path("d")))
 

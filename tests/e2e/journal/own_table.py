@@ -186,7 +186,7 @@ class OwnTable(unittest.TestCase):
         self.stage.central.start().wait_ready()
 
     def test_rows_that_no_backup_has_outlast_their_journal_and_a_restore(self):
-        backups, empty_backups = (["--dir", self.stage.path(name)] for name in ("backups", "empty"))
+        backups, empty_backups = (["--backups", self.stage.path(name)] for name in ("backups", "empty"))
         self.stage.verb("backup", "take", *empty_backups)
         agent = self.connect_events()
         self.volumes = [100]

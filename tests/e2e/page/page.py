@@ -8,7 +8,6 @@ import urllib.parse
 
 from lab import wait_until
 from lab.chain import Sender, furnish, plant_seven_problems
-from lab.change_case import revision
 from lab.long_run import only_long
 from lab.page_case import NASTY, PAGE_ROLE, ZONE, PageCase, local_time
 from lab.programs import Central
@@ -53,7 +52,7 @@ class Overview(PageCase):
         worst = site.get("/bars").rows("devices")[0]
         self.assertEqual((worst["Bar"], worst["Problems"]), ("Old Town", "3"))
         self.assertRegex(worst["Which"], "^pi-3: silent.*pi-7: certificate.*Tap 12: keg empty$")
-        self.assertEqual([one["controller"] for one in self.good("fleet")["silent"]], ["pi-3"])
+        self.assertEqual([one["controller"] for one in self.good("devices")["silent"]], ["pi-3"])
 
         self.assertIn("pi-3 не выходит на связь", site.get("/", {"Accept-Language": "uk, ru-RU;q=0.8"}).text())
         self.assertEqual(site.get(site.get("/kegs?from=50").link("Deutsch")).headers["Location"], "/kegs?from=50")
@@ -62,7 +61,7 @@ class Overview(PageCase):
     def test_each_figure_equals_that_of_its_verb(self):
         furnish(self.stage.cluster, 60, 3000)
         Sender(self.stage.central, "late").pour(2, card_uid="nobody")
-        self.good("controllers", "bar", "Old Town", "late")
+        self.good("devices", "bar", "Old Town", "late")
         self.sql("UPDATE tapline.quarantine SET created_at = now() - interval '1 day';"
                  "UPDATE pours SET volume_ml = 10, amount_charged = 1 WHERE client_tx_id = '2000';"
                  # Poured yesterday by a clock that nobody checked, and settled today.
@@ -98,7 +97,7 @@ class Overview(PageCase):
                          [f"№ {one['id']}" for one in self.good("quarantine", "list")["quarantine"]])
         self.sql("UPDATE tapline.journal j SET max_seq = c.cursor + 9 FROM tapline.cursor c"
                  " WHERE c.journal_id = j.journal_id AND controller = 'pi-25'")
-        line, = (one for one in self.good("fleet")["fleet"] if one["controller"] == "pi-25")
+        line, = (one for one in self.good("devices")["fleet"] if one["controller"] == "pi-25")
         facts = site.get("/device?name=pi-25").facts()
         self.assertEqual([facts["Pours waiting when last heard"], facts["Can keep pours for"], facts["tapline-agent"]],
                          [str(line["waiting"]), f"{line['buffer_s'] // 86400} days", line["agent_version"]])
@@ -142,7 +141,7 @@ class Overview(PageCase):
         self.assertEqual({row["State"] for row in rest}, {"online"})
         self.assertEqual([(row["Device"], row["Agent version"], row["Revision"]) for row in rest],
                          [(f"pi-{n}", "0.1.0", "standard") for n in range(1, 61) if n not in (44, 3, 9, 25, 7)])
-        self.assertEqual([one["controller"] for one in self.good("fleet")["fleet"][:3]], ["pi-1", "pi-2", "pi-3"])
+        self.assertEqual([one["controller"] for one in self.good("devices")["fleet"][:3]], ["pi-1", "pi-2", "pi-3"])
         self.assertRegex(site.get("/bars").rows("devices")[0]["Which"], "^pi-3.*pi-9.*pi-7: [^;]*; its last day is 2")
 
     def test_a_fresh_keg_is_forecast_at_its_pace_since_it_was_tapped(self):
@@ -183,8 +182,8 @@ class Overview(PageCase):
             self.good("bars", "set", bar, "--time-zone", ZONE, "--hours", hours, "--device", bar)
             for hour, ml in (2, 4000), (22, 1000), (26, 2000), (30, 500):
                 device.pour(volume_ml=ml, at=midnight + datetime.timedelta(hours=hour))
-        self.good("controllers", "bar", "Cafe", "Club")
-        self.good("controllers", "bar", "Club", "pi-1")
+        self.good("devices", "bar", "Cafe", "Club")
+        self.good("devices", "bar", "Club", "pi-1")
         self.good("pours", "void", "Cafe-4", "--reason", "foam", "--yes")
         page = self.serve().get("/")
         self.assertEqual({row["Bar"]: (row["Today"], row["Yesterday"]) for row in page.rows("bars")},
@@ -245,7 +244,7 @@ class Overview(PageCase):
 
     def test_the_search_ignores_case_and_the_list_of_a_bar_names_it(self):
         furnish(self.stage.cluster, 60)
-        self.good("controllers", "bar", "Ёрш Öl", "pi-1")
+        self.good("devices", "bar", "Ёрш Öl", "pi-1")
         site = self.serve()
         for typed, found in (("hafen", 20), ("невский", 20), ("НЕВСКИЙ", 20), ("ёрш öl", 1), ("PI-60", 1), ("ж", 0)):
             self.assertEqual(len(site.get("/devices?find=" + urllib.parse.quote(typed)).rows()), found, typed)
@@ -340,7 +339,7 @@ class Overview(PageCase):
         self.assertIn(f"the page is off, and central keeps trying ({cause})", central.log_tail())
         self.assertEqual(central.stop(), 0)
 
-    def test_wrong_settings_are_refused_but_settling_needs_neither_the_rights_nor_the_tables_of_the_page(self):
+    def test_wrong_settings_are_refused_but_settling_does_not_need_the_rights_of_the_page(self):
         furnish(self.stage.cluster, 1)
         serve = ("serve", "--listen", f"127.0.0.1:{free_port()}", "--page", f"127.0.0.1:{free_port()}")
         self.refused("page_beyond_loopback", *serve[:-1], "0.0.0.0:1")
@@ -353,29 +352,9 @@ class Overview(PageCase):
             if kind != "tls_files":
                 self.assertEqual(self.verb(*serve, "--check")[1]["error"]["kind"], kind)
         self.settings("")
-        self.assertEqual(self.verb("controllers", "bar", "X", "pi-1", "pi-2")[1]["error"]["kind"], "unknown_controller")
-        self.assertEqual(self.verb("controllers", "bar", "x" * 101, "pi-1")[1]["error"]["kind"], "bad_bar_name")
+        self.assertEqual(self.verb("devices", "bar", "X", "pi-1", "pi-2")[1]["error"]["kind"], "unknown_controller")
+        self.assertEqual(self.verb("devices", "bar", "x" * 101, "pi-1")[1]["error"]["kind"], "bad_bar_name")
         self.assertEqual(self.sql("SELECT bar FROM tapline.controller WHERE name = 'pi-1'"), [("Old Town",)])
-
-        self.stage.central.stop()
-        self.good("downgrade", "t0008_rules")
-        self.good("grants", "--gateway-role", self.stage.GATEWAY_ROLE)
-        for words in ((*serve, "--check"), ("people", "list"), ("grants", "--page-role", PAGE_ROLE)):
-            self.refused("behind_head", *words)
-        self.settles_without_its_page(self.stage.database_url, "behind_head")
-
-    def test_a_rehearsal_replays_pours_on_the_revision_before_the_page(self):
-        furnish(self.stage.cluster, 1)
-        Sender(self.stage.central, "a").pour(60)
-        self.good("downgrade", "t0008_rules")
-        self.commit(aaaa=revision("aaaa", "0001_m1_baseline",
-                                  "ALTER TABLE pours ADD CONSTRAINT small CHECK (volume_ml < 1) NOT VALID;",
-                                  "ALTER TABLE pours DROP CONSTRAINT small;"))
-        self.is_backed_up()
-        self.good("change", "plan", "--title", "x", "--dir", self.files, "--to", "aaaa")
-        code, said, errors = self.verb("change", "rehearse")
-        self.assertEqual((code, said["passed"]), (1, False), errors)
-        self.assertIn("settle_error/23514", said["replayed"][0]["quarantined"])
 
     @only_long("page.what_cannot_be_read_is_said_and_comes_back_by_itself")
     def test_more_rows_than_the_page_reads_are_never_shown_as_a_smaller_figure(self):
@@ -389,21 +368,6 @@ class Overview(PageCase):
                      " WHERE quarantine_id = 1; ANALYZE", pours)
             self.assertEqual(site.get("/").text("needs").count("more than"), unread)
         self.assertEqual(site.get("/yesterday.csv").refusal, (503, "unread"))
-
-
-class Upgrade(PageCase):
-    STAGE = {}
-
-    def test_the_revision_of_the_page_goes_down_and_up_while_a_tap_pours(self):
-        journal = self.stage.new_journal()
-        self.stage.add_agent(journal).start()
-        self.stage.add_tap(journal, 1, count=400, rate=100).start()
-        wait_until(self.stage.settled, 60, "settling has begun")
-        for _ in range(5):
-            self.good("downgrade", "t0008_rules")
-            self.good("upgrade")
-        wait_until(lambda: self.stage.settled() == 400, 120, "every pour is settled")
-        self.good("check")
 
 
 if __name__ == "__main__":

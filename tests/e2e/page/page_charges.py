@@ -106,7 +106,7 @@ class Charges(PageCase):
         self.sql("UPDATE pours SET amount_charged = 1 WHERE volume_ml = 300")
         self.assertIn("altered", dict(anna.get("/").needs()))
         self.assertEqual(anna.submit(small, VOID, reason="x").refusal, (409, "pour_changed"))
-        self.verb("reconcile", "--accept", "--reason", "agreed with the guest")
+        self.verb("reconcile", "--accept-repair", "--reason", "agreed with the guest")
         self.assertNotIn("altered", dict(anna.get("/").needs()))
 
     def test_today_counts_accepted_edits_and_deletions_as_takings_does(self):
@@ -114,7 +114,7 @@ class Charges(PageCase):
             self.tap.pour(volume_ml=ml)
         self.sql("UPDATE pours SET amount_charged = 1, volume_ml = 300 WHERE volume_ml = 400;"
                  "DELETE FROM pours WHERE volume_ml = 200")
-        self.verb("reconcile", "--accept", "--reason", "agreed with the guest")
+        self.verb("reconcile", "--accept-repair", "--reason", "agreed with the guest")
         site = self.serve()
         page = site.get("/")
         self.assertIn("today 0.40 L", page.text("headline-volume"))
@@ -166,8 +166,8 @@ class Charges(PageCase):
     def test_line_cleaning_is_written_off_in_production_and_a_tap_number_in_use_is_named(self):
         for card in ("C1EA0001", "AA01"):
             self.tap.pour(card_uid=card, volume_ml=4000, at=local_time("yesterday", 9))
-        self.good("controllers", "taps", "pi-1", "--tap", "1")
-        self.good("controllers", "taps", "a", "--tap", "2")
+        self.good("devices", "taps", "pi-1", "--tap", "1")
+        self.good("devices", "taps", "a", "--tap", "2")
         self.tap.pour()
         anna = self.person(self.serve(tls=self.make_authority()), "anna", "approve")
         self.assertRegex(anna.get("/pour?id=3").facts()["What to do"], "^First check TAP_ID.*already used by pi-1")
@@ -274,8 +274,6 @@ class Charges(PageCase):
         log = anna.get("/record")
         self.assertEqual([log.text().count(words) for words in (" refunds ", " writes off ", "only shown")], [2, 2, 0])
         self.assertEqual(anna.get(log.link("Show previews")).text().count("only shown"), 2)
-        self.sql("REVOKE SELECT ON tapline.rollout_event FROM tapline_page")
-        self.assertIn("may not read tapline.rollout_event", anna.get("/record").text())
 
     def test_a_guest_pays_with_their_only_card_and_a_keg_is_named_by_its_beer(self):
         add_guest(self.stage.cluster, "Boris", "Berg", "BB01")
@@ -299,18 +297,6 @@ class Charges(PageCase):
         for name, code in (("Pils", "ambiguous_keg"), ("Stout", "unknown_keg")):
             self.assertEqual(self.verb(*resolve, "--keg", name)[1]["error"]["kind"], code)
         self.assertIn("the guest has BB01, BB02", self.verb(*resolve)[1]["results"][0]["detail"])
-
-    def test_the_older_pages_work_without_the_new_grants_and_revisions(self):
-        self.tap.pour(card_uid="nobody", at=local_time("yesterday", 12))
-        self.good("downgrade", "t0010_triggers")
-        anna = self.person(self.serve(top=self.ACCEPTED), "anna", "settle")
-        anna.confirm(anna.submit("/pour?id=1", RESOLVE, card=CARD, reason="x"))
-        for code, problems in (("behind_head", {"backup"}), ("missing_grants", {"backup", "unread"})):
-            page = anna.get("/")
-            self.assertEqual((set(dict(page.needs())), page.rows("yesterday")[0]["Amount"]), (problems, "2.25"))
-            self.assertEqual([anna.get(target).status for target in ("/device?name=a", "/pour?id=1")], [200, 200])
-            self.assertEqual(anna.get("/pours").refusal, (403, code))
-            self.good("upgrade")
 
 
 if __name__ == "__main__":

@@ -74,11 +74,9 @@ class Findings(PageCase):
         self.post([])
         self.assertEqual(self.shown(site), [])
 
-    def test_nothing_is_stored_for_an_unknown_device_or_before_the_revision_of_the_page(self):
+    def test_nothing_is_stored_for_an_unknown_device(self):
         Sender(self.stage.central, "pi")
         self.assertEqual((self.post([{"check": "a", "text": "b"}]), self.post([], "stranger")), (True, False))
-        self.good("downgrade", "t0008_rules")
-        self.assertIs(self.post([]), False)
 
 
 if __name__ == "__main__":

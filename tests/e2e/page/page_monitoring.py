@@ -11,7 +11,7 @@ import yaml
 from lab import free_port, wait_until
 from lab.chain import Sender, furnish, plant_seven_problems
 from lab.long_run import only_long
-from lab.page_case import NASTY, PAGE_ROLE, PageCase, Visitor
+from lab.page_case import NASTY, PageCase, Visitor
 from lab.programs import ROOT, Central
 from lab.stopped_rollout import plant_stopped_rollout
 
@@ -73,7 +73,8 @@ class Monitoring(PageCase):
     def test_typed_names_stay_labels_and_a_backup_that_cannot_be_read_is_not_reported_as_none(self):
         furnish(self.stage.cluster, 1, 30)
         self.sql("UPDATE tapline.controller SET bar = %(x)s; UPDATE taps SET display_name = %(x)s;"
-                 f"REVOKE ALL ON tapline.backup FROM {PAGE_ROLE}", {"x": NASTY + "\\"})
+                 "ALTER TABLE tapline.backup ENABLE ROW LEVEL SECURITY;"
+                 "CREATE POLICY broken ON tapline.backup USING (1 / 0 = 1)", {"x": NASTY + "\\"})
         series = self.scrape()
         label = (NASTY + "\\\\").replace('"', '\\"').replace("\n", "\\n")
         self.assertIn(f'tapline_bar_troubled_devices{{bar="{label}"}}', series)

@@ -388,7 +388,7 @@ class People(PageCase):
         self.assertEqual(len(anna.get("/").rows("kegs")), 1, "the change has applied the grants")
 
         self.good("people", "remove", "anna")
-        self.good("controllers", "bar", "Cellar", "pi-1")
+        self.good("devices", "bar", "Cellar", "pi-1")
         boris, record = self.person(site, "boris", "see"), self.recorded()
         self.good("change", "recover", "--restore", "--confirm", WORD, "--spread", "0")
         self.assertEqual((self.recorded()[1:], anna.get("/").status), (record, 403))
@@ -449,10 +449,9 @@ class People(PageCase):
         anna = self.person(self.serve(), "anna", "see")
         recover = ("change", "recover", "--confirm", WORD, "--spread", "0")
         self.assertIn("accounts of the page", str(self.verb(*recover)[1]["error"]))
-        self.assertIn("--lose page", self.refused("would_be_lost", *recover, "--restore")["hint"])
+        self.refused("no_restore", *recover, "--restore")
         self.assertNotIn("hold", dict(anna.get("/").needs()))
         self.assertEqual(anna.get("/").status, 200)
-        self.good(*recover, "--restore", "--lose", "page")
 
     def test_changes_of_two_directories_with_the_same_id_are_both_shown(self):
         self.commit_with_snapshot(aaaa=MORE)

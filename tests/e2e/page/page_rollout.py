@@ -1,4 +1,4 @@
-"""What `fleet`, the page and the metrics show of the user's journal revisions."""
+"""What `devices`, the page and the metrics show of the user's journal revisions."""
 
 import re
 import unittest
@@ -17,27 +17,25 @@ class RolloutOverview(PageCase):
         return site, re.findall(r"^tapline_(?:rollout|revision).*", collector.get("/metrics").body, re.M)
 
     def fleet_text(self):
-        return must("tapline-central", ["fleet"], env={"DATABASE_URL": self.stage.database_url}).stdout
+        return must("tapline-central", ["devices"], env={"DATABASE_URL": self.stage.database_url}).stdout
 
-    def test_a_fleet_without_user_revisions_sees_nothing_new_even_without_the_grants(self):
+    def test_a_fleet_without_user_revisions_sees_nothing_new(self):
         send_report(Sender(self.stage.central, "tap-1"))
         site, series = self.serve_and_scrape()
         self.assertEqual(series, [])
-        self.assertNotIn("rollout", self.good("fleet"))
+        self.assertNotIn("rollout", self.good("devices"))
         self.assertNotIn("rollout", self.fleet_text())
         for target in ("/", "/device?name=tap-1"):
             self.assertNotIn("rollout", site.get(target).body.partition("<main>")[2])
-        self.sql(f"REVOKE ALL ON tapline.user_revision, tapline.user_journal_minimum FROM {PAGE_ROLE}")
-        self.assertEqual([kind for kind, _ in site.get("/").needs()], ["backup"])
 
     def test_a_stopped_rollout_names_the_device_and_a_next_step_that_works(self):
         furnish(self.stage.cluster, 60)
         plant_stopped_rollout(self.stage, NASTY)
         site, series = self.serve_and_scrape()
-        for line in ('tapline_revision_devices{revision="glass"} 1', 'tapline_rollout_journals{reason="old_agent"} 1',
+        for line in ('tapline_revision_devices{revision="glass"} 1', 'tapline_rollout_journals{reason="never_seen"} 61',
                      "tapline_rollout_paused 1", 'tapline_rollout_failed{device="tap-failed"} 1'):
             self.assertIn(line, series)
-        self.assertIn({"revision": "glass", "devices": 1}, self.good("fleet")["rollout"]["revisions"])
+        self.assertIn({"revision": "glass", "devices": 1}, self.good("devices")["rollout"]["revisions"])
         self.assertIn("--skip tap-failed", self.fleet_text())
 
         for language, word in (("de", "gestoppt"), ("ru", "остановлено"), ("en", "stopped")):
@@ -50,12 +48,11 @@ class RolloutOverview(PageCase):
         self.assertEqual([tuple(row.values()) for row in page.rows("rollout")], [
             ("j0001", "63"), ("glass", "1"),
             ("the migration failed", "1", "tap-failed"),
-            ("has not reported its revision yet", "60", "pi-1, pi-2, pi-3, …"),
-            ("waits until the rollout is resumed", "1", "tap-next"),
-            ("tapline-agent is too old; upgrade it", "1", "tap-old")])
+            ("has not reported its revision yet", "61", "pi-1, pi-2, pi-3, …"),
+            ("waits until the rollout is resumed", "1", "tap-next")])
         self.assertEqual([row["Device"] for row in site.get(page.link("glass")).rows("devices")], ["tap-done"])
         self.assertIn("<script>", site.get(page.link("the migration failed")).text("devices"))
-        self.assertEqual(len(site.get(site.get(page.link("has not reported")).link("Next")).rows("devices")), 10)
+        self.assertEqual(len(site.get(site.get(page.link("has not reported")).link("Next")).rows("devices")), 11)
         self.assertEqual(site.get("/devices?find=tap-done").rows()[0]["Revision"], "glass")
         done = site.get("/device?name=tap-done")
         self.assertEqual(done.facts()["Revision"], "glass at the target")

@@ -21,8 +21,8 @@ class Takings(PageCase):
     def test_tables_chart_and_csv_agree_and_names_stay_text(self):
         furnish(self.stage.cluster, 1)
         north, odd, spare = (Sender(self.stage.central, name) for name in ("north", "odd", "spare"))
-        self.good("controllers", "bar", "North", "north")
-        self.good("controllers", "bar", HOSTILE_BAR, "odd")
+        self.good("devices", "bar", "North", "north")
+        self.good("devices", "bar", HOSTILE_BAR, "odd")
         for tap, back, ml in ((north, 21, 100), (north, 20, 1000), (north, 3, 2000), (north, 2, 100), (odd, 3, 4000),
                               (spare, 9, 500)):
             tap.pour(volume_ml=ml, at=days_ago(back))
@@ -50,7 +50,8 @@ class Takings(PageCase):
         self.assertEqual(site.get("/yesterday.csv" + period).body, sheet)
         self.assertEqual(site.get(f"/takings.csv?from={first}&to={last}").body, sheet)
         self.settings(self.SETTINGS + f'[page]\nzone = "{ZONE}"\n')
-        printed = must("tapline-central", ["takings", "--csv", "--from", first, "--to", last, "--config", self.config],
+        printed = must("tapline-central", ["takings", "--csv", "--from", first, "--through", last,
+                                           "--config", self.config],
                        env={"DATABASE_URL": self.stage.database_url})
         self.assertEqual(printed.stdout.splitlines(), sheet.splitlines())
 

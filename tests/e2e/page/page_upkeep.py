@@ -90,9 +90,9 @@ class PageUpkeep(unittest.TestCase):
         tls, expired = self.stage.tls, self.stage.path("page.pem")
         for name in os.listdir(tls):
             os.remove(os.path.join(tls, name))
-        must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--dir", tls], env=shifted_clock("-900d"))
+        must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--tls", tls], env=shifted_clock("-900d"))
         Path(expired).write_text(Path(tls, "server.pem").read_text())
-        self.stage.verb("tls", "renew", "--dir", tls)
+        self.stage.verb("tls", "renew", "--tls", tls)
         self.start(expired)
         self.assertTrue(self.is_trusted(os.path.join(tls, "ca.pem")))
         self.expect()

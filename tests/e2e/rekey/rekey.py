@@ -41,7 +41,7 @@ def coded(remarks):
 class Rekey(RekeyCase):
     def small_at(self, target, more="", to="uuid"):
         self.create(SMALL + more)
-        self.write_phases("guests,cards", "--to", to)
+        self.write_phases("guests,cards", "--type", to)
         self.up(target)
 
     def contract(self, *more):
@@ -179,9 +179,9 @@ class Rekey(RekeyCase):
                    "named": "MERGE INTO cards USING guests ON false WHEN NOT MATCHED THEN INSERT (place) VALUES (1)"}
         self.create(SMALL + "".join(f"CREATE FUNCTION {name}() RETURNS void LANGUAGE plpgsql AS 'BEGIN {sql}; END';"
                                     for name, sql in inserts.items()))
-        notes = self.good("rekey", "plan", "--table", "cards", "--to", "bigint")["notes"]
+        notes = self.good("rekey", "plan", "--table", "cards", "--type", "bigint")["notes"]
         self.assertEqual(coded(notes), {("column_order", "cards")})
-        self.up(self.write_phases("cards", "--to", "bigint")[-1])
+        self.up(self.write_phases("cards", "--type", "bigint")[-1])
         self.assertEqual(self.good("rekey", "status")["contract_blockers"],
                          [f"the function {name} inserts into public.cards without a column list"
                           for name in ("bare", "merged", "quoted")])
@@ -200,7 +200,7 @@ class Rekey(RekeyCase):
         self.rows("CREATE PUBLICATION everything FOR TABLE visits, doors")
         plan = self.good("rekey", "plan")
         self.assertIn(("unvalidated_check", "guests"), coded(plan["notes"]))
-        self.assertEqual([each["message"].split()[2] for each in plan["notes"] if each["code"] == "whole_row"],
+        self.assertEqual([each["message"].split()[2] for each in plan["blockers"] if each["code"] == "whole_row"],
                          ["keep", "listed"])
         self.assertEqual(coded(plan["refused"]), {("unsupported", "doors")})
         self.rows("ALTER TABLE visits REPLICA IDENTITY FULL")
@@ -251,7 +251,7 @@ class Rekey(RekeyCase):
 
     def test_settling_rules_that_insert_by_position_block_the_contract_of_a_bigint(self):
         self.create()
-        self.up(self.write_phases(KEYS, "--to", "bigint")[-1])
+        self.up(self.write_phases(KEYS, "--type", "bigint")[-1])
         self.rows("UPDATE tapline.settling_rules SET body = regexp_replace(body, %s, 'INTO pours')",
                   (r"INTO pours \([^)]*\)",))
         self.assertIn("the settling rules insert into public.pours without a column list", self.blocked_by())
@@ -263,12 +263,12 @@ class Rekey(RekeyCase):
 
     def test_integer_references_to_a_bigint_key_are_widened(self):
         self.create(SMALL.replace("guest_id serial", "guest_id bigint GENERATED ALWAYS AS IDENTITY"))
-        self.up(self.write_phases("guests", "--to", "bigint")[-1])
+        self.up(self.write_phases("guests", "--type", "bigint")[-1])
         self.contract("--ignore", "edited")
         self.rows("SELECT setval('guests_guest_id_seq', 3000000000); INSERT INTO guests DEFAULT VALUES")
         self.assertEqual(self.one("INSERT INTO cards (guest_id) SELECT max(guest_id) FROM guests RETURNING guest_id"),
                          3_000_000_001)
-        self.refused("key_refused", "rekey", "write", "guests", "--to", "bigint", "--dir", self.files)
+        self.refused("key_refused", "rekey", "write", "guests", "--type", "bigint", "--dir", self.files)
 
     def test_copies_of_indexes_stay_in_the_tablespace_of_their_originals(self):
         self.create(SMALL + "CREATE INDEX some_cards ON cards (guest_id) WHERE card_id IS NOT NULL;")
@@ -296,7 +296,7 @@ class Rekey(RekeyCase):
         self.create("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY);"
                     "CREATE FUNCTION newest() RETURNS int LANGUAGE sql AS 'SELECT max(id) FROM t';")
         self.rows("SELECT setval('t_id_seq', 2147483647)")
-        self.up(self.write_phases("t", "--to", "bigint")[-1])
+        self.up(self.write_phases("t", "--type", "bigint")[-1])
         self.assertIn("function newest", self.blocked_by())
         self.contract("--ignore", "newest")
         self.assertEqual(self.one("INSERT INTO t DEFAULT VALUES RETURNING id"), 2 ** 31)
@@ -320,7 +320,7 @@ class Rekey(RekeyCase):
         writer.execute("INSERT INTO cards VALUES (DEFAULT, 1); UPDATE guests SET name = 'x' WHERE guest_id = 1")
         writer.connection.close()
         reader.execute("SELECT name FROM guests WHERE guest_id = 1")
-        users = self.good("rekey", "status", "--listen", "1s")["old_key_users"]
+        users = self.good("rekey", "status", "--monitor", "1s")["old_key_users"]
         self.assertEqual({(each["program"], each["how"]) for each in users}, {("till", "write"), ("report", "read")})
         reader.connection.close()
         self.rows("ALTER TABLE cards ADD CONSTRAINT positive CHECK (guest_id > 0)")
@@ -347,7 +347,7 @@ class Rekey(RekeyCase):
 
     def test_status_tells_the_rate_and_the_time_left_of_a_running_fill(self):
         self.create(SMALL + "INSERT INTO guests (name) SELECT n FROM generate_series(1, 5000) n;")
-        self.write_phases("guests", "--rows", "1", "--pause-ms", "100")
+        self.write_phases("guests", "--batch", "1", "--pause-ms", "100")
         self.up("rekey1_expand")
         self.spawn(*self.moving("upgrade", "rekey1_fill"))
         wait_until(lambda: self.good("rekey", "status")["tables"][0]["seconds_left"], 60, "it has a time left")
@@ -361,7 +361,7 @@ class Rekey(RekeyCase):
         self.create()
         names = "SELECT conname FROM pg_constraint WHERE connamespace = 'public'::regnamespace ORDER BY 1"
         before = self.rows(names)
-        self.write_phases(KEYS, "--to", "bigint")
+        self.write_phases(KEYS, "--type", "bigint")
         tap, till = self.pouring(self.serve().url), Till(self, "id")
         self.up("rekey1_promote")
         self.rows("INSERT INTO kegs VALUES (9, 1, 1); INSERT INTO taps VALUES (9, 9); DELETE FROM kegs WHERE keg_id=9")
@@ -390,7 +390,7 @@ class Rekey(RekeyCase):
 
     def test_odd_names_survive_two_conversions_and_their_ways_back(self):
         self.create(ODD)
-        for order in "--to=bigint", "--early-promotion":
+        for order in "--type=bigint", "--early-promotion":
             head, schema = self.head(), self.dump()
             last = self.write_phases(f"{ODD_TABLE},order", order)[-1]
             self.up(last)

@@ -60,14 +60,14 @@ class Changes(RekeyCase):
                   "WHERE g.guest_id::text = r.guest_id")  # as rules by uuid leave them
 
     def watching(self):
-        run = self.spawn("change", "run", "--confirm", WORD, "--watch", "10m")
+        run = self.spawn("change", "run", "--confirm", WORD, "--monitor", "10m")
         log = pathlib.Path(self.directory, "spawned.log")
         wait_until(lambda: "monitoring" in log.read_text() or run.poll() is not None, 120, "the watch begins")
         self.assertIsNone(run.poll(), log.read_text())
         return run
 
     def filling(self, matrix=""):
-        self.ready("rekey1_dual", "--rows", "100", matrix=matrix, start="rekey1_expand")
+        self.ready("rekey1_dual", "--batch", "100", matrix=matrix, start="rekey1_expand")
         # A baseline of a bar that works, and a row that keeps the fill from ending.
         self.blocker = self.session("blocker")
         self.blocker.execute("BEGIN; COMMIT;" * 5_000 + "SELECT pg_stat_force_next_flush()")
@@ -246,7 +246,7 @@ class Changes(RekeyCase):
         sql = pathlib.Path(self.directory, "later.sql")
         sql.write_text("-- tapline: upgrade\nCREATE TABLE later (n int PRIMARY KEY);\n"
                        "-- tapline: downgrade\nDROP TABLE later;\n")
-        self.good("revision", "-m", "later", "--lineage", "app", "--dir", self.files, "--sql", str(sql))
+        self.good("revision", "-m", "later", "--lineage", "app", "--dir", self.files, "--upgrade-sql", str(sql))
         self.commit()
         self.prepared()
         one = *RECOVER, "c0001", "--phases", "current"

@@ -40,7 +40,7 @@ class Hazards(RekeyCase):
             ALTER TABLE drinks ADD CONSTRAINT positive CHECK (guest_id > 0);
             CREATE POLICY own ON drinks USING (guest_id = 1);
             CREATE TABLE readings (id serial PRIMARY KEY); ALTER TABLE readings ALTER id TYPE bigint""")
-        plan = self.good("rekey", "plan", "--to", "bigint")
+        plan = self.good("rekey", "plan", "--type", "bigint")
         self.assertEqual(subjects(plan["blockers"]), {
             ("whole_row", "close_month"), ("whole_row", "dynamic"), ("integer_argument", "locks"),
             ("integer_argument", "tabs"), ("integer_result", "ids"), ("dependent", "stored"),

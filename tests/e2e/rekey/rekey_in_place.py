@@ -88,7 +88,7 @@ class InPlace(RekeyCase):
                                    ("wide", "key_refused", "narrower"), ("bills", "old_key_in_use", "paid")):
             with self.subTest(table):
                 self.assertIn(cause, self.refused(code, *WRITE, table, "--dir", self.files)["message"])
-        for words in ((), ("notes", "--to", "uuid"), ("missing",)):
+        for words in ((), ("notes", "--type", "uuid"), ("missing",)):
             self.assertEqual(self.verb(*WRITE, *words, "--dir", self.files)[0], 2)
         self.assertEqual(os.listdir(os.path.join(self.files, "app")), ["start.sql"])
 
@@ -96,9 +96,9 @@ class InPlace(RekeyCase):
     def test_it_is_recommended_only_for_small_tables(self):
         self.create("CREATE TABLE notes (id serial PRIMARY KEY, body char(900) DEFAULT '') WITH (fillfactor = 10);")
         self.rows("INSERT INTO notes SELECT generate_series(1, 2048)")  # one row fills a page of 8 KiB
-        self.assertIn("--in-place", self.good("rekey", "plan", "--to", "bigint")["recommended"])
+        self.assertIn("--in-place", self.good("rekey", "plan", "--type", "bigint")["recommended"])
         self.rows("INSERT INTO notes VALUES (0)")
-        self.assertNotIn("recommended", self.good("rekey", "plan", "--to", "bigint"))
+        self.assertNotIn("recommended", self.good("rekey", "plan", "--type", "bigint"))
 
     @only_long(SHORT)
     def test_a_killed_change_continues_and_is_undone_while_the_bar_is_open(self):

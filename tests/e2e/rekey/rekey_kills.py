@@ -30,7 +30,7 @@ class KillCase(RekeyCase):
         super().setUp()
         self.create(SMALL)
         self.rows(TRAP)
-        self.steps = self.write_phases("guests,cards", "--rows", "2", self.OPTION)  # cards has 20 pages
+        self.steps = self.write_phases("guests,cards", "--batch", "2", self.OPTION)  # cards has 20 pages
         self.ways = itertools.cycle(("back", "complete"))
 
     def between_statements(self, words, n):
@@ -95,7 +95,7 @@ class KillCase(RekeyCase):
 
 
 class Bigint(KillCase):
-    OPTION, NEW_KEYS = "--to=bigint", ("guest_id_big", "card_id_big")
+    OPTION, NEW_KEYS = "--type=bigint", ("guest_id_big", "card_id_big")
 
     @only_long("rekey_kills.a_tool_killed_before_or_after_a_statement_is_repaired_to_a_whole_state")
     def test_a_conversion_to_bigint_that_is_killed_in_a_statement_is_repaired_to_a_whole_state(self):

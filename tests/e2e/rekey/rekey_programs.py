@@ -9,7 +9,7 @@ import unittest
 from lab import must, wait_until
 from lab.change_case import revision
 from lab.long_run import only_long
-from lab.old_release import OLD_RELEASE, needs_067108c3, needs_old_release, old_program
+from lab.old_release import needs_old_release, old_program
 from lab.programs import ROOT, clean_environment
 from lab.rekey_case import SMALL, RekeyCase
 
@@ -65,7 +65,7 @@ class Django(RekeyCase):
         self.assertIsNone(self.till.poll(), self.head())
 
     def convert(self, to: str) -> None:
-        for step in self.write_phases("till_beer,till_guest,till_guest_likes,till_payment", "--to", to):
+        for step in self.write_phases("till_beer,till_guest,till_guest_likes,till_payment", "--type", to):
             self.up(step)
             self.sells()
 
@@ -94,7 +94,7 @@ class Django(RekeyCase):
 
     @only_long("rekey_programs.it_runs_unchanged_through_a_conversion_to_bigint")
     def test_it_runs_unchanged_through_the_changes_of_a_production_database(self) -> None:
-        self.write_phases("guests,pours,till_guest,till_payment", "--to", "bigint")
+        self.write_phases("guests,pours,till_guest,till_payment", "--type", "bigint")
         tap = self.pouring(self.serve().url)
         for target in "rekey1_dual", "rekey1_promote", "rekey1_contract":
             if target == "rekey1_contract":
@@ -118,7 +118,7 @@ class Contract(RekeyCase):
         self.create(SETTINGS)
         self.rows(RIGHTS)
         before = self.bar_schema()
-        self.up(self.write_phases("guests", "--to", "bigint")[-1])
+        self.up(self.write_phases("guests", "--type", "bigint")[-1])
         self.rows("""CREATE MATERIALIZED VIEW stored AS SELECT name FROM named;
             CREATE FUNCTION listed() RETURNS SETOF named LANGUAGE sql AS 'TABLE named';
             CREATE VIEW starred AS TABLE guests""")
@@ -135,7 +135,7 @@ class Contract(RekeyCase):
 
     def test_a_function_that_was_switched_to_a_big_column_stops_the_contract(self) -> None:
         self.create(SMALL)
-        self.up(self.write_phases("guests", "--to", "bigint")[-1])
+        self.up(self.write_phases("guests", "--type", "bigint")[-1])
         self.write_phases("--contract")
         self.rows("CREATE OR REPLACE FUNCTION edited() RETURNS trigger LANGUAGE plpgsql AS "
                   "'BEGIN NEW.edits := NEW.host_id_big; RETURN NEW; END'")
@@ -144,7 +144,7 @@ class Contract(RekeyCase):
 
     def test_a_missing_index_an_unknown_format_and_an_early_bigint_are_refused(self) -> None:
         self.create(SMALL)
-        error = self.verb("rekey", "plan", "--to", "bigint", "--early-promotion")[1]["error"]
+        error = self.verb("rekey", "plan", "--type", "bigint", "--early-promotion")[1]["error"]
         self.assertEqual(error["kind"], "early_promotion")
         self.up(self.write_phases("cards")[-2])
         self.rows("DROP INDEX rekey1_1_cards_pkey")
@@ -164,8 +164,8 @@ class OldRelease(RekeyCase):
         self.create(SMALL)
         for name, to, key in ("rekey1", "bigint", "guest_id"), ("rekey2", "uuid", "guest_uuid"):
             head, schema = self.head(), self.dump()
-            last = f"{name}_promote1" if OLD_RELEASE == "067108c3" else f"{name}_promote"
-            for words in (("rekey", "write", "guests,cards", "--to", to, "--dir", self.files),
+            last = f"{name}_promote"
+            for words in (("rekey", "write", "guests,cards", "--type", to, "--dir", self.files),
                           self.moving("upgrade", last)):
                 done = self.old(*words)
                 self.assertEqual(done.returncode, 0, done.stderr)
@@ -176,14 +176,6 @@ class OldRelease(RekeyCase):
             self.up(*self.write_phases("--contract", "--ignore", "edited"))
             self.assertEqual(self.one(PRIMARY_KEY), f"PRIMARY KEY ({key})")
             self.assertEqual(self.one(f"SELECT count(*) FROM cards JOIN guests USING ({key})"), 40)
-
-    @needs_067108c3
-    def test_it_writes_no_contract_that_would_leave_a_table_without_a_primary_key(self) -> None:
-        self.create(SMALL)
-        self.up(self.write_phases("cards", "--to", "bigint")[-1])
-        done = self.old("rekey", "write", "--contract", "--dir", self.files)
-        self.assertEqual(done.returncode, 3)
-        self.assertIn("constraint cards_pkey", done.stderr)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Changes that the real central of an earlier release recorded or left half done can be finished and undone."""
+"""Changes that the real central of the previous release recorded or left half done can be finished and undone."""
 # ctest: busy
 
 import os
@@ -7,7 +7,7 @@ import unittest
 from unittest import mock
 
 from lab.change_case import MORE, WORD, ChangeCase, revision
-from lab.old_release import OLD_BIN, OLD_HEAD, OLD_RELEASE, needs_old_release, use_old
+from lab.old_release import OLD_BIN, OLD_HEAD, needs_old_release, use_old
 
 NOTE = revision("bbbb", "aaaa", """ALTER TABLE guests ADD COLUMN note text;
 DO $$ BEGIN
@@ -92,7 +92,7 @@ class OldChanges(ChangeCase):
         self.kill_old("recover", "revision.statement:2")
         self.undo()
 
-    def test_the_old_release_reads_newer_records_and_runs_no_lock_limit_that_it_does_not_know(self) -> None:
+    def test_the_old_release_reads_and_runs_newer_records(self) -> None:
         self.good("change", "abandon", "--reason", "replaced")
         self.commit(aaaa=PRICE)
         self.approved("--to", "bbbb")
@@ -114,11 +114,8 @@ class OldChanges(ChangeCase):
                              ["abandoned", "recovered", "approved"])
             self.assertEqual(self.state()["state"], "approved")
             self.good("audit", "verify")
-            code, said, _ = self.run_it()
-        if OLD_RELEASE != "067108c3":
-            return self.assertEqual((code, self.heads()), (0, ["aaaa"]))
-        self.assertEqual((code, self.heads()), (3, ["0001_m1_baseline"]))
-        self.assertIn("lint", [gate["gate"] for gate in said["gates"] if not gate["open"]])
+            code = self.run_it()[0]
+        self.assertEqual((code, self.heads()), (0, ["aaaa"]))
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Today's programs work with the real ones of earlier releases, also when a journal has user revisions."""
+"""Today's programs work with the real ones of the previous release, also when a journal has user revisions."""
 
 import json
 import unittest
@@ -6,14 +6,13 @@ import unittest
 from lab import Stage, must, sql
 from lab.live_tap import LiveTap
 from lab.migrations import Migrations
-from lab.old_release import OLD_HEAD, OLD_RELEASE, needs_old_release, use_old
+from lab.old_release import OLD_HEAD, needs_old_release, use_old
 
 ADD_GLASS = """ALTER TABLE pours ADD COLUMN glass TEXT;
 CREATE INDEX pours_glass ON pours (glass);
 CREATE TABLE glasses (name TEXT PRIMARY KEY);""", """DROP TABLE glasses;
 DROP INDEX pours_glass;
 ALTER TABLE pours DROP COLUMN glass;"""
-OLD_REASON = "old_agent" if OLD_RELEASE == "067108c3" else "at_target"
 
 
 @needs_old_release
@@ -41,10 +40,10 @@ class MixedVersions(unittest.TestCase):
         with Stage(tls=True) as stage:
             self.add_device(stage)
             stage.verb("rollout", "start", "--dir", self.files.path, "--all")
-            for old, reason in ((False, "at_target"), (True, OLD_REASON), (False, "at_target")):
+            for old in (False, True, False):
                 use_old(self.agent, old).start()
                 self.pour_and_settle()
-                self.assertEqual([row["reason"] for row in stage.verb("rollout", "status")["devices"]], [reason])
+                self.assertEqual([row["reason"] for row in stage.verb("rollout", "status")["devices"]], ["at_target"])
                 self.assertEqual(self.agent.stop(), 0)
                 for table in ("_tapline_user_revision", "_tapline_boot", "_tapline_pour"):
                     self.assertTrue(sql(self.journal, f"SELECT 1 FROM {table}"), table)

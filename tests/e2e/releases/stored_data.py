@@ -5,23 +5,26 @@ import contextlib
 import json
 import pathlib
 import re
+import shlex
 import shutil
 import sqlite3
 import ssl
 import subprocess
 import unittest
 
-from lab import Agent, Central, Cluster, Stage, run_command, sql, unmarked, wait_until, work_directory
+from lab import Agent, Central, Cluster, sql, unmarked, wait_until
 from lab.backend import write_pour
 from lab.books_case import ACCOUNTS, ENTER_GUEST
-from lab.change_case import WORD, ChangeCase
+from lab.existing_bar import HEAD
+from lab.manual_page import read_page, steps_of
 from lab.page_case import Visitor
-from lab.programs import ROOT, clean_environment, must
+from lab.programs import clean_environment, must
+from lab.stored_case import CONFIRM, StoredCase
 from lab.waiting import free_port
 
 ARRIVED = "SELECT (SELECT count(*) FROM pours) + (SELECT count(*) FROM tapline.quarantine WHERE state = 'waiting')"
 DEVICE = {"TAPLINE_TEST_FINGERPRINT": "stored", "TAPLINE_REVISION_PROBATION_S": "0"}
-CONFIRM = ("--confirm", WORD)
+OWN_REVISION = "SELECT version_num FROM tapline.alembic_version"
 LOSE_COLUMNS = ("--lose", "public.pours.glass", "--lose", "public.pours.foam_ml")
 # What must stay as the release showed it: a command, a list in its JSON, and the members of that list's entries.
 FIGURES = (("pours list", "pours",
@@ -31,38 +34,7 @@ FIGURES = (("pours list", "pours",
            ("kegs --all", "removed", "tap beer size_ml left_ml removed_at"))
 
 
-class StoredCase(unittest.TestCase):
-    ROLE = f"{Stage.GATEWAY_ROLE} LOGIN"  # The dumps name it.
-
-    def unpack(self, release):
-        self.home = pathlib.Path(work_directory())
-        self.addCleanup(shutil.rmtree, self.home)
-        subprocess.run(["tar", "--extract", "--no-same-owner", "--file", f"{ROOT}/tests/releases/{release}.tar.xz"],
-                       cwd=self.home, check=True)
-        self.cluster = self.enterContext(Cluster())
-        self.cluster.rows(f"CREATE ROLE {self.ROLE}", database="postgres")
-        for dump in (self.home / "databases").iterdir():
-            subprocess.run(["psql", "-Xq", "-v", "ON_ERROR_STOP=1", "--file", dump,
-                            self.cluster.create_database(dump.stem)], check=True, stdout=subprocess.DEVNULL)
-        (self.home / "central.toml").write_text(
-            f'[backup]\ndir = "{self.home}/backups"\n[change]\ndir = "{self.home}/changes"\n{ChangeCase.SETTINGS}')
-        self.journal = str(self.home / "journal.db")
-
-    def environment(self, database):
-        return {"DATABASE_URL": self.cluster.url(database), "TAPLINE_CENTRAL_CONFIG": f"{self.home}/central.toml"}
-
-    def run_json(self, name, words, codes=(0,), database="bar"):
-        done = run_command(name, [*map(str, words), "--json"], timeout_s=120, env=self.environment(database))
-        self.assertIn(done.returncode, codes, f"{words}\n{done.stdout}{done.stderr}")
-        return json.loads(done.stdout)
-
-    def central(self, *words, **options):
-        return self.run_json("tapline-central", words, **options)
-
-    def start(self, service):
-        self.addCleanup(service.stop)
-        return service.start()
-
+class StoredBar(StoredCase):
     def start_programs(self):
         central = self.start(Central(str(self.home), self.cluster.url("bar")))
         return self.start(Agent(str(self.home), self.journal, central.url, "pi", env=DEVICE))
@@ -76,7 +48,24 @@ class StoredCase(unittest.TestCase):
         subprocess.run("git init -q && git add . && git -c user.name=test -c user.email=test@localhost commit -qm all",
                        shell=True, check=True, env=clean_environment({"GIT_CONFIG_GLOBAL": "/dev/null"}))
         self.central("environment", "production")
+        self.transfer_changes()
+        self.deploy_own_schema()
+
+    def transfer_changes(self):
         self.central("change", "transfer", "--reason", "restored for a test", *CONFIRM)
+
+    def gaps(self, status):
+        return [problem["since"] for problem in status["problems"] if problem["kind"] == "gap"]
+
+    def rebuild(self, *words):
+        """Gives the bar a new PostgreSQL and a new disk, and returns the report."""
+        self.cluster = self.enterContext(Cluster())
+        words = [*words, "--root", str(self.home / "new"), "--no-start", "--json"]
+        with contextlib.chdir(self.home):
+            rebuilt = json.loads(must("tapline-central", words, timeout_s=120,
+                                      env={"DATABASE_URL": self.cluster.url("postgres")}).stdout)
+        self.assertEqual((self.cluster.one(OWN_REVISION), rebuilt["lost"]["gap"]), (HEAD, 1))
+        return rebuilt
 
     def check_accounts(self):
         self.assertEqual(dict(self.cluster.rows(ACCOUNTS)), json.loads((self.home / "accounts.json").read_text()))
@@ -96,19 +85,24 @@ class StoredCase(unittest.TestCase):
         self.assertLessEqual(then["total"].items(), now["total"].items())
 
 
-class StoredData(StoredCase):
+class StoredData(StoredBar):
+    def undo(self, *options, **how):
+        return self.central("change", "undo", "c0001", "--revisions", self.home / "migrations", "--spread", "0",
+                            *options, *CONFIRM, **how)
+
+    def check_undo_by_downgrade(self):
+        self.assertEqual(self.undo()["way"], "downgrade")
+        self.assertEqual(self.cluster.one("SELECT version_num FROM alembic_version"), "0001_m1_baseline")
+
     def check_records_and_backups(self):
         self.assertEqual(self.central("audit", "verify"), {"changes": 1, "findings": []})
         listed = self.central("backup", "list")
         self.assertEqual((len(listed["backups"]), listed["unreadable"]), (2, []))
         self.central("backup", "verify", listed["backups"][0]["backup"])
         self.assertEqual(self.central("change", "report", "c0001")["events"][-1]["event"], "closed")
-        self.central("change", "transfer", "--reason", "restored for a test", *CONFIRM)
-        self.central("change", "undo", "--revisions", self.home / "migrations", "--spread", "0", *CONFIRM)
-        self.assertEqual(self.cluster.one("SELECT version_num FROM alembic_version"), "0001_m1_baseline")
 
     def check_database(self):
-        self.central("change", "apply", "--spread", "0", *CONFIRM)
+        self.assertEqual(self.cluster.one(OWN_REVISION), HEAD)
         self.assertEqual(self.central("check")["findings"], [])
         self.assertEqual(self.cluster.one(ARRIVED), 12)
         self.check_accounts()
@@ -116,7 +110,7 @@ class StoredData(StoredCase):
             self.check_figures()
 
     def check_device(self):
-        self.central("tls", "show", "--dir", self.home / "tls", codes=(0, 1))
+        self.central("tls", "show", "--tls", self.home / "tls", codes=(0, 1))
         checks = self.run_json("tapline-agent", ["doctor", "--state-dir", self.home / "enrolled.state", "--journal",
                                                  self.journal, "--time-limit", "60"], range(6))["checks"]
         verdicts = {check["id"]: check["verdict"] for check in checks}
@@ -140,6 +134,9 @@ class StoredData(StoredCase):
     def check_release(self, release):
         self.unpack(release)
         self.check_records_and_backups()
+        self.transfer_changes()
+        self.check_undo_by_downgrade()
+        self.deploy_own_schema()
         self.check_database()
         self.check_device()
         self.check_unsent_pours_arrive_once()
@@ -171,6 +168,19 @@ class StoredData(StoredCase):
         self.check_rules_and_key_conversion()
         self.check_user_revision_period_and_copies()
 
+    def test_a_change_of_6ccdcec_is_undone_by_its_downgrade_after_the_upgrade(self):
+        self.unpack("6ccdcec")
+        self.transfer_changes()
+        self.deploy_own_schema()
+        self.check_undo_by_downgrade()
+        self.check_database()
+
+    def test_a_server_of_067108c3_is_rebuilt_from_its_backups_and_its_ca_key(self):
+        self.unpack("067108c3")
+        self.rebuild("rebuild", "--source", "backups", "--ca-key", "tls/ca.key", "--name", "127.0.0.1")
+        self.assertEqual(self.cluster.one(ARRIVED), 12)
+        self.assertEqual(dict(self.cluster.rows(ACCOUNTS)), json.loads((self.home / "accounts.json").read_text()))
+
     def test_a_change_of_ec4d1831_is_undone_by_restoring_its_backup(self):
         self.check_undo_by_restore("ec4d1831")
 
@@ -190,9 +200,11 @@ class StoredData(StoredCase):
 
     def check_undo_by_restore(self, release):
         self.unpack(release)
-        self.central("change", "transfer", "--reason", "restored for a test", *CONFIRM)
-        undo = ("change", "undo", "--restore", "--revisions", self.home / "migrations", "--spread", "0", *CONFIRM)
-        self.assertEqual(self.central(*undo)["way"], "restore")
+        self.transfer_changes()
+        if self.cluster.one(OWN_REVISION) != HEAD:
+            self.assertIn("tapline-central deploy", self.undo("--restore", codes=(3,))["error"]["hint"])
+        self.deploy_own_schema()
+        self.assertEqual(self.undo("--restore")["way"], "restore")
         self.check_database()
         self.check_unsent_pours_arrive_once()
 
@@ -207,7 +219,7 @@ class StoredData(StoredCase):
 
     def check_outage(self, release):
         self.unpack(f"{release}.outage")
-        self.central("upgrade", "--lineage", "tapline")
+        self.deploy_own_schema()
         self.assertEqual(unmarked(self.journal), 1)
         self.deliver()
         receipts = self.cluster.rows("SELECT volume_ml, tapline.flag_names(flags) FROM tapline.receipt ORDER BY seq")
@@ -220,7 +232,8 @@ class StoredData(StoredCase):
         self.assertEqual(len(self.central("period", "list")["periods"]), 1)
         [sealed] = (self.home / "offsite").iterdir()
         unsealed = self.home / "unsealed"
-        self.central("backup", "unseal", sealed, "--recovery-key", self.home / "recovery.key", "--dir", unsealed)
+        self.central("backup", "unseal", sealed, "--recovery-key", self.home / "recovery.key",
+                     "--backups", unsealed)
         dump = f"{sealed.stem}.dump"
         self.assertEqual((unsealed / dump).read_bytes(), (self.home / "backups" / dump).read_bytes())
         shutil.rmtree(self.home / "changes")
@@ -229,7 +242,7 @@ class StoredData(StoredCase):
         self.assertEqual(self.central("audit", "verify")["findings"], [])
 
 
-class StoredDeployments(StoredCase):
+class StoredDeployments(StoredBar):
     """No command gets --dir, so each depends on the stored project file."""
 
     RELEASE = "ec4d1831"
@@ -246,7 +259,7 @@ class StoredDeployments(StoredCase):
         """The stored certificates expire, so there is a new CA, and the devices enrol again."""
         tls, config = str(self.home / "new_tls"), self.home / "serve.toml"
         config.write_text("[fleet]\nheartbeat_s = 5\n")
-        self.central("tls", "init", "--name", "127.0.0.1", "--dir", tls)
+        self.central("tls", "init", "--name", "127.0.0.1", "--tls", tls)
         self.server = self.start(Central(str(self.home), self.cluster.url("bar"), tls=tls, config=str(config)))
         self.server.wait_ready()
 
@@ -340,7 +353,7 @@ class DeploymentsOf6153e336(DeploymentsOf2e3f6555):
         shutil.rmtree(self.home / "project/migrations")
         self.cluster.rows("DROP DATABASE bar WITH (FORCE)", database="postgres")
         self.central("backup", "restore", "newest", "--into", "bar")
-        self.central("change", "transfer", "--reason", "restored for a test", *CONFIRM)
+        self.transfer_changes()
         self.assertEqual(self.added_columns()[0], [])
         self.server.start().wait_ready()
         self.start_device(1)
@@ -349,19 +362,16 @@ class DeploymentsOf6153e336(DeploymentsOf2e3f6555):
         wait_until(lambda: self.foam_values() == [7, 7], 60, "the pours are resent with their values")
 
 
-class StoredGap(StoredCase):
+class StoredGap(StoredBar):
     """A restore has lost the pours of 200 and 300 ml, which were resent. The second waits for its lost guest. The pour
     of 400 ml came after the restore, and one of 500 ml is unsent."""
-
-    def gaps(self, status):
-        return [problem["since"] for problem in status["problems"] if problem["kind"] == "gap"]
 
     def flags(self):
         return {pour["volume_ml"]: pour["flags"] for pour in self.central("pours", "list")["pours"]}
 
     def test_it_stays_open_with_its_flags_until_it_is_filled(self):
         self.unpack("6153e336.gap")
-        self.central("upgrade", "--lineage", "tapline")
+        self.deploy_own_schema()
         self.check_figures()
         self.check_accounts()
         [since] = self.gaps(self.shown("status"))
@@ -380,7 +390,7 @@ class StoredGap(StoredCase):
         self.central("reconcile")
 
 
-class StoredOwnTable(StoredCase):
+class StoredOwnTable(StoredBar):
     """The rows have 100 to 600 ml. The program had sent the first itself, and the agent the next two. The last one
     isn't finished."""
 
@@ -400,7 +410,7 @@ class StoredOwnTable(StoredCase):
 
     def test_unsent_unfinished_and_new_rows_arrive_once(self):
         self.unpack(f"{self.RELEASE}.own_table")
-        self.central("upgrade", "--lineage", "tapline")
+        self.deploy_own_schema()
         self.check_accounts()
         self.dispense(0.7)  # The program goes on writing while its agent is being upgraded.
         self.deliver()
@@ -426,7 +436,7 @@ class OwnTableOf6153e336(StoredOwnTable):
     def test_the_connection_returns_although_a_schema_tool_has_dropped_all_of_it(self):
         """Only the file beside the program's own then knows the connection, and which rows were sent."""
         self.unpack(f"{self.RELEASE}.own_table")
-        self.central("upgrade", "--lineage", "tapline")
+        self.deploy_own_schema()
         self.check_figures()
         ours = "type IN ('trigger', 'view', 'table') AND name NOT IN ('dispenses', 'sqlite_sequence')"
         for kind, name in sql(self.journal, f"SELECT type, name FROM sqlite_master WHERE {ours} ORDER BY type DESC"):
@@ -438,7 +448,7 @@ class OwnTableOf6153e336(StoredOwnTable):
     def test_a_doubtful_row_waits_for_a_decision_and_then_arrives_once(self):
         """The program has replaced the row of 200 ml by one of 700 ml, with the same key and time."""
         self.unpack(f"{self.RELEASE}.undecided")
-        self.central("upgrade", "--lineage", "tapline")
+        self.deploy_own_schema()
         self.check_figures()
         self.dispense(0.8)
         agent = self.start_programs()
@@ -452,14 +462,14 @@ class OwnTableOf6153e336(StoredOwnTable):
         self.central("reconcile")
 
 
-class StoredInterruption(StoredCase):
+class StoredInterruption(StoredBar):
     """The guest has paid for 100 ml, at 50 cents per ml. The tap then lost power at 320 ml, and that pour waits."""
 
     RELEASE = "2e3f6555"
 
     def setUp(self):
         self.unpack(f"{self.RELEASE}.interrupted")
-        self.central("upgrade", "--lineage", "tapline")
+        self.deploy_own_schema()
         self.assertEqual(self.cluster.rows("SELECT active_tap_id FROM visits"), [(1,)])
         [self.waiting] = self.central("quarantine", "list", codes=(0, 1, 5))["quarantine"]
         self.assertEqual(self.waiting["code"], "interrupted")
@@ -495,7 +505,7 @@ class InterruptionOf6153e336(StoredInterruption):
     RELEASE = "6153e336"
 
 
-class StoredSetup(StoredCase):
+class StoredSetup(StoredBar):
     """The recording bar that `setup` made with the package's paths. Commands find the database by its stored URL."""
 
     RELEASE = "2e3f6555"
@@ -510,9 +520,10 @@ class StoredSetup(StoredCase):
         self.etc, self.state = self.home / "etc/tapline", self.home / "var/lib/tapline-central"
         self.config, self.port, self.page_port = self.etc / "central.toml", free_port(), free_port()
         # Only addresses and folders change, because a test can't have those of the package.
+        self.places = {'"0.0.0.0:8444"': f'"127.0.0.1:{self.page_port}"', '"0.0.0.0:8443"': f'"127.0.0.1:{self.port}"',
+                       "/srv/": f"{self.home}/"}
         self.replace(self.config, {
-            '"0.0.0.0:8444"': f'"127.0.0.1:{self.page_port}"', '"0.0.0.0:8443"': f'"127.0.0.1:{self.port}"',
-            "/srv/": f"{self.home}/",
+            **self.places,
             # The keys stand in tables, or since 6153e336 have dotted names.
             r"(?m)^(backup\.|)copy_command =": rf'\1dir = "{self.state}/backups"\n\g<0>',
             r"(?m)^(change\.|)one_person =": rf'\1dir = "{self.state}/changes"\n\g<0>'})
@@ -531,9 +542,9 @@ class StoredSetup(StoredCase):
     def serve(self):
         """As the unit does. The stored certificates expire, so there is a new CA, and the device enrols again."""
         tls, credentials, state = self.etc / "tls", self.home / "credentials", str(self.home / "new.state")
-        self.central("tls", "show", "--dir", tls, codes=(0, 1))
+        self.central("tls", "show", "--tls", tls, codes=(0, 1))
         shutil.rmtree(tls)
-        self.central("tls", "init", "--name", "127.0.0.1", "--dir", tls)
+        self.central("tls", "init", "--name", "127.0.0.1", "--tls", tls)
         shutil.copytree(tls, credentials)
         shutil.copy(self.etc / "database_url", credentials)
         server = Central(str(self.home), port=self.port, tls=str(tls))
@@ -545,15 +556,11 @@ class StoredSetup(StoredCase):
         agent = self.start(Agent(str(self.home), self.journal, server.url, "bar-1", env=DEVICE, state_dir=state))
         wait_until(lambda: unmarked(self.journal) == 0, 60, agent.log_tail)
 
-    def upgrade(self):
-        """Follows docs/upgrading.md, once the copy is this server's production database."""
-        self.enter_project()
-        self.central("change", "apply", "--lineage", "tapline", "--spread", "0", *CONFIRM)
-
     def recorded(self, database="bar"):
         return self.cluster.rows("SELECT volume_ml, pulses FROM pour_log ORDER BY 1", database=database)
 
     def test_it_serves_taps_and_its_page_with_its_own_settings(self):
+        self.enter_project()
         self.serve()
         self.assertEqual(self.recorded(), self.ALL)
         visitor = Visitor(self.page_port, ssl.create_default_context(cafile=self.etc / "tls/ca.pem"))
@@ -561,7 +568,6 @@ class StoredSetup(StoredCase):
         visitor.log_in("anna")
         self.assertEqual(visitor.get("/pours").status, 200)
         self.assertIn("bar-1", visitor.get("/devices").text())
-        self.upgrade()
         self.assertEqual(self.central("check")["findings"], [])
         self.assertFalse(self.central("status", codes=range(6))["charges"])
         self.central("reconcile", "--journal", "all")
@@ -588,14 +594,19 @@ class StoredSetup(StoredCase):
         self.central("backup", "restore", sealed.stem, "--into", "restored", *there)
         return self.recorded("restored")
 
-    def test_its_server_is_rebuilt_with_the_files_of_its_deployment(self):
-        root, new = self.home / "new", self.enterContext(Cluster())
-        self.config = root / "etc/tapline/central.toml"
-        rebuilt = must("tapline-central", ["rebuild", "--root", str(root), "--source", str(self.home / "offsite"),
-                                           "--recovery-key", str(self.home / "recovery.key"), "--no-start", "--json"],
-                       env={"DATABASE_URL": new.url("postgres")})
-        self.assertEqual(new.rows("SELECT volume_ml, pulses FROM pour_log ORDER BY 1"), self.SEALED)
-        [note] = [note for note in json.loads(rebuilt.stdout)["notes"] if " is now " not in note]
+    def test_its_server_is_rebuilt_by_the_runbook_with_the_files_of_its_deployment(self):
+        steps = {step.title: shlex.split(step.commands[0])[2:]
+                 for step in steps_of(read_page("runbooks/lost-server.md"))}
+        shutil.copytree(self.home / "offsite", self.home / "copy")
+        rebuilt = self.rebuild(*steps["Rebuild"][:steps["Rebuild"].index("--database-url")])
+        self.config = self.home / "new/etc/tapline/central.toml"
+        self.replace(self.config, self.places)
+        self.assertEqual(self.recorded(), self.SEALED)
+        self.assertEqual(self.central(*steps["Repeat the deployments"])["outcome"], "done")
+        self.assertEqual(len(self.gaps(self.central(*steps["Look"], codes=range(6)))), 1)
+        self.central(*steps["Mark"])
+        self.assertEqual(self.gaps(self.central(*steps["Look"], codes=range(6))), [])
+        [note] = [note for note in rebuilt["notes"] if " is now " not in note]
         files = pathlib.Path(note.removeprefix("the revision files are in "))
         for folder in ("app", "journal"):
             self.assertCountEqual(*([file.read_text() for file in (project / folder).glob("*.sql")]
@@ -611,7 +622,7 @@ class SetupOf6153e336(StoredSetup):
     RELEASE = "6153e336"
 
     def test_its_kegs_keep_their_levels_and_go_on_from_them(self):
-        self.upgrade()
+        self.enter_project()
         self.check_figures()
         self.serve()
         levels = {keg["beer"]: keg["left_ml"] for keg in self.shown("kegs --all")["kegs"]}

@@ -11,7 +11,6 @@ import unittest
 from lab import Cluster, run_command, work_directory
 from lab.cluster import server_programs
 from lab.long_run import LONG
-from lab.old_release import OLD_BIN, old_program
 from lab.programs import clean_environment
 
 FAILED = 5  # the exit code of a failed statement
@@ -21,6 +20,7 @@ UNUSUAL = ["timezone = 'Asia/Kolkata'", "datestyle = 'SQL, DMY'", "intervalstyle
            "standard_conforming_strings = off", "app.vat = '19'",
            "transform_null_equals = on", "default_text_search_config = 'pg_catalog.german'", "xmlbinary = hex"]
 BERLIN = ["timezone = 'Europe/Berlin'", "search_path = shop, public"]
+UTC_MODE = {"PGTZ": "UTC", "PGOPTIONS": "-c search_path=public -c DateStyle=ISO -c bytea_output=hex"}
 PROBE = r"""concat_ws(' | ', timestamptz '03/07/2026 18:00', date '03/07/2026' - date '2026-01-01',
     interval '-1 2:03:04',
     decode('41ff', 'hex'), 1 / 3::float8, length('a\tb'), current_setting('app.vat', true), 1 = NULL,
@@ -239,33 +239,32 @@ class Settings(RevisionCase):
             self.central("upgrade")
         self.assertEqual(self.sql("SELECT schemaname FROM pg_tables WHERE tablename IN ('a', 'b')"), [("shop",)] * 2)
 
-    def upgrade_as_older_program(self, code=0):
-        if OLD_BIN:
-            done = subprocess.run([old_program("tapline-central"), "upgrade", "--dir", self.files], capture_output=True,
-                                  env=clean_environment({"DATABASE_URL": self.url}), timeout=60, check=False)
-            self.assertEqual(done.returncode, code, done.stderr)
-            return
-        self.central("upgrade", code=code, PGTZ="UTC", PGOPTIONS="-c search_path=public")
+    def upgrade_in_utc_mode(self, code=0):
+        """Leaves the database as tapline 0.1.0 did."""
+        self.central("upgrade", code=code, **UTC_MODE)
         self.sql("DELETE FROM tapline.revision_log WHERE lineage = 'sql_settings'")
 
-    def test_legacy_revisions_keep_utc_and_public_until_the_switch(self):
-        self.create(BERLIN)
-        self.add("CREATE SCHEMA shop; "
-                 "CREATE TABLE seen (id serial, value text, since timestamptz DEFAULT '2026-01-01');")
-        record = "INSERT INTO seen (value) VALUES (current_setting('timezone') || ' ' || current_schema);"
-        for _ in range(3):
-            self.add("", record)
-        self.upgrade_as_older_program()
-        self.central("stamp", "r004")
-        self.central("downgrade", "r003")
-        self.central("upgrade")
-        self.central("downgrade", "r003")
-        self.run_script("downgrade", "r003:r002")
-        done = run_command("tapline-central", ["sql-settings", "switch"], env={"DATABASE_URL": self.url})
-        self.assertEqual(done.returncode, 0, done.stderr)
-        self.central("downgrade", "r001")
-        self.assertEqual(self.sql("SELECT value FROM seen ORDER BY id"), [("UTC public",), ("Europe/Berlin shop",)] * 2)
-        self.central("check")
+    def is_converted(self):
+        return self.sql("SELECT count(*) FROM tapline.revision_log WHERE lineage = 'sql_settings'") == [(1,)]
+
+    def test_the_utc_mode_ends_by_itself_if_no_result_can_change(self):
+        self.add("CREATE TABLE a ();", "DROP TABLE a;")
+        for command in (["upgrade"], ["stamp", "r001"], ["downgrade", "base"]):
+            self.create(["timezone = 'Etc/GMT'"])
+            self.upgrade_in_utc_mode()
+            self.central(*command)
+            self.assertTrue(self.is_converted(), command)
+
+    def test_no_revision_of_the_users_runs_in_the_utc_mode(self):
+        self.create(["timezone = 'UTC'", "search_path = shop, public"])
+        self.add("CREATE SCHEMA shop; CREATE TABLE a ();", "DROP TABLE a;")
+        self.upgrade_in_utc_mode()
+        self.add("CREATE TABLE b ();")
+        for command in (["upgrade"], ["upgrade", "--dry-run"], ["stamp", "r001"], ["downgrade", "base"]):
+            self.assertIn("tapline-central deploy", self.central(*command, code=3).stderr)
+        with self.assertRaisesRegex(AssertionError, "tapline-central deploy"):
+            self.run_script("upgrade", "r001:r002")
+        self.assertFalse(self.is_converted())
 
     def test_a_resumed_revision_has_the_settings_that_it_began_with(self):
         self.add("""CREATE TABLE shifts (opened int PRIMARY KEY, note text,
@@ -273,13 +272,17 @@ class Settings(RevisionCase):
             INSERT INTO shifts SELECT generate_series(1, 4);
             SELECT set_config('app.word', ' set', false);\n"""
                  + BATCH.format("current_setting('timezone') || current_setting('app.word')"))
-        for begin, zone in ((self.upgrade_as_older_program, "UTC"),
-                            (lambda code: self.central("upgrade", code=code), "Europe/Berlin")):
+        for zone, variables in (("UTC", UTC_MODE), ("Europe/Berlin", {})):
             self.create(BERLIN)
-            begin(code=FAILED)
+            if variables:
+                self.upgrade_in_utc_mode(code=FAILED)
+                self.central("upgrade", code=3)
+            else:
+                self.central("upgrade", code=FAILED)
             self.sql("ALTER TABLE shifts DROP CONSTRAINT halt")
-            self.assertIn("resuming", self.central("upgrade").stdout)
+            self.assertIn("resuming", self.central("upgrade", **variables).stdout)
             self.assertEqual(self.sql("SELECT note FROM shifts"), [(zone + " set",)] * 4)
+            self.assertEqual(self.is_converted(), not variables)
 
     def test_verify_names_the_variables_for_a_snapshot_from_another_zone(self):
         self.create(BERLIN)

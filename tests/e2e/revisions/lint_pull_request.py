@@ -47,13 +47,13 @@ class PullRequest(unittest.TestCase):
     def lint(self, arguments, expect=0):
         return json.loads(self.shell(f"tapline-central lint --json {arguments}", expect))
 
-    def blocked(self, arguments="--since main migrations"):
+    def blocked(self, arguments="--base-ref main migrations"):
         return {finding["file"] for finding in self.lint(arguments, 1)["findings"] if finding["severity"] == "block"}
 
     def test_every_kind_of_target_finds_the_hazard_below_the_head(self):
         self.revision("r002", "r001", DROP)
         self.revision("r003", "r002", WIDEN)
-        for target in ("r001:head", ":", "r003 r002", "migrations/r003.sql r002", "migrations", "", "--since main"):
+        for target in ("r001:head", ":", "r003 r002", "migrations/r003.sql r002", "migrations", "", "--base-ref main"):
             self.assertEqual(self.blocked(f"{target} --dir migrations"), {"migrations/r002.sql"}, target)
         self.assertEqual(self.lint("r002: --dir migrations")["files"], ["migrations/r003.sql"])
         self.assertEqual(self.lint("migrations/r003.sql"), {"findings": []})
@@ -63,7 +63,7 @@ class PullRequest(unittest.TestCase):
     def test_since_refuses_a_lineage_without_files(self):
         self.revision("r002", "r001", DROP)
         for lineage in ("tapline", "journal"):
-            self.assertIn("error", self.lint(f"--since main --dir migrations --lineage {lineage}", 2))
+            self.assertIn("error", self.lint(f"--base-ref main --dir migrations --lineage {lineage}", 2))
 
     def test_a_range_includes_a_merged_branch(self):
         self.revision("left", "r001", WIDEN)
@@ -91,33 +91,33 @@ class PullRequest(unittest.TestCase):
 
     def test_an_edit_blocks_but_a_rename_or_a_comment_does_not(self):
         path = self.first.rename(self.first.with_name("r001_größe x.sql"))
-        self.assertEqual(self.lint("--since main migrations")["files"], [])
+        self.assertEqual(self.lint("--base-ref main migrations")["files"], [])
         path.write_text(path.read_text() + "-- a remark\n")
-        self.assertEqual(self.lint("--since main migrations")["files"], [f"migrations/{path.name}"])
+        self.assertEqual(self.lint("--base-ref main migrations")["files"], [f"migrations/{path.name}"])
         path.write_text(path.read_text().replace("b int", "b bigint"))
         self.assertEqual(self.blocked(), {f"migrations/{path.name}"})
-        self.lint("--since main migrations --allow-edits")
+        self.lint("--base-ref main migrations --allow-edits")
 
     def test_deleted_revisions_block_in_every_lineage(self):
         self.shell("tapline-central init m")
         head = self.revision("r002", "0001_m1_baseline", "SELECT 1;", folder="m/app")
         self.revision("glass", "", "CREATE TABLE glasses (id INTEGER);", "DROP TABLE glasses;", "m/journal")
-        self.assertIn("journal", self.lint("--since main m"))
+        self.assertIn("journal", self.lint("--base-ref main m"))
         self.commit()
         head.unlink()
         shutil.rmtree(self.directory / "m/journal")
-        self.assertEqual(self.blocked("--since HEAD m"), {"m/app/r002.sql", "m/journal/glass.sql"})
-        self.assertEqual(self.blocked("--since HEAD m/app"), {"m/app/r002.sql"})
+        self.assertEqual(self.blocked("--base-ref HEAD m"), {"m/app/r002.sql", "m/journal/glass.sql"})
+        self.assertEqual(self.blocked("--base-ref HEAD m/app"), {"m/app/r002.sql"})
 
     def test_missing_history_is_an_error(self):
         self.revision("r002", "r001", DROP)
         self.commit()
         self.shell('git clone -q --depth 1 --no-single-branch "file://$PWD" clone')
         for ref in ("origin/main", "typo", "''"):
-            self.assertEqual(self.lint(f"--since {ref} clone/migrations", 2)["error"]["kind"], "git_history")
+            self.assertEqual(self.lint(f"--base-ref {ref} clone/migrations", 2)["error"]["kind"], "git_history")
         self.shell("git -C clone fetch -q --unshallow && rm -rf .git")
-        self.assertEqual(self.blocked("--since origin/main clone/migrations"), {"clone/migrations/r002.sql"})
-        self.assertEqual(self.lint("--since main migrations", 2)["error"]["kind"], "git_history")
+        self.assertEqual(self.blocked("--base-ref origin/main clone/migrations"), {"clone/migrations/r002.sql"})
+        self.assertEqual(self.lint("--base-ref main migrations", 2)["error"]["kind"], "git_history")
 
     def test_the_recipe_of_the_manual(self):
         lint, verify = re.findall(r"- run: (.*)", pathlib.Path(ROOT, "docs/reference/lint.md").read_text())

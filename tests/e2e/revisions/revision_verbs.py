@@ -72,17 +72,18 @@ class RevisionVerbs(unittest.TestCase):
         path = os.path.join(self.directory, "sections.txt")
         with open(path, "w", encoding="utf-8") as out:
             out.write(sections)
-        self.new("aaaa", "--sql", path)
+        self.new("aaaa", "--upgrade-sql", path)
         self.assertTrue(self.read("aaaa_about_aaaa.sql").endswith(sections))
-        arguments = ["revision", "-m", "gone", "--rev-id", "bbbb", "--sql", "-", "--irreversible", "the data is gone"]
+        arguments = ["revision", "-m", "gone", "--rev-id", "bbbb", "--upgrade-sql", "-", "--irreversible",
+                     "the data is gone"]
         done = run_command("tapline-central", [*arguments, "--dir", self.directory], stdin="DROP TABLE a;")
         self.assertEqual(done.returncode, 0, done.stderr)
         end = "-- Irreversible: the data is gone\n\n-- tapline: upgrade\nDROP TABLE a;\n"
         self.assertTrue(self.read("bbbb_gone.sql").endswith(end))
-        self.assertEqual(self.kind("revision", "-m", "x", "--sql", "/nowhere/at.all"), "file_read")
+        self.assertEqual(self.kind("revision", "-m", "x", "--upgrade-sql", "/nowhere/at.all"), "file_read")
         with open(path, "w", encoding="utf-8") as out:
             out.write("BEGIN; SELECT 1;")
-        self.assertEqual(self.kind("revision", "-m", "x", "--sql", path), "transaction_control")
+        self.assertEqual(self.kind("revision", "-m", "x", "--upgrade-sql", path), "transaction_control")
         self.assertEqual(len(self.files()), 3)
 
     def test_revision_refuses_what_would_not_load(self):

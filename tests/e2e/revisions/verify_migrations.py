@@ -76,12 +76,12 @@ class VerifyMigrations(unittest.TestCase):
         self.revision(1, "CREATE TABLE mugs (id int); CREATE TABLE lids (id int);")
         self.revision(2, "ALTER TABLE mugs ADD a int;", "ALTER TABLE mugs DROP a;")
         self.revision(3, "ALTER TABLE mugs ADD b int;", "ALTER TABLE mugs DROP b;")
-        report = self.verify("--from", "r001", "--json", expect=1)
+        report = self.verify("--first", "r001", "--json", expect=1)
         self.assertEqual((report["not_run"], report["snapshots_compared"]), (["r002", "r003"], False))
-        report = self.verify("--from", "r002", "--json")
+        report = self.verify("--first", "r002", "--json")
         self.assertEqual((report["only_applied"], [trip["id"] for trip in report["revisions"]]),
                          (["r001"], ["r002", "r003"]))
-        self.assertEqual(self.verify("--from", "r009", "--json", expect=2)["error"]["kind"], "not_found")
+        self.assertEqual(self.verify("--first", "r009", "--json", expect=2)["error"]["kind"], "not_found")
 
     def test_a_snapshot_is_the_same_under_any_output_settings(self):
         self.revision(1, r"""CREATE TABLE mugs (

@@ -35,7 +35,7 @@ class Values(BooksCase):
         self.central("init", files)
 
         def add(column, base, more=""):
-            self.stage.verb("revision", "--dir", files, "--lineage", "app", "-m", column, "--sql", "-", stdin=(
+            self.stage.verb("revision", "--dir", files, "--lineage", "app", "-m", column, "--upgrade-sql", "-", stdin=(
                 f"-- tapline: upgrade\nALTER TABLE pours ADD COLUMN {column} text;\n"
                 f"INSERT INTO tapline.settling_rules (name, body) VALUES ('{column}', $$\n"
                 f"-- Rules: {column}\n-- Based On: {base}\n-- Added Column: {column}\n$$);\n{more}"
@@ -108,7 +108,7 @@ class Values(BooksCase):
         manual = pathlib.Path(ROOT, "docs/reference/added-values.md").read_text(encoding="utf-8")
         files = self.stage.path("migrations")
         self.central("init", files)
-        self.stage.verb("revision", "--dir", files, "--lineage", "app", "-m", "glass", "--sql", "-",
+        self.stage.verb("revision", "--dir", files, "--lineage", "app", "-m", "glass", "--upgrade-sql", "-",
                         stdin=re.search(r"```sql\n(.*?)```", manual, re.S)[1])
         self.central("deploy", "--dir", files)
         self.pour_glass("new", "'tulip'")
@@ -131,6 +131,7 @@ class Values(BooksCase):
         sql(self.journal, "ALTER TABLE pours ADD COLUMN glass")
         self.check_every_kind_of_value()
         self.assertEqual(self.refusal("downgrade", "t0016_rollouts"), "refused_by_revision")
+        self.central("deploy")  # The later revisions are already undone.
         self.check_import_completes_all_but_the_erased()
         self.check_the_backfill_of_the_manual()
         self.check_archive()
@@ -162,17 +163,6 @@ class Restores(CarryCase):
     @begins_with(CarryCase.more_is_done)
     def test_resent_pours_bring_their_values_under_new_keys(self):
         self.check_restore("--charge-again")
-
-    @only_long("added_values.a_restore_carries_values_and_bars")
-    def test_a_backup_without_the_tables_lists_them_as_lost(self):
-        self.good("downgrade", "t0014_periods")
-        self.commit()
-        self.prepared()
-        self.pour_and_run()
-        self.pour_glasses()
-        self.assertIn("--lose bars --lose added-values", self.refused("would_be_lost", *BACK)["hint"])
-        self.good(*BACK, "--lose", "bars", "--lose", "added-values")
-        self.pour(1)
 
 
 if __name__ == "__main__":

@@ -227,17 +227,13 @@ class SecondYear(PouringCase):
         self.deploy("--contract --taps-updated --widen")
         self.assertEqual(self.rows("TABLE alembic_version"), [("mugs",)])
 
-    def test_deployed_files_stay_and_an_old_central_is_refused(self):
+    def test_deployed_files_stay(self):
         self.commit("init migrations")
         self.shell("git branch later")
         self.commit("revision --add-column older:text")
         self.shell("sed -i 's/Create Date: 2/Create Date: 1/' migrations/journal/*; git commit -qam earlier")
         self.shell("git switch -q later")
         deployed = json.loads(self.commit("revision --add-column glass:text --json"))
-        self.rows("INSERT INTO tapline.central (name, version, clock_offset_ms, database_hosts, disk_path,"
-                  " disk_free_bytes) VALUES ('spare', '0.2.0', 0, 1, '', 0)")
-        self.assertEqual((self.deploy(code=3), self.have("glass")), ("old_central", [False] * 3))
-        self.rows("UPDATE tapline.central SET stopped = true WHERE name = 'spare'")
         self.deploy("--widen")
         self.shell("git merge -q --no-edit main; tapline-central environment staging; tapline-central merge heads")
         self.assertNotIn(deployed["journal"], self.shell("git status --short"))

@@ -9,7 +9,6 @@ import subprocess
 import unittest
 
 from lab.journals import sql
-from lab.old_release import needs_067108c3, old_program
 from lab.programs import Agent, TapSim, adopt, clean_environment, program, run_command
 from lab.waiting import wait_until, work_directory
 
@@ -38,8 +37,8 @@ class LineageCase(unittest.TestCase):
         return self.run_json("tapline-agent", ["journal", command, self.journal, *arguments], **options)
 
     def write(self, name, up, down, *arguments, lineage="journal", **options):
-        return self.central("revision", "-m", "test", "--rev-id", name, "--lineage", lineage, "--sql", "-", *arguments,
-                            stdin=f"-- tapline: upgrade\n{up}\n-- tapline: downgrade\n{down}\n", **options)
+        return self.central("revision", "-m", "test", "--rev-id", name, "--lineage", lineage, "--upgrade-sql", "-",
+                            *arguments, stdin=f"-- tapline: upgrade\n{up}\n-- tapline: downgrade\n{down}\n", **options)
 
     def has_glass(self):
         return ("glass",) in sql(self.journal, "SELECT name FROM pragma_table_info('pours')")
@@ -134,11 +133,6 @@ class Developer(LineageCase):
         self.assertIn("SQL was not checked", report["summary"])
         self.assertTrue(self.lint_with_agent_on_path(program("tapline-agent"))["journal"]["sql_verified"])
         self.assertEqual(self.lint_with_agent_on_path("/bin/false")["error"]["kind"], "agent_failed")
-
-    @needs_067108c3
-    def test_an_older_agent_is_reported_as_too_old(self):
-        self.write("glass", ADD, DROP)
-        self.assertIn("too old", self.lint_with_agent_on_path(old_program("tapline-agent"))["journal"]["summary"])
 
 
 class Technician(LineageCase):

@@ -15,12 +15,10 @@ from lab.deploy_case import WORD, DeployCase
 from lab.live_tap import LiveTap, columns_of
 from lab.long_run import LONG
 from lab.migrations import Migrations
-from lab.old_release import OLD_BIN, OLD_RELEASE, use_old, with_every_release
+from lab.old_release import OLD_BIN, use_old
 from lab.small_disk import SmallDisk
 
-# The agents of later releases know user revisions, so every second device runs one, whatever its kind.
-LATER_RELEASE = OLD_RELEASE != "067108c3"
-FLEET = {"offline": 5 if LONG else 1, "old": 2 if OLD_BIN and not LATER_RELEASE else 0, "full": 1, "bad": 1}
+FLEET = {"offline": 5 if LONG else 1, "full": 1, "bad": 1}
 FLEET["plain"] = 50 - sum(FLEET.values()) if LONG else 3
 POUR_PAUSE_S = 1 if LONG else 0.4
 PROBATION_S = 10 if LONG else 0
@@ -52,7 +50,7 @@ class Device:
         self.journal = stage.new_journal("card/full.db" if kind == "full" else f"{self.name}.db")
         self.agent = stage.add_agent(self.journal, self.name, state_dir=stage.enroll(self.name, number),
                                      retry_cap_ms=1000, env={"TAPLINE_REVISION_PROBATION_S": str(PROBATION_S)})
-        use_old(self.agent, kind == "old" or (LATER_RELEASE and number % 2 == 0))
+        use_old(self.agent, bool(OLD_BIN) and number % 2 == 0)
         self.tap = LiveTap(self.journal, stage.dice.choice(list(stage.bar.cards)), number, POUR_PAUSE_S)
         self.columns = ["glass"]  # that its program writes once the journal has them
 
@@ -65,7 +63,6 @@ class Device:
         return sql(self.journal, "SELECT acked_through FROM tapline_journal")[0][0]
 
 
-@with_every_release
 class RolloutCampaign(DeployCase):
     def setUp(self):
         self.deploying = None
@@ -152,16 +149,13 @@ class RolloutCampaign(DeployCase):
         sql(self.bad.journal, "DELETE FROM glasses WHERE rowid = 2")
         self.stage.verb("rollout", "resume")
         self.wait_for("at_target", self.of("plain", "bad"))
-        self.wait_for("old_agent", self.of("old"))
         self.under_kills(lambda: self.rows[self.full.name]["code"] == "disk_full", "the full card is reported")
         self.assertEqual(self.rows[self.full.name]["reason"], "waiting")
 
     def contract(self):
-        self.assert_contract_waits_for(self.of("offline", "old", "full"))
+        self.assert_contract_waits_for(self.of("offline", "full"))
         self.card.empty()
-        for device in self.of("old", "full"):
-            use_old(device.agent, False)
-            device.connect_to(self.stage.central.url)
+        self.full.connect_to(self.stage.central.url)
         offline = self.of("offline")
         while offline:
             self.assert_contract_waits_for(offline)
@@ -258,7 +252,7 @@ class RolloutCampaign(DeployCase):
             return {blocker["controller"] for blocker in result["blockers"]}
 
         expected = {device.name for device in devices}
-        self.under_kills(lambda: names(self.central("fleet", "compat", "add_glass")) == expected,
+        self.under_kills(lambda: names(self.central("devices", "compat", "add_glass")) == expected,
                          f"only {expected} block the contract")
         if expected:
             self.assertEqual(self.deploy(f"--dir migrations {WORD} --contract --timeout 0s", 6), "devices")

@@ -29,7 +29,7 @@ class UserContracts(CarryCase):
         self.good("rollout", "start", "--dir", self.files, "--device", "bar-1", *options)
 
     def blockers(self):
-        return [each["reason"] for each in self.verb("fleet", "compat", "add_glass")[1]["blockers"]]
+        return [each["reason"] for each in self.verb("devices", "compat", "add_glass")[1]["blockers"]]
 
     def catch_up(self, agent):
         agent.env["TAPLINE_REVISION_PROBATION_S"] = "0"
@@ -46,7 +46,7 @@ class UserContracts(CarryCase):
         self.good("upgrade", "aaaa", *files)
         self.publish()
         self.assertEqual(self.refused("fleet_behind", "upgrade", *files)["blockers"][0]["controller"], "bar-1")
-        self.assertEqual(self.verb("fleet", "compat", "bbbb", *files)[0], 1)
+        self.assertEqual(self.verb("devices", "compat", "bbbb", *files)[0], 1)
         self.catch_up(self.agent)
         for command in ("downgrade", "stamp"):
             self.refused("required_by_journal", command, "0001_m1_baseline", *files)

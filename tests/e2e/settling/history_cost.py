@@ -74,7 +74,7 @@ class HistoryCost(unittest.TestCase):
         project, file = (os.path.join(self.cluster.directory, name) for name in ("migrations", "indexes.sql"))
         pathlib.Path(file).write_text("-- tapline: upgrade transaction=off\n" + ";\n".join(statements)
                                       + ";\n-- tapline: downgrade\nSELECT 1;\n", encoding="utf-8")
-        revision = ["revision", "-m", "indexes", "--lineage", "app", "--dir", project, "--sql", file]
+        revision = ["revision", "-m", "indexes", "--lineage", "app", "--dir", project, "--upgrade-sql", file]
         for words in (["init", project], revision, ["upgrade", "--dir", project]):
             done = bar.command(*words)
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)

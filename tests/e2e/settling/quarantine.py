@@ -121,22 +121,22 @@ class Quarantine(unittest.TestCase):
 
     def test_a_shared_tap_number_and_a_wrong_clock_are_pointed_out(self):
         def sharing(name, tap):
-            shared = self.stage.verb("controllers", "taps", name, "--tap", tap)["shared_taps"]
+            shared = self.stage.verb("devices", "taps", name, "--tap", tap)["shared_taps"]
             return [each["controller"] for each in shared]
 
         self.hand_card_to(self.guests[0])
         self.pour(1)
         clock = {"utc_ms": int(time.time() + 3 * 86400) * 1000, "boot_id": "ahead"}
         self.post(HELLO, hello(JOURNAL[:-1] + "2", clock=clock), "bar-2")
-        self.assertRegex(self.central("fleet"), r"wrong clock.*\n +bar-2 +3 days ahead of central\n$")
+        self.assertRegex(self.central("devices"), r"wrong clock.*\n +bar-2 +3 days ahead of central\n$")
         self.assertEqual(sharing("bar-2", "1"), ["bar-1"], "it has no list, but pours there")
         self.assertEqual(sharing("bar-2", "2"), [])
-        self.assertIn("bar-2 also uses tap 2", self.central("controllers", "taps", "bar-1", "--tap", "2"))
+        self.assertIn("bar-2 also uses tap 2", self.central("devices", "taps", "bar-1", "--tap", "2"))
         self.post(f"/v1/journals/{JOURNAL}/1/pours", batch(first=2, rows=1, previous=batch(rows=1)["hash"]))
         self.assertRegex(self.stage.verb("quarantine", "show", "1")["next"], "^first check TAP_ID")
         self.assertIn("wrong tap number", self.central("quarantine", "write-off", "1", *WHY, code=3))
-        self.central("controllers", "retire", "bar-2", *WHY)
-        self.assertEqual((sharing("bar-1", "2"), self.stage.verb("fleet")["wrong_clocks"]), ([], []))
+        self.central("devices", "retire", "bar-2", *WHY)
+        self.assertEqual((sharing("bar-1", "2"), self.stage.verb("devices")["wrong_clocks"]), ([], []))
 
 
 if __name__ == "__main__":

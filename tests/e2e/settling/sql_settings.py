@@ -5,7 +5,6 @@ import datetime
 import json
 import pathlib
 import re
-import shlex
 import shutil
 import subprocess
 import unittest
@@ -14,11 +13,10 @@ from lab import Cluster, work_directory
 from lab.carry_case import BACK, CarryCase
 from lab.chain import Sender
 from lab.change_case import WORD, revision
-from lab.long_run import LONG, only_long
-from lab.old_release import OLD_BIN, old_program, use_old
+from lab.long_run import only_long
 from lab.page_case import Visitor
 from lab.programs import ROOT, Central, clean_environment, program
-from lab.waiting import free_port, wait_until
+from lab.waiting import free_port
 
 UNUSUAL = """
 ALTER DATABASE bar SET timezone = 'Europe/Berlin'; ALTER DATABASE bar SET datestyle = 'German';
@@ -43,12 +41,12 @@ SELECT dispenser_no, dispenser_no, barrel_no, current_setting('TimeZone'), left_
 FROM dispensers JOIN barrels USING (barrel_no)
 """
 APP = ("--dir", "m", "--lineage", "app")
-LOCAL_NOON, UTC_NOON = "02.01.2026 12:00:00 CET", "2026-01-02 12:00:00+00"
+LOCAL_NOON = "02.01.2026 12:00:00 CET"
 LAST_YEAR = datetime.date.today().year - 1
 # Both are 18:30 in Berlin.
 SUMMER = datetime.datetime(LAST_YEAR, 7, 1, 16, 30, tzinfo=datetime.timezone.utc)
 WINTER = datetime.datetime(LAST_YEAR, 12, 1, 17, 30, tzinfo=datetime.timezone.utc)
-LOCAL_SALE, UTC_SALE = ("18:30", "1.00", "Europe/Berlin"), ("17:30", "2.00", "UTC")
+LOCAL_SALE = ("18:30", "1.00", "Europe/Berlin")
 SETTLING = "reference/settling.md"
 
 
@@ -69,29 +67,24 @@ class Settling(unittest.TestCase):
         self.sql(self.tables + UNUSUAL)
         self.rules = blocks(SETTLING, "rules")[0].replace("(d.price_per_liter * 100)::bigint", "cents(i.at)")
 
-    def central(self, *words, code=0, old=False, **variables):
-        done = subprocess.run([(old_program if old else program)("tapline-central"), *words, "--json"], text=True,
-                              env=clean_environment({"DATABASE_URL": self.url, **variables}), cwd=self.directory,
+    def run_central(self, *words, code=0):
+        done = subprocess.run([program("tapline-central"), *words], text=True,
+                              env=clean_environment({"DATABASE_URL": self.url}), cwd=self.directory,
                               timeout=120, stdin=subprocess.DEVNULL, capture_output=True, check=False)
         self.assertEqual(done.returncode, code, f"{words}\n{done.stdout}{done.stderr}")
-        return json.loads(done.stdout)
+        return done
 
-    def add_rules(self, text, old=False):
+    def central(self, *words, code=0):
+        return json.loads(self.run_central(*words, "--json", code=code).stdout)
+
+    def add_rules(self, text):
         (self.directory / "rules.sql").write_text(text)
-        return "\n".join(self.central("rules", "add", "rules.sql", "--card", "04A2B6", "--tap", "1", old=old)["seen"])
+        return "\n".join(self.central("rules", "add", "rules.sql", "--card", "04A2B6", "--tap", "1")["seen"])
 
-    def install_older_release(self):
-        """Without the older programs, this removes the marks that they don't write."""
-        self.rules = self.rules.split("-- tapline: search")[0]
-        self.central("rules", "start", old=bool(OLD_BIN))
-        self.add_rules(self.rules, old=bool(OLD_BIN))
-        if not OLD_BIN:
-            self.sql("DELETE FROM tapline.revision_log WHERE lineage LIKE '%settings'")
-
-    def serve(self, name="pi", old=False, **options):
-        central = use_old(Central(str(self.directory), self.url, name=name, **options), old).start().wait_ready()
+    def serve(self, **options):
+        central = Central(str(self.directory), self.url, name="pi", **options).start().wait_ready()
         self.addCleanup(central.stop)
-        return Sender(central, name)
+        return Sender(central, "pi")
 
     def sales(self):
         return self.sql("SELECT to_char(sold_at, 'HH24:MI'), paid::text, zone FROM sales ORDER BY sale_no")
@@ -117,13 +110,11 @@ class Settling(unittest.TestCase):
         self.sql("INSERT INTO sales (card_no, dispenser_no, barrel_no, ml, paid, sold_at)"
                  " VALUES ('04A2B6', 1, 1, 777, 1, '2025-03-30 23:30')")
         self.assertIn(": 777", json.dumps(self.central("reconcile", "--day", "2025-03-30", "--zone", "Europe/Berlin")))
-        self.assertTrue(self.central("sql-settings", "show")["switched"])
-        self.assertNotIn("sql_settings_advice", self.central("check"))
 
         tap.central.stop()
         self.central("pours", "seen", "--all")
         self.central("period", "close", "--before", self.cluster.one("SELECT to_json(now())"), "--reason", "year end")
-        takings = ("takings", "--from", "2020-01-01", "--to", "2099-12-31", "--by", "month")
+        takings = ("takings", "--from", "2020-01-01", "--through", "2099-12-31", "--by", "month")
         before = self.central(*takings)
         self.assertEqual(before["total"]["pours"], 2)  # the third is void
         self.central("archive", "--output", "archive.jsonl")
@@ -133,95 +124,30 @@ class Settling(unittest.TestCase):
         receipt = next(line["row"] for line in lines if line.get("table") == "receipt")
         self.assertEqual((receipt["corrected_at"], receipt["row_hash"][:2]), (SUMMER.isoformat(), "\\x"))
 
-    def test_older_rules_keep_utc_until_the_switch(self):
-        self.install_older_release()
-        self.central("environment", "production")
-        tap = self.serve()
-        tap.pour(at=WINTER)
-        self.assertEqual(self.sales(), [UTC_SALE])
-        shown = self.central("sql-settings", "show")
-        self.assertEqual((shown["legacy_rules"], shown["local_time_columns"]), ("card_bar", ["sales.sold_at"]))
-        self.assertIn("Europe/Berlin", self.central("check")["sql_settings_advice"])
-        self.assertEqual(self.central("sql-settings", "switch", code=3)["error"]["kind"], "not_confirmed")
-        switched = self.central("sql-settings", "switch", "--confirm", WORD)
-        self.assertEqual(self.central("sql-settings", "switch"), switched)
-        if not LONG:
-            self.sql("ALTER TABLE prepaid_cards ADD note text")  # `serve` then chooses its rules at once
-        wait_until(lambda: tap.pour(at=WINTER) and self.sales()[-1] == LOCAL_SALE, 30, "serve follows the switch")
-        self.assertEqual({noon for noon, in self.sql("SELECT noon FROM seen")}, {UTC_NOON, LOCAL_NOON})
-        self.sql(blocks("upgrading-older.md", "sql")[-1] * 2)
-        self.assertEqual({sale[0] for sale in self.sales()}, {"18:30"})
-        if OLD_BIN:
-            self.serve("old", old=True).pour(at=WINTER)
-            self.assertEqual(self.sales()[-1], UTC_SALE)
-
-    def test_only_new_rules_of_their_own_leave_utc_before_the_switch(self):
-        self.install_older_release()
-        self.assertIn('"zone":"UTC"', self.add_rules(self.rules))
-        self.sql("ALTER DATABASE bar RESET ALL; ALTER DATABASE bar SET timezone = 'Etc/GMT'")
-        self.assertFalse(self.central("sql-settings", "show")["recommended"])
-        self.sql(UNUSUAL)
-        (self.directory / "m/app").mkdir(parents=True)
-        (self.directory / "m/app/start.sql").write_text(revision("start", "", self.tables))
-        self.central("stamp", "start", "--dir", "m", "--lineage", "app")
-        for name, body, legacy in (("child", "-- Rules: child\n-- Based On: card_bar\n", "child"),
-                                   ("whole", self.rules.replace("card_bar", "whole"), "")):
-            (self.directory / "m/app/next.sql").write_text(revision(
-                "next", "start",
-                f"INSERT INTO tapline.settling_rules (name, body) VALUES ('{name}', $r$\n{body}$r$);",
-                f"DELETE FROM tapline.settling_rules WHERE name = '{name}';"))
-            for command, expected in ((["upgrade"], legacy), (["downgrade", "start"], "card_bar")):
-                self.central(*command, "--dir", "m", "--lineage", "app")
-                self.assertEqual(self.central("sql-settings", "show")["legacy_rules"], expected)
-        self.assertIn('"zone":"UTC"', self.add_rules(self.rules + ON_TAP))
-        self.assertIn("no longer run in UTC", self.add_rules(self.rules.replace("card_bar", "renamed")))
-        self.assertEqual(self.central("sql-settings", "show")["local_time_columns"], ["sales.sold_at"])
-
     def write_revision(self, name, parent, up):
         (self.directory / "m/app").mkdir(parents=True, exist_ok=True)
         (self.directory / f"m/app/{name}.sql").write_text(revision(name, parent, up))
 
-    def assert_ambiguous(self, *words):
-        self.assertEqual(self.central(*words, code=3)["error"]["kind"], "ambiguous_time_zone")
-
-    def test_converting_a_column_that_was_settled_in_utc_must_name_the_zone(self):
-        self.install_older_release()
-        self.sql("INSERT INTO sales (card_no, dispenser_no, barrel_no, ml, paid, sold_at)"
-                 f" VALUES ('04A2B6', 1, 1, 250, 2, '{SUMMER:%F %T}')")
+    def test_deploy_says_what_the_end_of_the_utc_mode_changes_and_the_manual_repairs_it(self):
+        self.central("rules", "start")
+        self.add_rules(self.rules)
         self.write_revision("start", "", self.tables)
         self.central("stamp", "start", *APP)
-        convert = CONVERT.replace("parties ALTER starts", "sales ALTER sold_at")
-        for using in ("", "USING sold_at::timestamptz"):
-            self.write_revision("next", "start", convert.format(type="timestamp with time zone", using=using))
-            self.assert_ambiguous("upgrade", *APP)
-        (self.directory / "c.toml").write_text(f'[change]\ndir = "{self.directory}/changes"\n')
-        self.assert_ambiguous("change", "plan", "--title", "zone", "--dir", "m", "--config", "c.toml")
-        self.write_revision("next", "start", convert.format(type="timestamp(6)", using=""))
-        self.central("upgrade", "--dry-run", *APP)
-        self.write_revision("next", "start",
-                            convert.format(type="timestamptz", using="USING sold_at AT TIME ZONE 'UTC'"))
+        tap = self.serve()
+        tap.pour(at=WINTER)
+        tap.central.stop()
+        self.sql("UPDATE sales SET sold_at = sold_at - interval '1 hour';"
+                 "DELETE FROM tapline.revision_log WHERE lineage = 'sql_settings'")
+        self.write_revision("next", "start", "CREATE TABLE notes ();")
+        self.assertEqual(self.central("upgrade", *APP, code=3)["error"]["kind"], "utc_mode")
+        self.assertIn("deploy", self.central("rules", "check", code=3)["error"]["hint"])
+        asked = self.run_central("deploy", code=6)
+        for named in ("TimeZone = Europe/Berlin", "rules card_bar", "sales.sold_at", ": start.", "sql-settings"):
+            self.assertIn(named, " ".join((asked.stdout + asked.stderr).split()))
+        self.run_central("deploy", "--end-utc-mode")
         self.central("upgrade", *APP)
-        self.assertTrue(self.cluster.one(f"SELECT sold_at = '{SUMMER}' FROM sales"))
-
-    def test_a_new_partition_must_meet_the_utc_bounds_of_an_older_history(self):
-        tables = self.cluster.one("SELECT string_agg(tablename, ',') FROM pg_tables WHERE schemaname = 'public'")
-        self.sql(f"DROP TABLE {tables}; DROP FUNCTION cents, see;"
-                 "ALTER DATABASE bar SET search_path = shop, public; ALTER DATABASE bar SET timezone = 'America/Lima'")
-        partition = "CREATE TABLE {} PARTITION OF log FOR VALUES FROM ('{}') TO ('{}');".format
-        self.write_revision("start", "",
-                            "CREATE SCHEMA shop; CREATE TABLE log (at timestamptz) PARTITION BY RANGE (at);" +
-                            partition("january", "2026-01-01", "2026-02-01"))
-        replay = shlex.split(blocks("upgrading-older.md", "sh")[0])
-        self.central("upgrade", "start", *APP, **dict(word.split("=", 1) for word in replay[:2]))
-        self.sql(replay[replay.index("-c") + 1])
-        self.central("check", *APP)
-        self.central("sql-settings", "switch")
-        for bounds in (("2026-02-01", "2026-03-01"), ("2025-12-01", "2026-01-01")):
-            self.write_revision("next", "start", partition("adjacent", *bounds))
-            self.assert_ambiguous("upgrade", *APP)
-        self.write_revision("next", "start", partition("february", "2026-02-01 00:00+00", "2026-03-01"))
-        self.central("upgrade", *APP)
-        self.sql("INSERT INTO public.log VALUES ('2026-01-31 20:00-05')")
+        self.sql(blocks("reference/sql-settings.md", "sql")[-1] * 2)
+        self.assertEqual(self.sales(), [LOCAL_SALE])
 
 
 PARTIES = """
@@ -252,7 +178,6 @@ class Changes(CarryCase):
         self.sql(UNUSUAL)
         self.commit(aaaa=revision("aaaa", "0001_m1_baseline", PARTIES))
         self.good("upgrade", "--dir", self.files)
-        self.sql("DELETE FROM tapline.revision_log WHERE revision_id = '*'")
         up, down = (CONVERT.format(type=name, using=using) for name in ("timestamptz", "timestamp"))
         self.commit_with_snapshot(bbbb=revision("bbbb", "aaaa", CHATTER + up, down),
                                   cccc=revision("cccc", "bbbb", CHATTER))
@@ -274,14 +199,11 @@ class Changes(CarryCase):
         rehearsal, run = self.notices()
         self.assertRegex(rehearsal["warnings"][0], r"bbbb.sql line \d+.*to timestamptz in Europe/Berlin$")
         self.assertEqual((len(run["warnings"]), len(run["notices"]), run["omitted"]), (1, 100, 2))
-        self.good("sql-settings", "switch", "--confirm", WORD)
         self.assertEqual(self.restored_parties(), [("18:00", True)] * 2)
-        self.assertTrue(self.good("sql-settings", "show")["switched"])
 
     @only_long("sql_settings.a_change_is_rehearsed_recorded_and_restored_in_the_zone_of_the_database")
     def test_a_column_that_held_utc_is_restored_in_utc(self):
         self.convert("USING starts AT TIME ZONE 'UTC'")
-        self.good("sql-settings", "switch", "--confirm", WORD)
         self.assertEqual(self.restored_parties(), [("18:00", True), ("17:00", True)])
 
     @only_long("sql_settings.a_change_is_rehearsed_recorded_and_restored_in_the_zone_of_the_database")

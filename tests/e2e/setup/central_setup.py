@@ -98,7 +98,7 @@ class Setup(ExistingBar):
         (self.home / "backups").write_text("a file is in the way")
         before = (sorted(self.home.rglob("*")), self.config.read_text())
         weak = self.url.replace(f"//{self.cluster.USER}@", "//weak@")
-        problems = self.problems("setup", "--listen", "nowhere", "--controller", "a b", DATABASE_URL=weak)
+        problems = self.problems("setup", "--listen", "nowhere", "--device", "a b", DATABASE_URL=weak)
         self.assertEqual(set(problems), {"not_owner", "no_name", "no_contact", "no_roles",
                                          "listen_address", "bad_controller_name", "not_writable"})
         self.assertEqual(self.problems(*self.command(), DATABASE_URL=""), ["no_database", "not_writable"])

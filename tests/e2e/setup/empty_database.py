@@ -179,7 +179,7 @@ class EmptyDatabase(ExistingBar):
         self.assertIn("1500", self.shell("central takings --csv").replace(".", ""))
         visitor = Visitor(page_port)
         visitor.log_in("anna")
-        self.assertEqual(len(visitor.get("/taps").rows("taps")), 2)
+        self.assertEqual(len(visitor.get("/kegs").rows("taps")), 2)
         keg = {"as": "tap", "tap": "2", "beer": NASTY.split()[0], "size": "19 l"}
         self.assertEqual(visitor.submit("/kegs", "/keg", **keg).status, 303)
         self.assertEqual(visitor.get("/kegs").rows("kegs")[0]["Beer"], keg["beer"])

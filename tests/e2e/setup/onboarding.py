@@ -271,9 +271,9 @@ class Onboarding(PilotCase):
         self.assertIn("tapline isn't applied", error["message"])
 
     def test_diff_names_its_own_option(self):
-        code, out, err = self.verb("diff", "--from", self.url, "--to", "nonsense", files=False)
+        code, out, err = self.verb("diff", "--reference", self.url, "--compare", "nonsense", files=False)
         self.assertEqual(code, 2, f"{out}{err}")
-        self.assertIn("--to", out["error"]["message"])
+        self.assertIn("--compare", out["error"]["message"])
         self.assertNotIn("--database-url", err)
 
     # --- accepted differences --------------------------------------------------------------------

@@ -32,7 +32,7 @@ class Uninstall(ExistingBar):
         for card in cards:
             write_pour(str(journal), card, 100)
         must("tapline-agent", ["journal", "export", str(journal), "-o", str(export)])
-        self.central("import", str(export), "--controller", "bar-1")
+        self.central("import", str(export), "--device", "bar-1")
 
     def test_it_names_what_is_left_and_keeps_every_row_of_the_bar(self):
         self.create_tables()
@@ -57,7 +57,7 @@ class Uninstall(ExistingBar):
         self.central("uninstall", "--force", *CONFIRM, code=-signal.SIGKILL, TAPLINE_TEST_STOP_AT="uninstall.removed:1")
         self.assertEqual(self.cluster.one("SELECT count(*) FROM tapline.receipt"), 1)
 
-        self.central("controllers", "retire", "bar-1", "--reason", "handed back")
+        self.central("devices", "retire", "bar-1", "--reason", "handed back")
         done = self.central("uninstall", "--force", *CONFIRM)
         self.assertEqual([(left["kind"], left["subject"]) for left in done["left_behind"]], [("quarantine", "1")])
         self.assertEqual((self.schema(), self.cluster.rows(BOOKS)), (before, books))

@@ -90,7 +90,7 @@ class Secrets(unittest.TestCase):
                 for number, line in enumerate(key_lines(file)):
                     canaries[f"key of the {name}, line {number}"] = line
             self.look_at([stage.central, agent], places)
-            verbs = (["controllers", "list"], ["tls", "show", "--dir", stage.tls], ["check"], ["hold", "status"])
+            verbs = (["devices", "list"], ["tls", "show", "--tls", stage.tls], ["check"], ["hold", "status"])
             for verb in verbs:
                 done = run_command("tapline-central", [*verb, "--json"],
                                    env={"DATABASE_URL": self.with_password(stage)})

@@ -12,12 +12,10 @@ from pathlib import Path
 
 from lab import Stage, free_port, run_command, sql, wait_until
 from lab.doctor_case import IS_ROOT, may_mount
-from lab.long_run import LONG, only_long
-from lab.programs import ROOT, Central, clean_environment, program
+from lab.long_run import LONG
+from lab.programs import ROOT, clean_environment, program
 from lab.sd_card import JOURNAL, SdCard
 from lab.waiting import work_directory
-
-OLD_BIN = os.environ.get("TAPLINE_OLD_BIN")
 
 
 class ImageCase(unittest.TestCase):
@@ -29,7 +27,7 @@ class ImageCase(unittest.TestCase):
         return self.stage
 
     def statuses(self):
-        return {one["name"]: one["status"] for one in self.stage.verb("controllers", "list")["controllers"]}
+        return {one["controller"]: one["status"] for one in self.stage.verb("devices", "list")["fleet"]}
 
 
 class Tokens(ImageCase):
@@ -37,7 +35,7 @@ class Tokens(ImageCase):
         self.start_stage(taps=1)
 
     def controllers(self, *arguments, code=0):
-        done = run_command("tapline-central", ["controllers", *arguments, "--json"],
+        done = run_command("tapline-central", ["devices", *arguments, "--json"],
                            env={"DATABASE_URL": self.stage.database_url})
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return json.loads(done.stdout or "{}")
@@ -52,7 +50,7 @@ class Tokens(ImageCase):
         text = f'# Küche\r\ncentral = "{token["central"]}"\r\ntoken = "{token["token"]}"\r\n{more}'
         file.write_bytes(text.encode(encoding))
         arguments = ["enroll", "--unattended", "--file", str(file), "--state-dir", str(self.disk / device),
-                     "--json", "--wait", "1"]
+                     "--json", "--timeout", "1"]
         done = run_command("tapline-agent", arguments, env={"TAPLINE_TEST_STOP_AT": stop_at} if stop_at else None)
         self.assertNotIn(token["token"][-24:], done.stdout + done.stderr)
         if done.returncode == -signal.SIGKILL:
@@ -112,27 +110,6 @@ class Tokens(ImageCase):
         self.assertEqual(self.controllers("approve", "pi")["approved"], "pi")
         self.assertEqual(self.enroll("f", {**token, "central": f"https://127.0.0.1:{free_port()}"}),
                          "central_unreachable")
-
-    @only_long("images.test_a_token_admits_its_number_of_devices_and_replaces_none")
-    @unittest.skipUnless(OLD_BIN, "needs TAPLINE_OLD_BIN")
-    def test_older_programs_and_revisions_still_enrol(self):
-        stage, token = self.stage, self.create(2)
-        subprocess.run([f"{OLD_BIN}/tapline-agent", "enroll", stage.central.url, "--state-dir", self.disk / "old"],
-                       input=token["token"], text=True, check=True, capture_output=True, env=clean_environment())
-        self.assertEqual(self.statuses(), {"device": "pending"})
-
-        stage.cluster.create_database("old")
-        stage.database_url = stage.cluster.url("old")
-        subprocess.run([f"{OLD_BIN}/tapline-central", "upgrade"], check=True, capture_output=True,
-                       env=clean_environment({"DATABASE_URL": stage.database_url}))
-        self.controllers("token", "list", code=3)
-        for name, binary in (("by-old", f"{OLD_BIN}/tapline-central"), ("by-new", program("tapline-central"))):
-            central = Central(stage.directory, stage.database_url, name=name, tls=stage.tls)
-            central.command[0] = binary
-            self.addCleanup(central.stop)
-            central.start().wait_ready()
-            self.assertEqual(self.enroll(name, {**token, "central": central.url}), "code_wrong")
-            self.assertEqual(self.enroll(name, {"central": central.url, "token": stage.token(name)}), name)
 
 
 class Recipe(ImageCase):

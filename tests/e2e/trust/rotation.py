@@ -14,7 +14,7 @@ from unittest import mock
 
 from lab import Stage, cluster
 from lab.long_run import only_long
-from lab.old_release import OLD_BIN, needs_067108c3, old_program, use_old
+from lab.old_release import OLD_BIN, use_old
 from lab.programs import must, run_command
 from lab.waiting import free_port, wait_until
 
@@ -35,12 +35,12 @@ class Rotation(unittest.TestCase):
         return Path(self.stage.path(f"{agent.name}.state/identity.pem")).read_text()
 
     def tls(self, *words, **env):
-        return run_command("tapline-central", ["tls", *words, "--dir", self.stage.tls, "--json"],
+        return run_command("tapline-central", ["tls", *words, "--tls", self.stage.tls, "--json"],
                            env={"DATABASE_URL": self.stage.database_url, **env})
 
     def step(self, *words):
         central = self.stage.central
-        self.stage.verb("tls", *words, "--dir", self.stage.tls)
+        self.stage.verb("tls", *words, "--tls", self.stage.tls)
         reloads = central.log_text().count("SIGHUP: new")
         os.kill(central.pid, signal.SIGHUP)
         wait_until(lambda: central.log_text().count("SIGHUP: new") > reloads, 20, "a reload")
@@ -70,14 +70,14 @@ class Rotation(unittest.TestCase):
         agent.stop()
 
     def behind(self):
-        shown = run_command("tapline-central", ["fleet", "--json"], env={"DATABASE_URL": self.stage.database_url})
+        shown = run_command("tapline-central", ["devices", "--json"], env={"DATABASE_URL": self.stage.database_url})
         return {one["controller"] for one in json.loads(shown.stdout)["problems"] if one["kind"].startswith("old_")}
 
     def test_each_step_waits_for_the_device_that_is_off(self):
         stage = self.open_bar()
         near, far = self.device("near"), self.device("far")
         token = stage.token("late")
-        create = ["controllers", "token", "create", "--devices", "1", "--tls", stage.tls]
+        create = ["devices", "token", "create", "--devices", "1", "--tls", stage.tls]
         for url, code in ((self.new_url, 0), ("https://localhost:99999", 2), ("https://127.0.0.2:1", 3)):
             done = run_command("tapline-central", [*create, url], env={"DATABASE_URL": stage.database_url})
             self.assertEqual(done.returncode, code, done.stderr)
@@ -96,7 +96,7 @@ class Rotation(unittest.TestCase):
         must("tapline-agent", ["enroll", stage.central.url, "--state-dir", stage.path("late")], stdin=token + "\n")
         self.assertEqual(self.tls("rotate", "--remove-old", DATABASE_URL="").returncode, 3)
         self.assertIn("tokens_behind", self.tls("rotate", "--remove-old").stdout)
-        stage.verb("controllers", "token", "revoke", stage.cluster.one("SELECT token_id FROM tapline.image_token"))
+        stage.verb("devices", "token", "revoke", stage.cluster.one("SELECT token_id FROM tapline.image_token"))
         self.step("rotate", "--remove-old")
 
         self.assertEqual(self.tls("announce", "https://127.0.0.2:1").returncode, 3)
@@ -105,7 +105,7 @@ class Rotation(unittest.TestCase):
         self.refused("far, late", "renew", "--remove-name", "127.0.0.1")
         self.assertEqual(self.behind(), {"far", "late"})
         self.catch_up(far, "address is now")
-        stage.verb("controllers", "revoke", "late", "--reason", "gone")
+        stage.verb("devices", "revoke", "late", "--reason", "gone")
         self.step("renew", "--remove-name", "127.0.0.1")
         self.pour(near, far)
         self.assertEqual(self.identity(far).count("BEGIN CERTIFICATE"), 2)
@@ -131,21 +131,6 @@ class Rotation(unittest.TestCase):
         stage.central.start()
         self.pour(agent)
         self.assertTrue(self.identity(agent).startswith(f"central https://{address}\n"))
-
-    @needs_067108c3
-    def test_the_old_release_works_with_the_new_files(self):
-        stage = self.open_bar()
-        old, new = use_old(self.device("old")), self.device("new")
-        self.step("rotate")
-        self.step("announce", self.new_url)
-        self.catch_up(new, "address is now")
-        self.pour(old)
-        self.refused("old (older agent)", "rotate", "--finish")
-        self.step("rotate", "--finish", "--force")
-        self.pour(old, use_old(new))
-        # Its rotations can't be cross-signed, so they need the check.
-        subprocess.run([old_program("tapline-central"), "tls", "rotate", "--dir", stage.tls], check=True)
-        self.assertEqual(self.tls("rotate", "--finish", DATABASE_URL="").returncode, 3)
 
     def open_bar_with_fake_date(self):
         """Returns a function that sets the day for all programs, PostgreSQL too."""

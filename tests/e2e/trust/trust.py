@@ -112,9 +112,8 @@ class Trust(unittest.TestCase):
                 self.assertNotIn(canary, text, f"{what} in {place}")
         for state in ("bar-1.state/identity.pem", "tls/ca.key", "tls/server.pem"):
             self.assertEqual(os.stat(stage.path(state)).st_mode & 0o777, 0o600)
-        listed = {one["name"]: one for one in stage.verb("controllers", "list")["controllers"]}
-        self.assertEqual(listed["bar-1"]["status"], "enrolled")
-        self.assertEqual(listed["bar-2"]["taps"], [2])
+        self.assertEqual(stage.verb("devices", "show", "bar-1")["status"], "enrolled")
+        self.assertEqual(stage.cluster.one("SELECT tap_id FROM tapline.controller_tap WHERE controller = 'bar-2'"), 2)
 
     def key_line(self, path):
         with open(path, encoding="utf-8") as file:
@@ -129,7 +128,7 @@ class Trust(unittest.TestCase):
         self.assertEqual(self.post("/v1/renew", {"csr": ""})[:2], (403, "no_certificate"))
         # Another authority that knows the name.
         other = stage.path("other")
-        must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--dir", other])
+        must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--tls", other])
         key, csr = request_for(stage.directory)
         with open(stage.path("csr"), "w", encoding="utf-8") as file:
             file.write(csr.replace("anything", "bar-1"))
@@ -237,11 +236,11 @@ class Trust(unittest.TestCase):
         stage.add_tap(agent.journals[0], 1, count=30, rate=100).start()
         stage.finish_taps()
         self.agree()
-        negative_tap = run_command("tapline-central", ["controllers", "taps", "bar-1", "--tap", "-1"],
+        negative_tap = run_command("tapline-central", ["devices", "taps", "bar-1", "--tap", "-1"],
                                env={"DATABASE_URL": stage.database_url})
         self.assertEqual(negative_tap.returncode, 2, negative_tap.stdout)
         for already in (False, True):
-            made = stage.verb("controllers", "revoke", "bar-1", "--reason", "stolen on Saturday")
+            made = stage.verb("devices", "revoke", "bar-1", "--reason", "stolen on Saturday")
             self.assertEqual(made["already"], already)
         self.assertEqual(self.hello(identity=self.identity(state))[:2], (403, "revoked"))
         stage.add_tap(agent.journals[0], 1, count=30, rate=100).start()
@@ -304,7 +303,7 @@ class Trust(unittest.TestCase):
         self.assertIn("devices approve bar-1", self.status(agent)["hold_reason"])
         self.assertEqual(self.post(f"/v1/journals/{JOURNAL}/1/pours", {}, identity=self.identity(state))[:2],
                          (503, "pending"))
-        stage.verb("controllers", "approve", "bar-1")
+        stage.verb("devices", "approve", "bar-1")
         agent.stop()
         agent.start()
         self.agree()
@@ -326,7 +325,7 @@ class Trust(unittest.TestCase):
             return run_command("tapline-agent", ["status", "--status-file", agent.status_file]).stdout
 
         wait_until(lambda: "next heartbeat" in said(), 20, said)
-        widened = run_command("tapline-central", ["controllers", "taps", "bar-1", "--tap", "1", "--tap", "2"],
+        widened = run_command("tapline-central", ["devices", "taps", "bar-1", "--tap", "1", "--tap", "2"],
                               env={"DATABASE_URL": stage.database_url})
         self.assertIn("quarantine retry --all", widened.stdout)
         for (number,) in stage.cluster.rows("SELECT quarantine_id FROM tapline.quarantine"):
@@ -352,7 +351,7 @@ class Trust(unittest.TestCase):
         stage = self.stage_with()
         state = stage.enroll("bar-1")
         pid = stage.central.pid
-        must("tapline-central", ["tls", "renew", "--dir", stage.tls])
+        must("tapline-central", ["tls", "renew", "--tls", stage.tls])
         os.kill(pid, 1)  # SIGHUP
         wait_until(lambda: "SIGHUP" in stage.central.log_text(), 10, "central reads its certificates again")
         self.assertEqual(self.hello(identity=self.identity(state))[0], 200)
@@ -380,11 +379,11 @@ class Trust(unittest.TestCase):
 
         pours(20)
         for _ in range(2):  # again: nothing more happens
-            must("tapline-central", ["tls", "rotate", "--dir", stage.tls])
+            must("tapline-central", ["tls", "rotate", "--tls", stage.tls])
         self.hang_up()
         renewed(2)
         for _ in range(2):
-            must("tapline-central", ["tls", "rotate", "--finish", "--dir", stage.tls])
+            must("tapline-central", ["tls", "rotate", "--finish", "--tls", stage.tls])
         self.hang_up()
         agent.stop()
         agent.start()

@@ -75,7 +75,7 @@ class TwoMachines(unittest.TestCase):
         agent.start()  # reaches /v1/renew only, and goes on
         self.agree()
 
-        stage.verb("controllers", "revoke", "bar-1", "--reason", "stolen")
+        stage.verb("devices", "revoke", "bar-1", "--reason", "stolen")
         self.assertEqual(self.hello(identity=identity), (403, "revoked"))
         self.pours(journal, 10)
         wait_until(lambda: "revoked" in agent.log_text(), 20, "the agent hears of it")
@@ -112,7 +112,7 @@ class TwoMachines(unittest.TestCase):
 
     def certificate_of_another_authority(self, name):
         other = self.stage.path("other")
-        must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--dir", other])
+        must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--tls", other])
         key, csr = request_for(self.stage.directory)
         path = self.stage.path("csr")
         with open(path, "w", encoding="utf-8") as file:

@@ -83,7 +83,7 @@ class OwnTables(RekeyCase):
 
     def run_contract(self, key_type):
         self.create()
-        self.write_phases("guests", "--to", key_type)
+        self.write_phases("guests", "--type", key_type)
         self.up("heads")
         if key_type == "uuid":
             rules = RULES.replace("guest_id", "guest_uuid").replace("$3::bigint", "$3::uuid")

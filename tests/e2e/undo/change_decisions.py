@@ -5,7 +5,6 @@ import unittest
 
 from lab import wait_until
 from lab.carry_case import BACK, CarryCase
-from lab.change_case import WORD
 from lab.kept import begins_with
 from lab.long_run import only_long
 
@@ -110,23 +109,6 @@ class Decisions(CarryCase):
         self.decide()
         self.check_decisions_are_lost("--charge-again")
         self.assertEqual(self.stage.cluster.rows("SELECT seq FROM tapline.correction ORDER BY 1"), [(1,), (2,), (2,)])
-
-    @only_long(SHORTER)
-    def test_the_upgrade_that_brought_the_tables_is_rolled_back_only_with_its_losses(self):
-        self.stage.central.stop()
-        self.good("downgrade", "t0009_page")
-        self.stage.central.start().wait_ready()
-        self.commit()
-        self.prepared()
-        self.pour_and_run()
-        self.decide()
-        before = self.rows()
-        error = self.verb("change", "recover", "--confirm", WORD, "--spread", "0")[1]["error"]
-        self.assertIn("--restore", error["hint"])
-        self.assertEqual(self.rows(), before)
-        self.check_decisions_are_lost()
-        left_ml = self.stage.cluster.one("SELECT current_volume_ml FROM kegs WHERE keg_id = %s", (self.keg,))
-        self.assertEqual(left_ml, 9000)
 
     @only_long(SHORTER)
     @begins_with(CarryCase.more_is_done)

@@ -118,7 +118,7 @@ class Devices(ChangeCase):
         self.stage.add_agent(journal, "bar-2", state_dir=state).start()
         self.stage.add_tap(journal, 2, count=20, rate=500).run()
         wait_until(lambda: self.stage.settled() == 20, 90, "pours of the new device")
-        self.good("controllers", "revoke", "bar-1", "--reason", "stolen")
+        self.good("devices", "revoke", "bar-1", "--reason", "stolen")
         self.good(*BACK, "--restore")
         self.assertEqual(self.stage.settled(), 20)
         self.assertEqual(self.stage.cluster.rows("SELECT name, status FROM tapline.controller ORDER BY name"),

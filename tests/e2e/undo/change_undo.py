@@ -8,14 +8,12 @@ import re
 import shlex
 import subprocess
 import unittest
-from unittest import mock
 
 from lab import run_command, wait_until
 from lab.carry_case import CarryCase
 from lab.change_case import WORD, revision
 from lab.kept import begins_with
 from lab.long_run import only_long
-from lab.old_release import OLD_BIN, needs_067108c3
 from lab.programs import clean_environment, program
 from lab.rekey_case import RekeyCase
 
@@ -133,20 +131,6 @@ class Undo(CarryCase):
             f"CASE WHEN pour_id = '{free}' THEN 0 WHEN created_at > '{happy_hour}' THEN 5 ELSE 10 END")
 
     @only_long(SHORT)
-    @needs_067108c3
-    def test_the_prices_of_a_change_that_an_earlier_release_ran_are_found(self):
-        self.good("downgrade", "t0009_page", "--discard-rows")
-        with mock.patch.dict(os.environ, TAPLINE_BIN=OLD_BIN):
-            self.a_typo_is_approved()
-            self.good("change", "run", "--confirm", WORD, "--spread", "0")
-        self.open_tap()
-        self.pour(4)
-        self.assertEqual(len(self.good(*UNDO)["charges"]["warnings"]), 1)
-        for _ in range(2):
-            self.good(*CORRECT, "--reason", "typo")
-            self.assert_guests_paid("10")
-
-    @only_long(SHORT)
     def test_a_downgrade_that_fails_on_newer_rows_gives_way_to_a_restore(self):
         alter = "ALTER TABLE beverages ALTER name TYPE varchar({});"
         self.commit(aaaa=revision("aaaa", "0001_m1_baseline", alter.format(300), alter.format(100)))
@@ -230,7 +214,7 @@ class OwnTables(RekeyCase):
     def test_a_key_conversion_is_undone_once_the_loss_of_chosen_uuids_is_accepted(self):
         self.create()
         before = self.dump()
-        self.write_phases("beverages", "--to", "uuid")
+        self.write_phases("beverages", "--type", "uuid")
         self.commit()
         self.prepared()
         self.assertEqual(self.run_it()[0], 0)

@@ -52,7 +52,7 @@ class Home {
 
   private:
     static fs::path base() {
-        return access("/dev/shm", W_OK) == 0 ? fs::path("/dev/shm") : fs::temp_directory_path();
+        return ::access("/dev/shm", W_OK) == 0 ? fs::path("/dev/shm") : fs::temp_directory_path();
     }
 
     fs::path path_;

@@ -49,17 +49,6 @@ SELECT string_agg(concat_ws(' ', glass, "Size", cold), ', ' ORDER BY client_tx_i
     CHECK_THAT(stored(), Catch::Contains("late"));
 }
 
-TEST_CASE_METHOD(ValuesFixture, "Values are stored as soon as their table exists", "[values]") {
-    session.run("ALTER TABLE tapline.pour_value RENAME TO not_yet");
-    add("a", {{"x", 1.5}});
-    deliver();
-    session.run("ALTER TABLE tapline.not_yet RENAME TO pour_value");
-    add("b", {{"x", 2.5}});
-    deliver();
-    CHECK(bar.number("SELECT count(*) FROM pours") == 2);
-    CHECK(stored() == R"({"x": 2.5})");
-}
-
 TEST_CASE("A malformed Added Column line is refused", "[values]") {
     for (const std::string line : {"", "a, b", "pours.a", "a text", "a =", "amount_charged"}) {
         const std::string body = "-- Rules: x\n-- Based On: bar_0001\n-- Added Column: " + line;

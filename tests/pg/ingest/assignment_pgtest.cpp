@@ -147,12 +147,8 @@ TEST_CASE("A late pour waits if a change of its card may not have been recorded"
             "ALTER TABLE cards ENABLE REPLICA TRIGGER tapline_note_card_guest; " + hand_over
         );
     }
-    SECTION("it is dropped, in a database that can't store lapses") {
-        f.session.run(
-            "DROP TABLE tapline.history_watch; DROP TRIGGER tapline_note_card_guest ON cards; " +
-            hand_over
-        );
-        bar::store_history_lapses(f.session);
+    SECTION("it is dropped") {
+        f.session.run("DROP TRIGGER tapline_note_card_guest ON cards; " + hand_over);
     }
     SECTION("it is back") {
         run_unrecorded(true);
@@ -459,20 +455,6 @@ TEST_CASE("A pour in quarantine may have used up the next one's pending row", "[
     f.backend.authorise(1, 1, AssignmentFixture::at(300), "0.0140");
     f.deliver(20);
     CHECK(f.bar.text("SELECT count(*) FROM tapline.quarantine") == "2");
-}
-
-TEST_CASE("No authorisation dates a pour while bookings leave no receipt", "[assignment]") {
-    AssignmentFixture f("0016");
-    f.session.run("DROP TABLE tapline.period CASCADE");
-    f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));
-    f.backend.authorise(1, 1, AssignmentFixture::at(100), "0.0045");
-    f.backend.sync(1, AssignmentFixture::at(120), "pour-1", 1'000);
-    f.swap_keg(200);
-    f.backend.authorise(1, 1, AssignmentFixture::at(300), "0.0140");
-    f.record(10);
-    f.deliver(20);
-    REQUIRE(f.bar.text("SELECT count(*) FROM tapline.receipt") == "0");
-    CHECK(f.bar.quarantined_code() == "assignment_uncertain");
 }
 
 TEST_CASE("No authorisation dates a pour whose own may be lost in a gap", "[assignment]") {

@@ -166,6 +166,19 @@ TEST_CASE("A device's roots that couldn't be stored are stored by its next hello
     CHECK(f.responder.is_repetition(f.request, f.served));
 }
 
+TEST_CASE("Roots and address are unknown once a device stops reporting them", "[heartbeat]") {
+    HeartbeatFixture f;
+    const std::string known_sql =
+        "SELECT num_nonnulls(root_ids, issuer_id, address) FROM tapline.device_trust";
+    f.request.caller.emplace().name = f.request.hello.controller;
+    f.request.hello.trust = {{"a", "b"}, "b", "https://central.example:8443"};
+    f.full();
+    CHECK(f.bar.number(known_sql) == 3);
+    f.request.hello.trust.reset();
+    f.full();
+    CHECK(f.bar.number(known_sql) == 0);
+}
+
 TEST_CASE("News from the device or of the CA needs a full hello, and so does age", "[heartbeat]") {
     HeartbeatFixture f;
     wire::Hello& hello = f.request.hello;

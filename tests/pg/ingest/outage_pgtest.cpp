@@ -380,35 +380,30 @@ TEST_CASE("A NOT NULL column stops only the pours that have no pending row", "[o
     f.check_books(700);
 }
 
-TEST_CASE("A gateway role settles with the grants of the previous release", "[outage]") {
+TEST_CASE("A gateway role settles only with the privileges of the optional sections", "[outage]") {
     OutageFixture f;
     f.session.run("ALTER TABLE cards DROP guest_id; CREATE ROLE outage_gateway LOGIN");
-    const auto grant = [&f] {
-        access::run_grants(f.session, access::plan_gateway_grants(f.session, "outage_gateway"));
-    };
+    access::run_grants(f.session, access::plan_gateway_grants(f.session, "outage_gateway"));
     const auto deliver_as_gateway = [&f] {
         bar::forget_rules();
         f.session.run("SET ROLE outage_gateway");
         f.deliver();
-        auto denied = bar::choose_rules(f.session).rules->denied_sections;
         f.session.run("RESET ROLE");
-        return denied;
     };
-    grant();
-    f.session.run(
-        "REVOKE SELECT ON audit_logs, shifts, shift_reports FROM outage_gateway;"
-        "REVOKE SELECT (keg_id, poured_at) ON pours FROM outage_gateway"
-    );
+    f.session.run("REVOKE SELECT ON audit_logs FROM outage_gateway; SET ROLE outage_gateway");
+    bar::forget_rules();
+    CHECK_THROWS_WITH(bar::choose_rules(f.session), Catch::Contains("SELECT on audit_logs"));
+    f.session.run("RESET ROLE");
+    CHECK(access::grant_rights_of_rules(f.session) == std::vector<std::string>{"outage_gateway"});
     f.pour_at(10, "a", 400);
     f.pour_at(20, "b", 300);
     f.book_at(60, 300);
     f.pour_at(70, "empty", 0);
-    CHECK_FALSE(deliver_as_gateway().empty());
+    deliver_as_gateway();
     f.check_books(700);
-    grant();
     f.power_cut_at(100, 450);
     f.pour_at(200, "c", 100);
-    CHECK(deliver_as_gateway().empty());
+    deliver_as_gateway();
     CHECK(f.quarantined() == "cut-100 interrupted");
     f.power_cut_at(300, 200);
     f.session.run("UPDATE tapline.controller SET status = 'revoked'; SET ROLE outage_gateway");

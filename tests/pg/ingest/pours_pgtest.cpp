@@ -265,8 +265,7 @@ TEST_CASE("A refused correction changes nothing", "[pours]") {
         {"ALTER TABLE guests ADD CHECK (balance < 100)", "out_of_range"},
         {"INSERT INTO tapline.period VALUES (1, now(), 'x', 'x')", "period_closed"},
         {fmt::format("UPDATE tapline.receipt SET guest_id = '{}'", pours::erased_guest_id),
-         "guest_erased"},
-        {"DROP TABLE tapline.period CASCADE", "behind_head"}};
+         "guest_erased"}};
     for (const auto& [sql, code] : obstacles) {
         const pg::Transaction undone(f.session, sql);
         CHECK(refusal(f, voiding("a")) == code);
@@ -384,7 +383,7 @@ TEST_CASE("A flag stays unseen until it is marked, however old it is", "[pours]"
         "UPDATE tapline.receipt SET settled_at = settled_at - interval '9 days';"
         " UPDATE tapline.flag_watermark SET seen_before = seen_before - interval '9 days'"
     );
-    const auto shown = pours::count_unseen(f.session).value();
+    const auto shown = pours::count_unseen(f.session);
     CHECK(shown.pours == 1);
     f.drink("d", 100);
     const pours::SeenRequest request{
@@ -398,7 +397,7 @@ TEST_CASE("A flag stays unseen until it is marked, however old it is", "[pours]"
     CHECK(f.find(&Filter::unseen, true) == "dc");
     f.apply(voiding("c"));
     CHECK(f.find(&Filter::unseen, true) == "d");
-    CHECK(pours::count_unseen(f.session)->pours == 1);
+    CHECK(pours::count_unseen(f.session).pours == 1);
     CHECK(
         f.bar.number(
             "SELECT (seen_before > now() - interval '2 days')::int FROM tapline.flag_watermark"
@@ -411,7 +410,7 @@ TEST_CASE("An overdraft by a small tail keeps its flag, but nobody has to see it
     f.session.run("UPDATE guests SET balance = 1.79");
     f.drink("c", 403, 1, 5);
     CHECK(f.find(&Filter::flags, settle::flag_overdrawn) == "c");
-    CHECK(pours::count_unseen(f.session)->pours == 0);
+    CHECK(pours::count_unseen(f.session).pours == 0);
     f.drink("d", 403, 1, 5);
     CHECK(f.find(&Filter::unseen, true) == "d");
     CHECK(pours::mark_seen(f.session, {std::nullopt, pours::reported_flags, {}, "anna"}) == 1);

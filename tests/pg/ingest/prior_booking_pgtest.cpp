@@ -6,9 +6,8 @@
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/search.hpp"
 #include "central/ingest/reconcile/late_pours.hpp"
-#include "central/ingest/settle/core/hold_guard.hpp"
-#include "central/ingest/settle/missing_receipts.hpp"
 #include "central/ingest/settle/recovery/carry.hpp"
+#include "central/ingest/settle/rows.hpp"
 #include "tests/pg/ingest/outage_fixture.hpp"
 #include "tests/support/within.hpp"
 
@@ -97,7 +96,7 @@ TEST_CASE("A booking by hand gets a receipt, and a mistyped amount is flagged", 
         f.receipt_flags() ==
         (typed_cents == 400 ? "booked_by_staff" : "price_differs booked_by_staff")
     );
-    CHECK(pours::count_unseen(f.session).value().pours == (typed_cents == 400 ? 0 : 1));
+    CHECK(pours::count_unseen(f.session).pours == (typed_cents == 400 ? 0 : 1));
 }
 
 TEST_CASE("A booking on the next keg is flagged, and one at its own price isn't", "[booking]") {
@@ -136,7 +135,7 @@ TEST_CASE("A doubtful booking stays flagged when it is resent after a restore", 
     CHECK_THAT(
         restored.receipt_flags(), Catch::Contains(doubt) && !Catch::Contains("history_lost")
     );
-    CHECK(pours::count_unseen(restored.session).value().pours == 1);
+    CHECK(pours::count_unseen(restored.session).pours == 1);
     CHECK(restored.paid_cents() == live.paid_cents());
 }
 
@@ -262,29 +261,41 @@ TEST_CASE(
     CHECK(reconcile::find_late_pours(reconcile::Books(f.session), 10).count == 1);
 }
 
-TEST_CASE("An import supplies the receipts that an earlier release left out", "[booking]") {
+TEST_CASE("Acknowledged rows without a receipt are not charged when resent", "[booking]") {
     BookingFixture f;
     for (const int number : {1, 2, 3}) {
         f.pour_at(100 * number, fmt::format("pour{}", number), 400);
         f.book_at(100 * number + 20, 400, fmt::format("00000{}", number));
     }
-    f.pour_at(400, "refused", 300);
-    f.sync_at(406, "refused", 300, true);
-    f.recorded = 3;
     f.deliver();
     f.session.run("DELETE FROM tapline.receipt WHERE seq > 1");
     f.session.run("DELETE FROM pours WHERE client_tx_id = 'pour3'");
-    const auto import = [&f] {
-        pg::Transaction transaction(f.session);
-        settle::begin_writing(f.session);
-        const auto added = settle::store_missing_receipts(f.session, f.journal.all(), 4, {});
-        transaction.commit();
-        return fmt::format("{} receipts, {} unpaid", added.receipts, added.unpaid);
-    };
-    CHECK(import() == "1 receipts, 1 unpaid");
-    CHECK(import() == "0 receipts, 0 unpaid");
-    CHECK(f.receipt_flags() == "booked_by_staff, booked_by_staff");
+    f.send_batch(f.journal.all());
+    CHECK(f.receipt_flags() == "booked_by_staff");
+    CHECK(f.quarantined().empty());
     CHECK(f.paid_cents() == 1'200);
+}
+
+TEST_CASE("A refused pour that an import has stored as unpaid can be resolved", "[booking]") {
+    BookingFixture f;
+    f.pour_at(10, "refused", 300);
+    f.sync_at(16, "refused", 300, true);
+    const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
+    const auto sent = settle::prepare("", f.journal.all(), now.count()).value();
+    settle::SettleRow row;
+    row.journal_id = &sent.batch.journal_id;
+    row.epoch = sent.batch.epoch;
+    row.revision = &sent.batch.revision;
+    row.raw = &sent.batch.rows.front();
+    row.hash = &sent.rows.front().hash;
+    row.pour = &sent.rows.front().pour;
+    row.time = &sent.rows.front().time;
+    row.decision = Rejection{"legacy_unpaid", "the backend refused this pour"};
+    REQUIRE(settle::keep_rows(f.session, {row}) == 1);
+    CHECK(settle::find_quarantined(f.session, 1).code == "legacy_unpaid");
+    f.resolve_all();
+    CHECK(f.quarantined().empty());
+    CHECK(f.paid_cents() == 300);
 }
 
 TEST_CASE("A booking in a closed period gets no receipt and is not charged again", "[booking]") {

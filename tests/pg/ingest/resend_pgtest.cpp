@@ -307,7 +307,7 @@ TEST_CASE_METHOD(RestoreFixture, "A pour that runs during a gap's mark isn't fla
 }
 
 TEST_CASE_METHOD(RestoreFixture, "Pours are flagged from a gap's start to its mark", "[resend]") {
-    REQUIRE(settle::record_restore(session, bar.text("SELECT now() - interval '2 hours'")));
+    settle::record_restore(session, bar.text("SELECT now() - interval '2 hours'"));
     static_cast<void>(deliver(add_pour(journal, 150)));
     static_cast<void>(deliver(add_pour(journal, 90)));
     const std::int64_t id = gaps().at(0).id;

@@ -10,6 +10,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
+#include "central/db/compat/blockers.hpp"
 #include "central/ingest/fleet/devices/retire.hpp"
 #include "central/ingest/fleet/hello_responder.hpp"
 #include "central/ingest/rollout/control.hpp"
@@ -177,7 +178,7 @@ TEST_CASE("Concurrent hellos get only the first turns, and a success adds one", 
 
     rollout::Plan plan = rollout::read_plan(taps.session);
     plan.rollouts.front().successes = 10'000;
-    const auto decision = rollout::decide(plan, {.device = "tap-9", .supported = true});
+    const auto decision = rollout::decide(plan, {.device = "tap-9", .has_report = true});
     CHECK(decision.move.value().max_at_once == rollout::highest_at_once);
 }
 
@@ -380,11 +381,26 @@ TEST_CASE("Devices that can't take part are served, listed and given no order", 
     }
     taps.hello(6).controller = "tap-5";
     taps.apply(6);
-    CHECK(taps.status() == "running: old_agent refuses_remote other_chain queued at_target");
+    CHECK(taps.status() == "running: never_seen refuses_remote other_chain queued at_target");
     CHECK(taps.overview().counts.at(0).devices == 3);
     fleet::retire_journal(taps.session, "tap-5", journal_id(5), "new card", "anna");
-    CHECK(taps.status() == "waiting: old_agent refuses_remote other_chain at_target");
+    CHECK(taps.status() == "running: never_seen refuses_remote other_chain at_target");
     CHECK(taps.overview().counts.at(2).revision == "rev2");
+}
+
+TEST_CASE("A journal whose agent stops reporting no longer counts as migrated", "[rollout]") {
+    RolloutFixture taps(1);
+    taps.start(rollout_files(1));
+    taps.apply(1);
+    CHECK(taps.status() == "done: at_target");
+    taps.session.run("UPDATE tapline.controller SET status = 'enrolled'");
+    CHECK(compat::blockers(taps.session, "rev1").empty());
+    taps.hello(1).user_revisions.reset();
+    for (int hellos = 0; hellos < 2; ++hellos) {
+        taps.reply(1);
+        CHECK(taps.status() == "running: never_seen");
+        CHECK(compat::blockers(taps.session, "rev1").at(0).reason == compat::Reason::not_reported);
+    }
 }
 
 TEST_CASE("A rollout can wait until each bar is closed", "[rollout]") {

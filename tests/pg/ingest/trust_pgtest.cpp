@@ -315,7 +315,7 @@ INSERT INTO tapline.alert_outbox (receiver, message) VALUES ('r', 'sent');
 )sql");
     const pg::Transaction reading(failed.session);
     pg::Transaction writing(restored.session);
-    change::carry_records(failed.session, restored.session, std::nullopt);
+    change::carry_records(failed.session, restored.session, {});
     writing.commit();
 
     CHECK(

@@ -64,7 +64,7 @@ INSERT INTO tapline.rollout (rollout_id, target, is_rollback, all_devices, start
 
 TEST_CASE_METHOD(UserContractFixture, "Each journal that isn't ready blocks", "[user contract]") {
     journal.hello(session);
-    CHECK(reasons() == "old_agent");
+    CHECK(reasons() == "not_reported");
     report("", "", ' ');
     CHECK(reasons() == "writes_old");
     report("b", "b", 'f');

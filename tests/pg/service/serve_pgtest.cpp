@@ -45,9 +45,12 @@ TEST_CASE("Serve.RefusesADatabaseBehindHeadAndNamesTheCure") {
     CHECK(refusal_of([&] { cli::serve(serve_options_for(database)); }).code() == "behind_head");
 }
 
-TEST_CASE("Serve.RefusesARevisionOfOursThatItHasNoFileFor") {
+TEST_CASE("Serve.RefusesASchemaThatNamesALaterCentral") {
     TestDatabase database;
-    database.connect().run("UPDATE tapline.alembic_version SET version_num = 't0999_future'");
+    database.connect().run(
+        "UPDATE tapline.alembic_version SET version_num = 't0999_future';"
+        "INSERT INTO tapline.setting (key, value) VALUES ('oldest_central', 't0998_future')"
+    );
     const Error error = refusal_of([&] { cli::serve(serve_options_for(database)); });
     CHECK(error.code() == "unknown_revision");
     CHECK(exit_code(error.kind()) == 3);
@@ -55,25 +58,23 @@ TEST_CASE("Serve.RefusesARevisionOfOursThatItHasNoFileFor") {
 }
 
 TEST_CASE("Serve.TheBarsOwnRevisionsAreItsOwnBusiness") {
-    const revision::LineageSet set = revision::load_lineages({});
-    CHECK_NOTHROW(cli::check_at_head(set, {{"0002_m2_visit_model"}, set[1].lineage.heads()}));
     TestDatabase database;
     pg::Session session = database.connect();
     session.run("UPDATE public.alembic_version SET version_num = '0002_m2_visit_model'");
-    CHECK_FALSE(cli::obstacle_in_schema(set, session));
+    CHECK_FALSE(cli::obstacle_in_schema(session));
 }
 
 TEST_CASE("Serve.ADatabaseTakenDownBesideItIsAnObstacle") {
     TestDatabase database;
     pg::Session session = database.connect();
+    CHECK_FALSE(cli::obstacle_in_schema(session));
     const revision::LineageSet set = revision::load_lineages({});
-    CHECK_FALSE(cli::obstacle_in_schema(set, session));
     revision::RunOptions options;
     options.connect.url = database.url();
-    revision::Runner(set, options).downgrade("base");
-    const auto obstacle = cli::obstacle_in_schema(set, session);
+    revision::Runner(set, options).downgrade("t0024_values");
+    const auto obstacle = cli::obstacle_in_schema(session);
     REQUIRE(obstacle);
-    CHECK(obstacle->find("at base and has to be at 0001_m1_baseline") != std::string::npos);
+    CHECK(obstacle->contains("is at t0024_values"));
 }
 
 TEST_CASE("Serve.RefusesPoursColumnsThatItDoesNotFill") {

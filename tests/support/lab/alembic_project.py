@@ -89,8 +89,8 @@ class ImportCase(unittest.TestCase):
         command = ["import-alembic", self.project, "--json", *arguments]
         if "--alembic" not in arguments:
             command += ["--alembic", quick_alembic()]
-        if "--check" not in arguments:
-            command += ["--to", to or self.files]
+        if "--verify" not in arguments:
+            command += ["--dir", to or self.files]
         # A database that must never be touched: its `%40` would even end env.py.
         hostile = {"DATABASE_URL": f"postgresql://bar:p%40ss@/bar?host={self.directory}", "PGHOST": self.directory}
         done = run_command("tapline-central", command, env={**hostile, **(env or {})}, timeout_s=540)

@@ -60,7 +60,7 @@ class Load:
         adopt(journal)
         prefix, host = self.route(number)
         url = f"https://{host}:{cluster.settings['PUBLIC_PORT']}"
-        token = cluster.command(cluster.apps[0], "controllers", "enroll", name, "--tap", str(number))["token"]
+        token = cluster.command(cluster.apps[0], "devices", "enroll", name, "--tap", str(number))["token"]
         must("tapline-agent", ["enroll", url, "--state-dir", str(state)], stdin=token, before=prefix)
         run = [program("tapline-agent"), "run", "--central", url, "--journal", journal, "--state-dir", state,
                "--status-file", state / "status"]

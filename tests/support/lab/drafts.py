@@ -46,7 +46,7 @@ class DraftCase(unittest.TestCase):
         for file in self.revisions.glob("draft*.sql"):
             file.unlink()
         (self.revisions / "start.sql").write_text(START.format(before))
-        report = self.central("revision", "-m", "x", "--rev-id", "draft", "--from", "-", *flags, stdin=after)
+        report = self.central("revision", "-m", "x", "--rev-id", "draft", "--from-schema", "-", *flags, stdin=after)
         self.file = pathlib.Path(report["revisions"][0]["file"])
         return report
 

@@ -231,7 +231,7 @@ class ExampleCluster:
     def start_centrals(self, central):
         first, second = self.apps
         names = [f"--name={name}" for name in (PUBLIC_NAME, first.address, second.address)]
-        first.run(central, "tls", "init", *names, "--dir", first.path("/etc/tapline/tls"))
+        first.run(central, "tls", "init", *names, "--tls", first.path("/etc/tapline/tls"))
         shutil.copytree(first.path("/etc/tapline/tls"), second.path("/etc/tapline/tls"))
         for machine in self.apps:
             self.install_central(machine, central)

@@ -20,10 +20,9 @@ from .live_tap import columns_of, insert_sql
 from .programs import ROOT, Central, Program, clean_environment, program
 from .waiting import PATIENCE, free_port, wait_until, work_directory
 
-OLD_RELEASE = "ec4d1831"
-# These managed bars open with the programs of the release that they name.
-UPGRADING = (f"managed@{OLD_RELEASE}", "managed@2e3f6555", "managed@6153e336")
-KINDS = ("managed", "alembic", "owner", "recording", "visits", *UPGRADING)
+# This managed bar opens with the programs of the previous release.
+UPGRADING = "upgrading"
+KINDS = ("managed", "alembic", "owner", "recording", "visits", UPGRADING)
 CONFIRM = "--confirm bar-PROD-OK"
 COMMAND_LIMIT_S = 300
 SERVER_SETTINGS = """alerts.ignore = ["clock_synchronized"]  # The test's machine may have no time server.
@@ -64,21 +63,15 @@ class Server:
         self.central = Central(str(self.home), port=self.port, tls=str(self.config.parent / "tls"),
                                config=str(self.config))
         self.pis: dict[int, Pi] = {}
-        self.can_upgrade = kind in UPGRADING
+        self.can_upgrade = kind == UPGRADING
 
     @property
     def url(self) -> str:
         return unquote(self.cluster.url("bar")).replace(f"//{Cluster.USER}@", "//owner@")
 
-    @property
-    def is_old(self) -> bool:
-        """The programs are those of OLD_RELEASE, which lacks much. Also true if TAPLINE_BIN names them."""
-        return os.path.basename(self.programs).startswith(OLD_RELEASE)
-
     def set_up(self) -> None:
         if self.can_upgrade:
-            release = self.kind.partition("@")[2]
-            self.programs = subprocess.run([f"{ROOT}/tests/support/old_release", release], check=True, text=True,
+            self.programs = subprocess.run([f"{ROOT}/tests/support/old_release"], check=True, text=True,
                                            stdout=subprocess.PIPE).stdout.strip()
         self.cluster.start()
         rights = "CREATEDB" if self.kind == "owner" else "SUPERUSER"
@@ -100,8 +93,6 @@ class Server:
             (self.project / "db/env.py").write_text(ENV_PY)
             self.write_alembic_revision("0001_m1_baseline", BASELINE + TO_0016 * self.has_visits, "")
             self.must("alembic upgrade head")
-        elif self.is_old:
-            self.cluster.rows("SET ROLE owner;" + BASELINE)
         else:
             return "--record-only" if self.kind == "recording" else "--charge"
         return ""

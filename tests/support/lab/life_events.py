@@ -196,8 +196,7 @@ class Life:
         pi.written_columns.add(name)
         self.pour_at(pi, name)
         self.has_odd_value = True
-        if not self.server.is_old:
-            wait_until(lambda: "value_misfit" in self.problem_codes(), SENT_AFTER_APPROVAL_S, "status names it", 3)
+        wait_until(lambda: "value_misfit" in self.problem_codes(), SENT_AFTER_APPROVAL_S, "status names it", 3)
 
     def top_up(self) -> None:
         self.model.top_up(self.dice.randrange(GUESTS), self.dice.randrange(100, 9000))
@@ -465,11 +464,8 @@ class Life:
         """Follows docs/upgrading.md."""
         server = self.server
         server.programs, server.can_upgrade = os.path.dirname(program("tapline-central")), False
+        self.operator.insist(f"cd / && tapline-central deploy {CONFIRM}")
         server.start_central()
-        self.operator.insist(f"tapline-central change apply {CONFIRM}")
-        if has_news(self):  # That change has applied the project's PostgreSQL revisions too.
-            self.is_deploying = True
-            self.planned.append(self.deployed.commit)
         for pi in server.pis.values():
             pi.agent.command[0] = program("tapline-agent")
         for pi in self.pis():
@@ -600,7 +596,7 @@ class Life:
         if not self.is_deploying:
             differences += self.model.table_differences(self.deployed.tables)
         assert not differences, f"status accepts this: {differences[:10]}"
-        if self.server.is_old or self.pis(running=False):
+        if self.pis(running=False):
             return
         if not (self.has_odd_value and "value_misfit" in self.problem_codes()):
             self.report_everywhere()
@@ -676,12 +672,9 @@ CONDITIONS: dict[str, Callable[[Life], object]] = {
 # The other events would only find the old release's known faults.
 BEFORE_UPGRADE = {"upgrade", "pour", "top_up", "refund", "add_column", "deploy", "update_program", "write_revision",
                   "take_backup", "copy_card", "switch_off", "close_period"}
-# With TAPLINE_BIN on the old release, these would end most lives before any deployment.
-BEYOND_OLD_RELEASE = {"stop_backend", "renew_ca", "restore", "rebuild"}
 
 
 def possible_events(life: Life) -> list[str]:
     server = life.server
-    excluded = BEYOND_OLD_RELEASE if server.is_old else set()
-    allowed = BEFORE_UPGRADE if server.can_upgrade else CONDITIONS.keys() - excluded
+    allowed = BEFORE_UPGRADE if server.can_upgrade else CONDITIONS.keys()
     return [name for name, condition in CONDITIONS.items() if name in allowed and condition(life)]

@@ -10,7 +10,7 @@ class Migrations:
 
     def add(self, lineage: str, revision: str, upgrade: str, downgrade: str, *options: str) -> None:
         must("tapline-central", ["revision", "--dir", self.path, "--lineage", lineage, "--rev-id", revision,
-                                 "-m", revision, "--sql", "-", *options],
+                                 "-m", revision, "--upgrade-sql", "-", *options],
              stdin=f"-- tapline: upgrade\n{upgrade}\n-- tapline: downgrade\n{downgrade}\n")
 
     def apply_locally(self, journal: str, revision: str) -> None:

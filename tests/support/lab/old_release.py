@@ -1,7 +1,6 @@
-"""The real programs of an earlier release.
+"""The real programs of the previous release.
 
-Building them takes minutes, so only `./test --long` does it. It sets TAPLINE_OLD_BIN to those of 067108c3, and
-tests/support/with_release.py runs the cases that are marked @needs_old_release again with each later release.
+Building them takes minutes, so only `./test --long` does it, and sets TAPLINE_OLD_BIN.
 """
 
 import os
@@ -10,25 +9,11 @@ import unittest
 from .programs import Program, program
 
 OLD_BIN = os.environ.get("TAPLINE_OLD_BIN", "")
-OLD_RELEASE = os.environ.get("TAPLINE_OLD_RELEASE", "067108c3")
+OLD_RELEASE = "6153e336"
 # The newest revision of the lineage tapline that the release knows.
-OLD_HEAD = {"067108c3": "t0009_page", "fd73ca45": "t0021_bar_days", "ec4d1831": "t0022_bookings",
-            "2e3f6555": "t0024_values", "6153e336": "t0025_kegs"}[OLD_RELEASE]
+OLD_HEAD = "t0025_kegs"
 
-# For a claim about something that only this release lacks.
-needs_067108c3 = unittest.skipUnless(OLD_BIN and OLD_RELEASE == "067108c3", "needs the programs of 067108c3")
-
-
-def with_every_release(case):
-    """For a case or a class that uses the old programs if there are any, and whose claims hold with every release."""
-    case.runs_with_every_release = True
-    return case
-
-
-def needs_old_release(case):
-    """The same, but it is skipped without them."""
-    skip = unittest.skipUnless(OLD_BIN, "needs TAPLINE_OLD_BIN=$(tests/support/old_release 067108c3)")
-    return skip(with_every_release(case))
+needs_old_release = unittest.skipUnless(OLD_BIN, "needs TAPLINE_OLD_BIN=$(tests/support/old_release)")
 
 
 def old_program(name: str) -> str:

@@ -179,7 +179,7 @@ class PageCase(ChangeCase):
         return Visitor(port)
 
     def make_authority(self):
-        self.stage.verb("tls", "init", "--name", "127.0.0.1", "--dir", self.stage.path("tls"))
+        self.stage.verb("tls", "init", "--name", "127.0.0.1", "--tls", self.stage.path("tls"))
         return self.stage.path("tls")
 
     def enrol_from_image(self, *names):

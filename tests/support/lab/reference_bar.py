@@ -156,14 +156,10 @@ class ReferenceBar(unittest.TestCase):
         self.follow("guides/backups.md")
         self.recovery_key = self.server.read(f"{HOME}/recovery.key")
         self.type("rm -f recovery.key")
-        self.before_column()
         self.take_step(add_column)
         self.type("exit")
         for tap in self.taps:
             tap.write_column("pulses")
-
-    def before_column(self) -> None:
-        """A test can change the bar here, before its first deployment."""
 
     def start_services(self) -> None:
         """Starts the off-site storage and the receiver of alerts, which aren't tapline's."""

@@ -86,7 +86,7 @@ class Stage:
             if self.tls:
                 names = ["--name", "127.0.0.1", "--name", self.host_name]
                 names += ["--name", self.network.central_address] if self.network else []
-                must("tapline-central", ["tls", "init", *names, "--dir", self.tls])
+                must("tapline-central", ["tls", "init", *names, "--tls", self.tls])
             self.central = Central(self.directory, url, tls=self.tls, config=config, network=self.network)
             self.central.start()
             self.central.wait_ready()
@@ -173,7 +173,7 @@ class Stage:
     def token(self, name, *taps, minutes=60):
         options = [word for tap in taps for word in ("--tap", str(tap))]
         made = self.verb(
-            "controllers", "enroll", name, *options, "--minutes", str(minutes), "--tls", self.tls
+            "devices", "enroll", name, *options, "--minutes", str(minutes), "--tls", self.tls
         )
         return made["token"]
 

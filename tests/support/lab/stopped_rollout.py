@@ -1,4 +1,4 @@
-"""A rollout that a device has stopped, for the tests of what `fleet`, the page and the metrics show."""
+"""A rollout that a device has stopped, for the tests of what `devices`, the page and the metrics show."""
 
 import json
 import pathlib

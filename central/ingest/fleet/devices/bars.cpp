@@ -6,8 +6,6 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
-#include "central/db/level/capabilities.hpp"
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/pours/bar_days.hpp"
 #include "common/error.hpp"
@@ -28,7 +26,7 @@ WITH device AS (SELECT bar, name FROM tapline.controller c WHERE @in_service(c))
 SELECT b.name, b.time_zone, b.opening_hours IS NOT NULL, i.is_open, lower(i.period), upper(i.period), i.device, i.tap,
     b.starts
 FROM (SELECT b.*, {} AS starts FROM tapline.bar b
-    WHERE b.name = btrim($1) OR $1::text IS NULL AND (to_jsonb(b) ->> 'removed')::boolean IS NOT TRUE OFFSET 0) b JOIN (
+    WHERE b.name = btrim($1) OR $1::text IS NULL AND NOT b.removed OFFSET 0) b JOIN (
     SELECT name, tapline.bar_is_open(name, now()), NULL::int4range, NULL::text, NULL::integer FROM tapline.bar
     UNION ALL SELECT name, NULL, unnest(opening_hours), NULL, NULL FROM tapline.bar
     UNION ALL SELECT bar, NULL, NULL, name, NULL FROM device
@@ -56,7 +54,7 @@ WHERE lower(name) = lower($1) AND (name = 'UTC' OR name ~ '^[A-Z].*/' AND name !
 )sql";
 
 constexpr std::string_view create_and_lock_bar_sql = R"sql(
-INSERT INTO tapline.bar AS b (name) VALUES (btrim($1)) ON CONFLICT (name) DO UPDATE SET time_zone = b.time_zone
+INSERT INTO tapline.bar (name) VALUES (btrim($1)) ON CONFLICT (name) DO UPDATE SET removed = false
 )sql";
 
 constexpr std::string_view update_bar_sql = R"sql(
@@ -166,7 +164,6 @@ void move_devices(
     const std::string& name,
     const std::string& who
 ) {
-    level::require(session, level::Feature::page, "a device's bar");
     const std::string spelling = bar_spelling(session, name);
     for (const std::string& device : devices) {
         if (session.query(move_device_sql, device, spelling, who).affected() == 0) {
@@ -250,29 +247,14 @@ void check_bar_name(const std::string& name) {
     }
 }
 
-void require_bar_days(pg::Session& session, std::string_view feature) {
-    level::require(session, level::Feature::bar_days, feature);
-}
-
 std::vector<std::string> bar_names(pg::Session& session) {
-    auto names = pg::decode_all<std::string>(session.run(
-        level::may(session, "bar")
-            ? "SELECT name FROM tapline.bar b WHERE (to_jsonb(b) ->> 'removed')::boolean IS NOT "
-              "TRUE"
-            : "SELECT DISTINCT bar FROM tapline.controller WHERE bar IS NOT NULL"
-    ));
+    auto names =
+        pg::decode_all<std::string>(session.run("SELECT name FROM tapline.bar WHERE NOT removed"));
     std::sort(names.begin(), names.end(), natural_less);
     return names;
 }
 
 std::string bar_spelling(pg::Session& session, const std::string& name) {
-    if (!level::may(session, "bar")) {
-        return known_spelling(
-            name,
-            level::has(session, level::Feature::page) ? bar_names(session)
-                                                      : std::vector<std::string>()
-        );
-    }
     return known_spelling(
         name, pg::decode_all<std::string>(session.run("SELECT name FROM tapline.bar"))
     );
@@ -315,12 +297,11 @@ Bar set_bar(
     }
     store_bar(session, record);
     if (!update.day_start.empty()) {
-        require_bar_days(session, "--day-starts");
         const auto minute = update.day_start == "none"
                                 ? std::nullopt
                                 : std::optional(parse_day_start(update.day_start));
         store_day_start(session, record.name, minute);
-    } else if (record.hours == OpeningHours() && record.day_start_minute != 0 && level::has(session, level::Feature::bar_days)) {
+    } else if (record.hours == OpeningHours() && record.day_start_minute != 0) {
         // A bar that closes for a while must not have its past nights cut at midnight.
         store_day_start(session, record.name, record.day_start_minute);
     }
@@ -398,9 +379,6 @@ std::map<std::string, std::int64_t> assign_to_bar(
 void create_bar(pg::Session& session, const std::string& name) {
     check_bar_name(name);
     session.query(create_and_lock_bar_sql, name);
-    if (level::has(session, level::Feature::bar_days)) {
-        session.query("UPDATE tapline.bar SET removed = false WHERE name = btrim($1)", name);
-    }
 }
 
 void place_device(
@@ -413,8 +391,7 @@ void place_device(
 }
 
 void drop_empty_bar(pg::Session& session, const std::string& name) {
-    if (!level::has(session, level::Feature::bar_days) ||
-        session.query(mark_bar_removed_sql, name).affected() == 0) {
+    if (session.query(mark_bar_removed_sql, name).affected() == 0) {
         session.query("DELETE FROM tapline.bar WHERE name = $1", name);
     }
 }

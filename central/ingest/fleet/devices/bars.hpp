@@ -6,7 +6,6 @@
 #include <map>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "central/db/pg/session.hpp"
@@ -43,10 +42,7 @@ struct Backdating {
 /// Throws Error{usage, "bad_bar_name"}.
 void check_bar_name(const std::string& name);
 
-/// Throws Error{refused, "behind_head"} before t0021_bar_days.
-void require_bar_days(pg::Session& session, std::string_view feature);
-
-/// In natural order, without removed bars. It works from t0009_page on.
+/// In natural order, without removed bars.
 [[nodiscard]] std::vector<std::string> bar_names(pg::Session& session);
 
 /// The stored name of the bar that a typed name means. A new name is only trimmed.
@@ -76,7 +72,7 @@ Bar rename_bar(
 void remove_bar(pg::Session& session, const std::string& name, const std::string& who);
 
 /// Moves devices to a bar, which is created if it is new. An empty name takes them out of their
-/// bar. Unlike the functions above, it needs only the revision t0009_page.
+/// bar.
 /// Throws Error{usage, "unknown_controller" | "bad_bar_name" | "future_move"}.
 /// With a backdated time, it returns when each device moved, in microseconds.
 std::map<std::string, std::int64_t> assign_to_bar(

@@ -1,6 +1,5 @@
 #include "central/ingest/fleet/devices/centrals.hpp"
 
-#include "central/db/level/capabilities.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -16,8 +15,7 @@ WHERE NOT stopped AND seen_at >= now() - make_interval(secs => $1::bigint)
 }  // namespace
 
 bool centrals_differ_in_trust(pg::Session& session) {
-    return level::may(session, "central") &&
-           session.boolean(trust_differs_sql, central_silent_after_s);
+    return session.boolean(trust_differs_sql, central_silent_after_s);
 }
 
 void forget_central(pg::Session& session, const std::string& name) {

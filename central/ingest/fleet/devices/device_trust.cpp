@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
-#include "central/db/level/capabilities.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/devices/centrals.hpp"
 #include "central/ingest/settle/core/stored_hash.hpp"
@@ -35,12 +34,11 @@ ON CONFLICT (singleton) DO UPDATE SET root_ids = excluded.root_ids, issuer_id = 
 
 constexpr pg::Statement store_device_trust{"trust_device", R"sql(
 INSERT INTO tapline.device_trust (controller, root_ids, issuer_id, address, old_agent)
-SELECT controller, CASE WHEN $3::boolean THEN root_ids ELSE string_to_array($4::text, ',') END,
-    CASE WHEN $3 THEN issuer_id ELSE nullif($5::text, '') END, nullif($6::text, ''), $3
-FROM tapline.certificate WHERE fingerprint = $2::bytea
-EXCEPT SELECT controller, root_ids, issuer_id, address, old_agent FROM tapline.device_trust WHERE controller = $1::text
-ON CONFLICT (controller) DO UPDATE SET root_ids = excluded.root_ids, issuer_id = excluded.issuer_id,
-    address = excluded.address, old_agent = excluded.old_agent
+SELECT *, false FROM (
+    SELECT name, string_to_array(nullif($2::text, ''), ','), nullif($3::text, ''), nullif($4::text, '')
+    FROM tapline.controller WHERE name = $1::text
+    EXCEPT SELECT controller, root_ids, issuer_id, address FROM tapline.device_trust WHERE controller = $1::text) changed
+ON CONFLICT (controller) DO UPDATE SET root_ids = excluded.root_ids, issuer_id = excluded.issuer_id, address = excluded.address
 )sql"};
 
 // The answer to a renewal may be lost, so only an enrolment counts before the next hello.
@@ -50,12 +48,11 @@ WITH issued AS (
     WHERE fingerprint = $1::bytea AND root_ids IS NULL RETURNING controller, root_ids, issuer_id, origin)
 INSERT INTO tapline.device_trust (controller, root_ids, issuer_id, old_agent)
 SELECT controller, root_ids, issuer_id, false FROM issued WHERE origin = 'enrolled'
-ON CONFLICT (controller) DO UPDATE SET root_ids = excluded.root_ids, issuer_id = excluded.issuer_id,
-    address = NULL, old_agent = false
+ON CONFLICT (controller) DO UPDATE SET root_ids = excluded.root_ids, issuer_id = excluded.issuer_id, address = NULL
 )sql"};
 
 constexpr std::string_view device_trust_sql = R"sql(
-SELECT c.name, array_to_string(t.root_ids, ','), t.issuer_id, t.address, t.old_agent IS TRUE
+SELECT c.name, array_to_string(t.root_ids, ','), t.issuer_id, t.address
 FROM tapline.controller c LEFT JOIN tapline.device_trust t ON t.controller = c.name
 WHERE @in_service(c)
     AND EXISTS (SELECT FROM tapline.certificate k WHERE k.controller = c.name AND k.state <> 'revoked')
@@ -64,8 +61,8 @@ ORDER BY c.name
 
 // A device of which nothing is known has the first root, and a certificate from it.
 constexpr std::string_view trust_lag_sql = R"sql(
-SELECT d.name, lacks_root, old_issuer, lacks_address, d.old_agent
-FROM ({}) d (name, roots, issuer_id, address, old_agent) LEFT JOIN tapline.served_trust s ON true,
+SELECT d.name, lacks_root, old_issuer, lacks_address
+FROM ({}) d (name, roots, issuer_id, address) LEFT JOIN tapline.served_trust s ON true,
 LATERAL (SELECT
     (s.root_ids[cardinality(s.root_ids)] <> ALL (string_to_array(coalesce(d.roots, s.root_ids[1]), ','))) IS TRUE,
     (s.issuer_id <> coalesce(d.issuer_id, s.root_ids[1])) IS TRUE,
@@ -77,12 +74,12 @@ AND ($1::text <> '' OR EXISTS (SELECT FROM tapline.served_trust n WHERE n.root_i
 ORDER BY d.name
 )sql";
 
-/// Calls work(can_record) in a short transaction.
+/// Calls `work` in a short transaction, and returns whether that was committed.
 template <typename Work>
 bool in_trust_transaction(pg::Session& session, Work work) {
     try {
         pg::Transaction transaction(session, trust_timeouts_sql);
-        work(level::may(session, "device_trust", level::Right::insert));
+        work();
         transaction.commit();
         return true;
     } catch (const Error& error) {
@@ -98,31 +95,23 @@ std::vector<std::string> split_root_ids(std::string_view text) {
     return text.empty() ? std::vector<std::string>() : split_at(text, ',');
 }
 
-bool can_read_trust(pg::Session& session) {
-    return level::may(session, "device_trust");
-}
-
 }  // namespace
 
 void record_served(pg::Session& session, const ServedTrust& served) {
-    in_trust_transaction(session, [&](bool can_record) {
-        if (can_record) {
-            session.exec(store_served_trust, joined(served.root_ids, ","), served.issuer_id);
-        }
+    in_trust_transaction(session, [&] {
+        session.exec(store_served_trust, joined(served.root_ids, ","), served.issuer_id);
     });
 }
 
 void record_issued(pg::Session& session, const wire::Enrolled& enrolled) {
     const auto certificate = pki::Certificate::from_pem(enrolled.certificate);
-    in_trust_transaction(session, [&](bool can_record) {
-        if (can_record) {
-            session.exec(
-                store_issued_trust,
-                settle::bytea_of(certificate.fingerprint()),
-                joined(pki::root_ids(enrolled.roots), ","),
-                pki::issuer_id(certificate, enrolled.roots)
-            );
-        }
+    in_trust_transaction(session, [&] {
+        session.exec(
+            store_issued_trust,
+            settle::bytea_of(certificate.fingerprint()),
+            joined(pki::root_ids(enrolled.roots), ","),
+            pki::issuer_id(certificate, enrolled.roots)
+        );
     });
 }
 
@@ -135,27 +124,21 @@ TrustExchange exchange_trust(
     pg::Session& session,
     const ServedTrust& served,
     const Caller& caller,
-    const std::optional<wire::TrustReport>& report,
-    const std::string& host
+    const std::optional<wire::TrustReport>& report
 ) {
-    const wire::TrustReport stored = report.value_or(wire::TrustReport{{}, "", "https://" + host});
+    const wire::TrustReport stored = report.value_or(wire::TrustReport{});
     const std::string address = trust::parse_address(stored.address).value_or(trust::Address{}).url;
     wire::TrustUpdate update;
     update.roots = stored.roots == served.root_ids ? "" : served.roots;
     update.issuer = stored.issuer == served.issuer_id ? "" : served.issuer_id;
     std::string announced;
-    const bool committed = in_trust_transaction(session, [&](bool can_record) {
+    const bool committed = in_trust_transaction(session, [&] {
         announced = announced_address(session);
-        if (!can_record) {
-            return;
-        }
-        // An upgrade or a restore may have happened since central loaded its files.
+        // A restore may have happened since central loaded its files.
         session.exec(store_served_trust, joined(served.root_ids, ","), served.issuer_id);
         session.exec(
             store_device_trust,
             caller.name,
-            settle::bytea_of(caller.fingerprint),
-            !report,
             printable(joined(stored.roots, ",")),
             printable(stored.issuer),
             address
@@ -172,27 +155,20 @@ TrustExchange exchange_trust(
     return {update, !committed};
 }
 
-std::optional<std::vector<DeviceTrust>> read_device_trust(pg::Session& session) {
-    if (!can_read_trust(session)) {
-        return std::nullopt;
-    }
+std::vector<DeviceTrust> read_device_trust(pg::Session& session) {
     std::vector<DeviceTrust> devices;
     for (const auto row : session.run(compat::fleet_sql(device_trust_sql))) {
         devices.push_back(
             {std::string(row.text(0)),
              split_root_ids(row.text(1)),
              std::string(row.text(2)),
-             std::string(row.text(3)),
-             row.boolean(4)}
+             std::string(row.text(3))}
         );
     }
     return devices;
 }
 
 std::vector<TrustLag> lagging_devices(pg::Session& session) {
-    if (!can_read_trust(session)) {
-        return {};
-    }
     const std::string sql = fmt::format(trust_lag_sql, compat::fleet_sql(device_trust_sql));
     return pg::decode_all<TrustLag>(session.query(sql, announced_address(session)));
 }

@@ -19,13 +19,13 @@ struct ServedTrust {
     std::string issuer_id;  ///< empty without the CA's key
 };
 
-// The next three run outside a transaction. They record nothing before t0018, and only log a
-// statement that PostgreSQL refuses, because pours must not depend on this record.
+// The next three run outside a transaction. They only log a statement that PostgreSQL refuses,
+// because pours must not depend on this record.
 
 /// Stores what lagging_devices() compares with.
 void record_served(pg::Session& session, const ServedTrust& served);
 
-/// Stores the roots that were sent with a certificate. Older agents report none, but have those.
+/// Stores the roots that were sent with a certificate.
 void record_issued(pg::Session& session, const wire::Enrolled& enrolled);
 
 /// Whether the device lacks roots, or a certificate from the CA that signs now.
@@ -36,14 +36,13 @@ struct TrustExchange {
     bool failed = false;  ///< PostgreSQL refused a statement, so the report isn't stored
 };
 
-/// Stores a hello's report and returns what the device lacks, if anything. An older agent sends no
-/// report, so its certificate and its `host` header are used.
+/// Stores a hello's report and returns what the device lacks, if anything. Without a report,
+/// nothing is known of the device any more.
 [[nodiscard]] TrustExchange exchange_trust(
     pg::Session& session,
     const ServedTrust& served,
     const Caller& caller,
-    const std::optional<wire::TrustReport>& report,
-    const std::string& host
+    const std::optional<wire::TrustReport>& report
 );
 
 /// Empty members are unknown.
@@ -52,19 +51,16 @@ struct DeviceTrust {
     std::vector<std::string> root_ids;
     std::string issuer_id;
     std::string address;
-    bool old_agent = false;  ///< it gets roots only by renewal, and follows no announcement
 };
 
-/// All devices that have a certificate and are neither revoked nor retired, by name. Returns
-/// nullopt before t0018 or without the grants.
-[[nodiscard]] std::optional<std::vector<DeviceTrust>> read_device_trust(pg::Session& session);
+/// All devices that have a certificate and are neither revoked nor retired, by name.
+[[nodiscard]] std::vector<DeviceTrust> read_device_trust(pg::Session& session);
 
 struct TrustLag {
     std::string controller;
     bool lacks_root = false;
     bool old_issuer = false;  ///< its certificate is from a CA that no longer signs
     bool lacks_address = false;
-    bool old_agent = false;
 };
 
 /// The devices that still depend on an old root or address.

@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 #include <openssl/crypto.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/devices/admission.hpp"
 #include "central/ingest/fleet/devices/code.hpp"
@@ -97,11 +96,10 @@ constexpr std::string_view find_image_device_sql =
     " JOIN tapline.certificate k ON k.fingerprint = u.fingerprint"
     " WHERE u.token_id = $1 AND k.key_hash = $2::bytea";
 
-// to_jsonb reads a column that is missing before t0021.
 constexpr std::string_view add_pending_controller_sql = R"sql(
 INSERT INTO tapline.controller (name, status, status_reason, status_by, status_at, agent_version, bar)
 VALUES ($1, 'pending', 'enrolled with image token ' || $2, $3, now(), $4,
-    (SELECT to_jsonb(t) ->> 'bar' FROM tapline.image_token t WHERE t.token_id = $2)) ON CONFLICT (name) DO NOTHING
+    (SELECT t.bar FROM tapline.image_token t WHERE t.token_id = $2)) ON CONFLICT (name) DO NOTHING
 )sql";
 
 constexpr std::string_view use_image_token_sql = R"sql(
@@ -236,9 +234,6 @@ wire::Outcome<wire::Enrolled> enroll_with_image_token(
     const pki::Request& csr,
     const std::string& from
 ) {
-    if (!level::has(session, level::Feature::fleet_upkeep)) {
-        return std::unexpected(problems::code_wrong());
-    }
     const std::string id = code_id(request.code);
     const auto tokens = pg::decode_all<ImageTokenRow>(session.query(lock_image_token_sql, id));
     if (tokens.empty() || !same(tokens[0].code_hash.value, code_hash(request.code))) {

@@ -2,7 +2,6 @@
 
 #include <string_view>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/fleet/devices/code.hpp"
@@ -24,9 +23,8 @@ constexpr std::string_view list_image_tokens_sql = R"sql(
 SELECT token_id,
     CASE WHEN revoked_at IS NOT NULL THEN 'revoked' WHEN expires_at <= now() THEN 'expired'
          WHEN used_devices >= max_devices THEN 'used_up' ELSE 'valid' END,
-    used_devices, max_devices, to_char(expires_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), created_by,
-    to_jsonb(t) ->> 'bar'
-FROM tapline.image_token t ORDER BY created_at, token_id
+    used_devices, max_devices, to_char(expires_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), created_by, bar
+FROM tapline.image_token ORDER BY created_at, token_id
 )sql";
 
 constexpr std::string_view revoke_image_token_sql = R"sql(
@@ -42,10 +40,6 @@ JOIN tapline.controller c ON c.name = k.controller
 WHERE t.revoked_at IS NULL AND k.state = 'pending' AND c.status = 'pending' ORDER BY c.name
 )sql";
 
-void require_image_tokens(pg::Session& session) {
-    level::require(session, level::Feature::fleet_upkeep, "an image token");
-}
-
 }  // namespace
 
 NewImageToken create_image_token(
@@ -55,14 +49,12 @@ NewImageToken create_image_token(
     const std::string& who,
     const std::string& bar_name
 ) {
-    require_image_tokens(session);
     const std::string code = pki::random_code(code_chars);
     const std::string hash = settle::bytea_of(code_hash(code));
     pg::Transaction transaction(session, "SET LOCAL synchronous_commit = on");
     const auto rows =
         session.query(create_image_token_sql, code_id(code), hash, max_devices, days, who);
     if (!bar_name.empty()) {
-        require_bar_days(session, "a bar for an image token");
         const std::string spelling = bar_spelling(session, bar_name);
         create_bar(session, spelling);
         session.query(
@@ -76,12 +68,10 @@ NewImageToken create_image_token(
 }
 
 std::vector<ImageToken> list_image_tokens(pg::Session& session) {
-    require_image_tokens(session);
     return pg::decode_all<ImageToken>(session.run(list_image_tokens_sql));
 }
 
 std::vector<std::string> usable_tokens_before(pg::Session& session, UtcTime time) {
-    require_image_tokens(session);
     return pg::decode_all<std::string>(session.query(
         "SELECT token_id FROM tapline.image_token WHERE created_at < $1::timestamptz AND "
         "revoked_at IS NULL AND expires_at > now() AND used_devices < max_devices ORDER BY 1",
@@ -92,7 +82,6 @@ std::vector<std::string> usable_tokens_before(pg::Session& session, UtcTime time
 void revoke_image_token(
     pg::Session& session, const std::string& id, const std::string& who, bool dry_run
 ) {
-    require_image_tokens(session);
     pg::Transaction transaction(session, "SET LOCAL synchronous_commit = on");
     if (session.query(revoke_image_token_sql, id, who).affected() == 0) {
         // The message leaves the id out, because it may be a whole token.
@@ -109,7 +98,6 @@ void revoke_image_token(
 }
 
 std::vector<std::string> pending_image_devices(pg::Session& session) {
-    require_image_tokens(session);
     return pg::decode_all<std::string>(session.run(pending_image_devices_sql));
 }
 

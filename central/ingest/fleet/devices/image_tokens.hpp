@@ -1,6 +1,5 @@
 // Operator actions on image tokens. Such a token enrols a limited number of devices, which then
-// wait for approval (enrollment.hpp). Before the revision t0018_fleet, each function throws
-// Error{refused, "behind_head"}.
+// wait for approval (enrollment.hpp).
 #pragma once
 
 #include <cstdint>
@@ -28,7 +27,7 @@ struct NewImageToken {
     std::string expires_at;
 };
 
-/// Its devices join the bar, if one is named. That needs the revision t0021_bar_days.
+/// Its devices join the bar, if one is named.
 [[nodiscard]] NewImageToken create_image_token(
     pg::Session& session,
     std::int64_t max_devices,

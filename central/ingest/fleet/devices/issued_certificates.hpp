@@ -8,7 +8,8 @@
 
 namespace tapline::fleet {
 
-/// The newest one of each device that isn't revoked, by name. Empty before t0005_trust.
+/// The newest one of each device that isn't revoked, by name. `tls init` and `rebuild` call
+/// it at any revision, and it is empty before t0005_trust.
 [[nodiscard]] std::vector<pki::Certificate> issued_certificates(pg::Session& session);
 
 }  // namespace tapline::fleet

@@ -2,7 +2,6 @@
 
 #include "central/ingest/fleet/devices/bars.hpp"
 #include "central/ingest/fleet/devices/controller_rows.hpp"
-#include "common/spdlog.hpp"
 
 namespace tapline::fleet {
 
@@ -14,10 +13,6 @@ constexpr const char* token_bar_action = "token_bar";
 constexpr std::string_view deferred_value_sql = R"sql(
 SELECT substr(detail, length($3::text) + 2) FROM tapline.controller_event
 WHERE controller = $1 AND action = $2 AND starts_with(detail, $3::text || ' ')
-)sql";
-constexpr std::string_view placement_rights_sql = R"sql(
-SELECT has_column_privilege('tapline.controller_event', 'detail', 'SELECT'),
-    has_table_privilege('tapline.controller_tap', 'DELETE')
 )sql";
 
 }  // namespace
@@ -54,21 +49,8 @@ void apply_placement(pg::Session& session, const std::string& name, const std::s
     if (!is_working(session, name)) {
         return;
     }
-    const pg::Result rights = session.run(placement_rights_sql);
-    if (!rights[0].boolean(0) || !rights[0].boolean(1)) {
-        spdlog::warn(
-            "if the token for {} named taps or a bar, check them with `tapline-central devices "
-            "show`; this role's grants are outdated",
-            name
-        );
-    }
-    if (!rights[0].boolean(0)) {
-        return;
-    }
     for (const pg::Row taps : session.query(deferred_value_sql, name, token_taps_action, code_id)) {
-        if (rights[0].boolean(1)) {
-            session.query(clear_taps_sql, name, taps.text(0));
-        }
+        session.query(clear_taps_sql, name, taps.text(0));
         session.query(add_taps_sql, name, taps.text(0));
     }
     for (const pg::Row bar : session.query(deferred_value_sql, name, token_bar_action, code_id)) {

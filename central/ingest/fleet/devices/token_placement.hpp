@@ -23,8 +23,7 @@ void defer_placement(
     const TokenPlacement& placement
 );
 
-/// Call it in the transaction that uses the token, before the device's status changes. With older
-/// grants, it does what the role may, and logs what is left to do.
+/// Call it in the transaction that uses the token, before the device's status changes.
 void apply_placement(pg::Session& session, const std::string& name, const std::string& code_id);
 
 }  // namespace tapline::fleet

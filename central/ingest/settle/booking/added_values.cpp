@@ -1,6 +1,5 @@
 #include "central/ingest/settle/booking/added_values.hpp"
 
-#include <atomic>
 #include <map>
 #include <string_view>
 #include <variant>
@@ -14,7 +13,6 @@
 #include "central/ingest/settle/core/facts.hpp"
 #include "central/ingest/settle/core/prepare.hpp"
 #include "common/one_line.hpp"
-#include "common/spdlog.hpp"
 
 namespace tapline::settle {
 
@@ -53,21 +51,8 @@ constexpr std::int64_t max_value_problems = 200;
 /// The order of the keys is also the order in which concurrent transactions lock the rows.
 using ValuesByPour = std::map<std::string, ValuesByName>;
 
-std::int64_t store_values(
-    pg::Session& session, const bar::Rules& rules, const ValuesByPour& values
-) {
+std::int64_t store_values(pg::Session& session, const ValuesByPour& values) {
     if (values.empty()) {
-        return 0;
-    }
-    // The rules are cached, and may be older than an upgrade or a grant.
-    if (!rules.has_rollout_tables && !bar::has_rollout_tables(session)) {
-        static std::atomic<bool> warned{false};
-        if (!warned.exchange(true)) {
-            spdlog::warn(
-                "settle: the values of added columns aren't stored; upgrade to t0017_pour_values "
-                "and repeat `tapline-central grants` (docs/reference/added-values.md)"
-            );
-        }
         return 0;
     }
     pg::ArrayBuilder pour_ids, objects;
@@ -108,7 +93,7 @@ void record_value_problems(
     for (const auto& [name, pour_id] : without_rule) {
         add(name, "no_rule", 0, pour_id);
     }
-    if (rules.has_value_problems && !names.empty()) {
+    if (!names.empty()) {
         session.exec(note_value_problems, names, kinds, counts, examples, max_value_problems);
     }
 }
@@ -156,7 +141,7 @@ void settle_added_values(
             collect_values(values[duplicate->pour_id], row.raw->more);
         }
     }
-    store_values(session, rules, values);
+    store_values(session, values);
     const CopyResult copied = copy_values(session, rules, booked);
     if (!operator_decided) {
         refuse_required_misfits(rules, copied);
@@ -199,8 +184,8 @@ std::int64_t store_missing_values(pg::Session& session, const wire::Batch& batch
             ids.emplace_back(without_receipt.emplace(storable_id(row), &row).first->first);
         }
     }
-    const bar::Rules& rules = *bar::use_rules(session).rules;
     if (!ids.empty()) {
+        const bar::Rules& rules = *bar::use_rules(session).rules;
         for (const auto& [id, existing] : find_pours(session, rules, ids)) {
             const RawPour& row = *without_receipt.at(std::string(id));
             const auto pour = readable_part(row);
@@ -209,7 +194,7 @@ std::int64_t store_missing_values(pg::Session& session, const wire::Batch& batch
             }
         }
     }
-    return store_values(session, rules, values);
+    return store_values(session, values);
 }
 
 }  // namespace tapline::settle

@@ -72,6 +72,11 @@ void limit_pending_times(std::vector<SettleRow>& rows) {
     }
 }
 
+bool is_same_pour(const SettleRow& row, const ExistingPour& existing) {
+    const auto* pour = row.clean_pour();
+    return pour != nullptr && std::holds_alternative<Duplicate>(compare_existing(*pour, existing));
+}
+
 }  // namespace
 
 std::map<std::string, PriorBooking> read_prior_bookings(
@@ -81,7 +86,7 @@ std::map<std::string, PriorBooking> read_prior_bookings(
         return {};
     }
     auto stored = read_booked_rows(session, rules, rows);
-    const RetentionLimits limits = read_retention_limits(session, rules);
+    const RetentionLimits limits = read_retention_limits(session);
     pg::ArrayBuilder pour_ids, times;
     for (const SettleRow* row : rows) {
         const auto booking = stored.find(row->pour_id);
@@ -97,10 +102,7 @@ std::map<std::string, PriorBooking> read_prior_bookings(
         PriorBooking booking = stored.at(std::string(row.text(0)));
         booking.during_hold = row.boolean(1);
         booking.before_opening = row.boolean(2);
-        // Such a receipt needs the columns of t0011 and the readers of t0014.
-        if (booking.refused || rules.has_charge_records) {
-            bookings.emplace(booking.pour_id, booking);
-        }
+        bookings.emplace(booking.pour_id, booking);
     }
     return bookings;
 }
@@ -146,11 +148,6 @@ void find_prior_bookings(
     if (!known.empty()) {
         limit_pending_times(rows);
     }
-}
-
-bool is_same_pour(const SettleRow& row, const ExistingPour& existing) {
-    const auto* pour = row.clean_pour();
-    return pour != nullptr && std::holds_alternative<Duplicate>(compare_existing(*pour, existing));
 }
 
 }  // namespace tapline::settle

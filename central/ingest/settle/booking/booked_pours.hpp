@@ -25,6 +25,4 @@ void find_prior_bookings(
     const DecideOptions& options
 );
 
-[[nodiscard]] bool is_same_pour(const SettleRow& row, const ExistingPour& existing);
-
 }  // namespace tapline::settle

@@ -262,7 +262,7 @@ bool is_before_opening(const SettleRow* row) {
 }
 
 /// Either all of the rows are from before the opening, or none.
-void insert_receipts(pg::Session& session, const bar::Rules& rules, const Charged& charged) {
+void insert_receipts(pg::Session& session, const Charged& charged) {
     if (charged.empty()) {
         return;
     }
@@ -290,35 +290,29 @@ void insert_receipts(pg::Session& session, const bar::Rules& rules, const Charge
         latest.timestamp_us(row->best_time().latest_us);
         bases.plain(to_string(charge.basis));
     }
-    const auto insert = [&](const pg::Statement& statement, auto&... more) {
-        pg::enqueue(
-            session,
-            statement,
-            pour_ids,
-            journals,
-            epochs,
-            seqs,
-            revisions,
-            hashes,
-            guests,
-            kegs,
-            volumes,
-            amounts,
-            prices,
-            flags,
-            qualities,
-            recorded,
-            corrected,
-            more...
-        );
-    };
-    if (is_before_opening(charged.front())) {
-        insert(sql::insert_receipts_before_opening, earliest, latest, bases);
-    } else if (rules.has_charge_records) {
-        insert(sql::insert_receipts_with_interval, earliest, latest, bases);
-    } else {
-        insert(sql::insert_receipts);
-    }
+    pg::enqueue(
+        session,
+        is_before_opening(charged.front()) ? sql::insert_receipts_before_opening
+                                           : sql::insert_receipts,
+        pour_ids,
+        journals,
+        epochs,
+        seqs,
+        revisions,
+        hashes,
+        guests,
+        kegs,
+        volumes,
+        amounts,
+        prices,
+        flags,
+        qualities,
+        recorded,
+        corrected,
+        earliest,
+        latest,
+        bases
+    );
 }
 
 void tell_bar(pg::Session& session, const bar::SqlStatement& tell, const Charged& charged) {
@@ -508,8 +502,8 @@ void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<Sett
     Charged before_opening;
     std::ranges::copy_if(charged, std::back_inserter(before_opening), is_before_opening);
     std::erase_if(charged, is_before_opening);
-    insert_receipts(session, rules, before_opening);
-    insert_receipts(session, rules, charged);
+    insert_receipts(session, before_opening);
+    insert_receipts(session, charged);
     refuse_new_bookings(session, rules, fresh);
     std::erase_if(charged, [](const SettleRow* row) { return row->prior_booking.has_value(); });
     if (charged.empty()) {

@@ -21,12 +21,12 @@ constexpr std::int64_t max_authorisation_lead_us = 15'000'000;
 // $1 the authorised price, $2 its time in an array, $3 the list price, $4 the bar's rounding.
 // A price is void if the history leads to it but doesn't continue from it: see
 // central/ingest/hold/temporary_prices.cpp. After a restore there is no next entry, and the beer is
-// back at its old price. visible_at exists only from t0011 on.
+// back at its old price.
 constexpr std::string_view void_price_sql = R"sql(
 SELECT EXISTS (
     SELECT FROM tapline.price_history h
     LEFT JOIN LATERAL (
-        SELECT n.old_price_per_liter, greatest(n.changed_at, (to_jsonb(n) ->> 'visible_at')::timestamptz) AS at
+        SELECT n.old_price_per_liter, greatest(n.changed_at, n.visible_at) AS at
         FROM tapline.price_history n
         WHERE n.beverage_id = h.beverage_id AND (n.changed_at, n.change_id) > (h.changed_at, h.change_id)
         ORDER BY n.changed_at, n.change_id LIMIT 1) later ON true
@@ -150,14 +150,9 @@ OpenPours decode_open_pours(const pg::Result& rows) {
     return OpenPours(std::move(pours));
 }
 
-bool has_void_price(
-    pg::Session& session,
-    const bar::Rules& rules,
-    const OpenPour& row,
-    std::int64_t list_cents_per_liter
-) {
-    if (!rules.has_price_history || std::abs(row.price_cents_per_liter - list_cents_per_liter) <=
-                                        max_rounding_cents_per_liter) {
+bool has_void_price(pg::Session& session, const OpenPour& row, std::int64_t list_cents_per_liter) {
+    if (std::abs(row.price_cents_per_liter - list_cents_per_liter) <=
+        max_rounding_cents_per_liter) {
         return false;
     }
     pg::ArrayBuilder priced_at;

@@ -81,10 +81,7 @@ class OpenPours {
 /// Whether the backend authorised at a price that a change had set only temporarily, or that a
 /// restore has withdrawn. Runs no statement if the row has the list price.
 [[nodiscard]] bool has_void_price(
-    pg::Session& session,
-    const bar::Rules& rules,
-    const OpenPour& row,
-    std::int64_t list_cents_per_liter
+    pg::Session& session, const OpenPour& row, std::int64_t list_cents_per_liter
 );
 
 [[nodiscard]] std::int64_t latest_or_now_us(const PourTime& time);

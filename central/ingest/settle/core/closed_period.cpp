@@ -2,7 +2,6 @@
 
 #include <string>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 
 namespace tapline::settle {
@@ -34,20 +33,16 @@ bool may_precede(const PourTime& time, std::optional<std::int64_t> limit_us, boo
 
 }  // namespace
 
-RetentionLimits read_retention_limits(pg::Session& session, const bar::Rules& rules) {
-    return current_retention_limits(queue_retention_limits(session, rules));
+RetentionLimits read_retention_limits(pg::Session& session) {
+    return current_retention_limits(queue_retention_limits(session));
 }
 
-pg::Pending queue_retention_limits(pg::Session& session, const bar::Rules& rules) {
-    if (!rules.has_charge_records && !level::has(session, level::Feature::periods)) {
-        return {};
-    }
+pg::Pending queue_retention_limits(pg::Session& session) {
     return pg::enqueue(session, find_retention_limits);
 }
 
 RetentionLimits current_retention_limits(const pg::Pending& queued) {
-    const pg::Result limits = queued.get_current();
-    return limits.empty() ? RetentionLimits{} : pg::decode<RetentionLimits>(limits[0]);
+    return pg::decode<RetentionLimits>(queued.get_current()[0]);
 }
 
 bool is_closed_or_erased(

@@ -8,7 +8,6 @@
 
 #include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/session.hpp"
-#include "central/db/settling_rules/rules.hpp"
 #include "central/ingest/settle/core/settle_row.hpp"
 
 namespace tapline::settle {
@@ -24,10 +23,10 @@ struct RetentionLimits {
 };
 
 /// Call it after the history has been read, so that an archive that runs meanwhile is noticed.
-[[nodiscard]] RetentionLimits read_retention_limits(pg::Session& session, const bar::Rules& rules);
+[[nodiscard]] RetentionLimits read_retention_limits(pg::Session& session);
 
 /// The two halves of read_retention_limits(). The second reads again if a statement ran in between.
-[[nodiscard]] pg::Pending queue_retention_limits(pg::Session& session, const bar::Rules& rules);
+[[nodiscard]] pg::Pending queue_retention_limits(pg::Session& session);
 [[nodiscard]] RetentionLimits current_retention_limits(const pg::Pending& queued);
 
 /// Whether this moment lies in a closed period, or before the erasure of a holder of this card.

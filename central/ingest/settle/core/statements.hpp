@@ -43,9 +43,7 @@ inline constexpr pg::Statement lock_cursors{
     " j.last_release, j.contested_at IS NOT NULL, c.closed_at IS NOT NULL,"
     " EXISTS (SELECT FROM tapline.cursor o"
     "  WHERE o.journal_id = c.journal_id AND o.epoch <> c.epoch),"
-    // Before t0018 the journal lacks this column, and the name then means the outer one.
-    " (SELECT coalesce((SELECT copied_through FROM (SELECT j.*) AS own), 0)"
-    "  FROM (SELECT NULL::bigint AS copied_through) AS fallback)"
+    " coalesce(j.copied_through, 0)"
     " FROM unnest($1::uuid[], $2::bigint[]) AS i(journal_id, epoch)"
     " JOIN tapline.cursor c ON c.journal_id = i.journal_id AND c.epoch = i.epoch"
     " JOIN tapline.journal j ON j.journal_id = c.journal_id"
@@ -121,24 +119,9 @@ inline constexpr pg::Statement find_settled_before{
     "  AND e.outcome IN ('settled', 'duplicate') LIMIT 1) d ON true"
     " WHERE r.pour_id IS NOT NULL OR q.code IS NOT NULL OR d.journal_id IS NOT NULL"};
 
-// $1 pour_id … $15 corrected_at. Inside coalesce a parameter takes the type of the bar's keys.
-inline constexpr pg::Statement insert_receipts{
-    "settle_receipts",
-    "INSERT INTO tapline.receipt (pour_id, journal_id, epoch, seq, revision, row_hash, guest_id,"
-    " keg_id, volume_ml, amount, price_per_liter, flags, time_quality, recorded_at, corrected_at)"
-    " SELECT i.pour_id, i.journal_id, i.epoch, i.seq, i.revision, i.row_hash, i.guest_id, i.keg_id,"
-    " i.volume_ml, i.amount, i.price, i.flags, i.time_quality, i.recorded_at, i.corrected_at"
-    " FROM unnest(coalesce($1, ARRAY[(NULL::tapline.receipt).pour_id]), $2::uuid[], $3::bigint[],"
-    " $4::bigint[], $5::text[], $6::bytea[], coalesce($7, ARRAY[(NULL::tapline.receipt).guest_id]),"
-    " coalesce($8, ARRAY[(NULL::tapline.receipt).keg_id]), $9::int[], $10::numeric[],"
-    " $11::numeric[], $12::int[], $13::text[], $14::timestamptz[], $15::timestamptz[])"
-    " AS i(pour_id, journal_id, epoch, seq, revision, row_hash, guest_id, keg_id, volume_ml, "
-    "amount,"
-    " price, flags, time_quality, recorded_at, corrected_at)"};
-
-// The same from t0011 onwards, with $16 earliest_at, $17 latest_at and $18 basis. In FROM, unnest
-// would first copy each array into a tuple store.
-inline constexpr pg::Statement insert_receipts_with_interval{"settle_receipts_interval", R"sql(
+// $1 pour_id … $18 basis. Inside coalesce a parameter takes the type of the bar's keys. In FROM,
+// unnest would first copy each array into a tuple store.
+inline constexpr pg::Statement insert_receipts{"settle_receipts", R"sql(
 INSERT INTO tapline.receipt (pour_id, journal_id, epoch, seq, revision, row_hash, guest_id, keg_id, volume_ml, amount,
     price_per_liter, flags, time_quality, recorded_at, corrected_at, earliest_at, latest_at, basis)
 SELECT unnest(coalesce($1, ARRAY[(NULL::tapline.receipt).pour_id])), unnest($2::uuid[]), unnest($3::bigint[]),
@@ -159,26 +142,9 @@ SELECT i.*, NULL FROM unnest(coalesce($1, ARRAY[(NULL::tapline.receipt).pour_id]
     $14::timestamptz[], $15::timestamptz[], $16::timestamptz[], $17::timestamptz[], $18::text[]) AS i
 )sql"};
 
-// $1 journal_id … $12 corrected_at. A row that an operator has settled since, from an older epoch,
+// $1 journal_id … $14 latest_at. A row that an operator has settled since, from an older epoch,
 // doesn't come back. A test pour is no work for anybody.
-inline constexpr pg::Statement insert_quarantine{
-    "settle_keep",
-    "INSERT INTO tapline.quarantine (journal_id, epoch, seq, row_hash, revision, raw, code, detail,"
-    " client_tx_id, state, time_quality, recorded_at, corrected_at)"
-    " SELECT i.journal_id, i.epoch, i.seq, i.row_hash, i.revision, i.raw, i.code, i.detail,"
-    " i.client_tx_id, CASE i.code WHEN 'test_pour' THEN 'dismissed' ELSE 'waiting' END,"
-    " i.time_quality, i.recorded_at, i.corrected_at"
-    " FROM unnest($1::uuid[], $2::bigint[], $3::bigint[], $4::bytea[], $5::text[], $6::bytea[],"
-    " $7::text[], $8::text[], $9::text[], $10::text[], $11::timestamptz[], $12::timestamptz[])"
-    " AS i(journal_id, epoch, seq, row_hash, revision, raw, code, detail, client_tx_id,"
-    " time_quality, recorded_at, corrected_at)"
-    " WHERE NOT EXISTS (SELECT 1 FROM tapline.quarantine_decision d"
-    "  WHERE d.journal_id = i.journal_id AND d.row_hash = i.row_hash"
-    "  AND d.outcome IN ('settled', 'duplicate'))"
-    " ON CONFLICT (journal_id, row_hash) DO NOTHING"};
-
-// The same from t0011 onwards, with $13 earliest_at and $14 latest_at.
-inline constexpr pg::Statement insert_quarantine_with_interval{"settle_keep_interval", R"sql(
+inline constexpr pg::Statement insert_quarantine{"settle_keep", R"sql(
 INSERT INTO tapline.quarantine (journal_id, epoch, seq, row_hash, revision, raw, code, detail, client_tx_id,
     time_quality, recorded_at, corrected_at, earliest_at, latest_at, state)
 SELECT i.*, CASE i.code WHEN 'test_pour' THEN 'dismissed' ELSE 'waiting' END

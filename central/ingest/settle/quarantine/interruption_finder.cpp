@@ -31,9 +31,9 @@ constexpr std::string_view last_hello_sql =
 // $1 journals, $2 the default heartbeat, $3 missed hellos, $4 seconds of grace
 constexpr std::string_view journal_states_sql = R"sql(
 SELECT j.journal_id, @gone(j),
-    j.reported_at < now() - make_interval(secs => $3::int * greatest((to_jsonb(j) ->> 'heartbeat_s')::int, $2::int) + $4::int),
+    j.reported_at < now() - make_interval(secs => $3::int * greatest(j.heartbeat_s, $2::int) + $4::int),
     (extract(epoch FROM j.reported_at) * 1000000)::bigint,
-    CASE WHEN c.status = 'retired' THEN (extract(epoch FROM (to_jsonb(c) ->> 'status_at')::timestamptz) * 1000000)::bigint END
+    CASE WHEN c.status = 'retired' THEN (extract(epoch FROM c.status_at) * 1000000)::bigint END
 FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
 WHERE j.journal_id = ANY ($1::uuid[]) AND j.reported_at IS NOT NULL
 )sql";

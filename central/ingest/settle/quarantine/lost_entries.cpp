@@ -154,10 +154,8 @@ std::vector<LostEntry> read_lost_entries(pg::Session& session, const bar::Rules&
 /// Call it in a transaction.
 std::vector<LostEntry> find_lost_entries(pg::Session& session) {
     std::vector<LostEntry> entries;
-    if (bar::has_charge_records(session)) {
-        const bar::Rules& rules = *bar::choose_rules(session).rules;
-        bar::with_settings(session, rules, [&] { entries = read_lost_entries(session, rules); });
-    }
+    const bar::Rules& rules = *bar::choose_rules(session).rules;
+    bar::with_settings(session, [&] { entries = read_lost_entries(session, rules); });
     return entries;
 }
 
@@ -176,16 +174,6 @@ LostEntry find_replaced_entry(pg::Session& session, const Replacement& replaceme
 }
 
 void require_usable_key(pg::Session& session, const Replacement& replacement) {
-    constexpr std::string_view may_replace_sql =
-        "SELECT has_column_privilege('tapline.quarantine', 'first_charge', 'UPDATE')";
-    if (!session.boolean(may_replace_sql)) {
-        throw Error(
-            ErrorKind::refused,
-            "missing_grants",
-            "this database role may not replace a lost guest or keg",
-            "connect as the owner, or run `tapline-central grants --page-role ROLE` again"
-        );
-    }
     const auto& [id, kind, key] = replacement;
     const bar::Rules& rules = *bar::use_rules(session).rules;
     if (key.empty() || !has_key(session, rules, kind, key).value_or(true)) {

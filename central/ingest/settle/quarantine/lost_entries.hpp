@@ -47,8 +47,8 @@ struct Replacement {
 
 /// Gives the new key to all pours of the entry, and retries them at their first charges. One that
 /// still waits keeps the new key. Everything is rolled back unless `agrees` accepts the results.
-/// Throws Error{usage, "not_lost" | "unknown_guest" | "unknown_keg"}, Error{refused,
-/// "missing_grants"}, and as the decisions in quarantine.hpp.
+/// Throws Error{usage, "not_lost" | "unknown_guest" | "unknown_keg"}, and as the decisions in
+/// quarantine.hpp.
 [[nodiscard]] std::vector<Preview> replace_lost_entry(
     pg::Session& session,
     const Replacement& replacement,

@@ -40,9 +40,6 @@ struct QuarantineFilter {
     std::int64_t limit = 100;  ///< at most max_listed
 };
 
-/// Throws Error{refused, "behind_head"} if the database lacks the quarantine's tables.
-void require_quarantine(pg::Session& session);
-
 /// Ascending by id unless the newest come first.
 [[nodiscard]] std::vector<QuarantineItem> list_quarantine(
     pg::Session& session, const QuarantineFilter& filter
@@ -190,7 +187,7 @@ struct WriteOffOptions {
 /// Nobody pays, and the beer is deducted from its keg. Allowed in production. The row is kept as
 /// dismissed, with a decision whose action is "write_off". No keg changes, and the result's keg_id
 /// is empty, if volume or keg are unknown or the beer may have been deducted already.
-/// Also throws Error{refused, "behind_head" | "keg_uncertain"} and Error{usage, "unknown_keg"}.
+/// Also throws Error{refused, "keg_uncertain"} and Error{usage, "unknown_keg"}.
 MoveResult write_off_quarantined(
     pg::Session& session,
     std::int64_t id,

@@ -54,7 +54,7 @@ std::vector<Keg> possible_kegs(
     const PourScope scope{pour.card_uid, pour.tap_id, interval};
     std::vector<Probe> probes{{pour.card_uid, pour.tap_id, interval.until_us}};
     std::vector<Facts> answers;
-    bar::with_settings(session, rules, [&] {
+    bar::with_settings(session, [&] {
         for (const std::int64_t at_us :
              History(session, rules, {scope}).timeline(scope).probe_times()) {
             probes.push_back({pour.card_uid, pour.tap_id, at_us});
@@ -123,7 +123,7 @@ std::string current_card_holder(pg::Session& session, const std::string& card_ui
     // Without a time, the rules would take the card's last visit, even if it has ended.
     const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
     std::optional<Holder> holder;
-    bar::with_settings(session, rules, [&] {
+    bar::with_settings(session, [&] {
         holder = probe_facts(session, rules, {{card_uid, 0, now.count()}}).front().holder;
     });
     return holder ? holder->guest_id : "";

@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "central/ingest/settle/quarantine/quarantine_row.hpp"
@@ -94,10 +93,6 @@ void throw_not_waiting(pg::Session& session, std::int64_t id) {
         fmt::format("no pour {} is in quarantine", id),
         "`tapline-central quarantine list` shows the waiting pours"
     );
-}
-
-void require_quarantine(pg::Session& session) {
-    level::require(session, level::Feature::settling, "the quarantine");
 }
 
 std::vector<QuarantineItem> list_quarantine(pg::Session& session, const QuarantineFilter& filter) {

@@ -17,14 +17,13 @@ namespace {
 
 constexpr const char* decision_lock_timeout = "2s";
 
-// The interval is read through JSON, because its columns don't exist before t0011.
 constexpr pg::Statement select_waiting_row{"quar_waiting", R"sql(
 SELECT q.journal_id, q.epoch, q.row_hash, q.revision, q.raw, q.code, q.time_quality,
     (extract(epoch FROM q.recorded_at) * 1000000)::bigint, (extract(epoch FROM q.corrected_at) * 1000000)::bigint,
-    (extract(epoch FROM i.earliest_at) * 1000000)::bigint, (extract(epoch FROM i.latest_at) * 1000000)::bigint,
+    (extract(epoch FROM q.earliest_at) * 1000000)::bigint, (extract(epoch FROM q.latest_at) * 1000000)::bigint,
     (extract(epoch FROM q.created_at) * 1000000)::bigint,
     (q.recorded_at < (SELECT j.created_at FROM tapline.journal j WHERE j.journal_id = q.journal_id)) IS TRUE
-FROM tapline.quarantine q, jsonb_to_record(to_jsonb(q)) AS i(earliest_at timestamptz, latest_at timestamptz)
+FROM tapline.quarantine q
 WHERE q.quarantine_id = $1::bigint AND q.state = 'waiting'
 )sql"};
 

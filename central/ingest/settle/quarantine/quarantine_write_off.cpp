@@ -5,8 +5,6 @@
 #include <fmt/format.h>
 
 #include "central/db/access/environment.hpp"
-#include "central/db/level/capabilities.hpp"
-#include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/booking/charge.hpp"
 #include "central/ingest/settle/core/closed_period.hpp"
@@ -38,18 +36,6 @@ bool is_salvage_report(const WaitingRow& item) {
            item.raw.find("volume_ml") == nullptr;
 }
 
-void require_write_offs(pg::Session& session) {
-    level::require(session, level::Feature::periods, "a write-off");
-    if (!level::may(session, "write_off", level::Right::insert)) {
-        throw Error(
-            ErrorKind::refused,
-            "missing_grants",
-            "this database role may not write pours off",
-            "connect as the owner, or run `tapline-central grants --page-role ROLE` again"
-        );
-    }
-}
-
 /// Whether the keg's volume may already allow for this beer.
 bool may_be_deducted(
     pg::Session& session, const bar::Rules& rules, const WaitingRow& item, const CleanPour& pour
@@ -72,10 +58,8 @@ bool may_be_deducted(
 }
 
 /// Returns "" if the tap had no keg.
-std::string keg_to_write_off(
-    pg::Session& session, const bar::Rules& rules, const WaitingRow& item, const CleanPour& pour
-) {
-    const auto archived_us = read_retention_limits(session, rules).archived_through_us;
+std::string keg_to_write_off(pg::Session& session, const WaitingRow& item, const CleanPour& pour) {
+    const auto archived_us = read_retention_limits(session).archived_through_us;
     const auto earliest_us =
         item.time.latest_us ? item.time.earliest_us : item.time.assignment_us();
     if (archived_us && earliest_us <= archived_us) {
@@ -147,7 +131,7 @@ MoveResult deduct_written_off(
     if (item.code == "tap_not_yours" && !options.tap_id && options.keg_id.empty()) {
         throw_keg_uncertain(item, "its device may have reported the wrong tap number");
     }
-    result.keg_id = options.keg_id.empty() ? keg_to_write_off(session, rules, item, *pour)
+    result.keg_id = options.keg_id.empty() ? keg_to_write_off(session, item, *pour)
                                            : lock_named_keg(session, rules, options.keg_id);
     if (!result.keg_id.empty()) {
         draw_kegs(session, rules, {{result.keg_id, Draw{result.volume_ml, item.time.poured_us}}});
@@ -208,7 +192,6 @@ MoveResult keep_uncharged(
 MoveResult write_off_quarantined(
     pg::Session& session, std::int64_t id, const OperatorWord& word, const WriteOffOptions& options
 ) {
-    require_write_offs(session);
     pg::Transaction transaction(session);
     const auto item = lock_waiting_row(session, id);
     MoveResult result = deduct_written_off(
@@ -228,7 +211,6 @@ MoveResult write_off_quarantined(
         word.who,
         word.reason
     );
-    // Older centrals and agents know only "dismissed".
     keep_uncharged(session, item, "write_off", word);
     if (!word.is_preview) {
         transaction.commit();

@@ -18,8 +18,7 @@ std::vector<std::string> choose_only_card(
     if (rules.held_cards.empty()) {
         return {};
     }
-    auto cards =
-        pg::decode_all<std::string>(bar::query(session, rules, rules.held_cards.sql, guest_id));
+    auto cards = pg::decode_all<std::string>(bar::query(session, rules.held_cards.sql, guest_id));
     if (cards.size() != 1) {
         return cards;
     }

@@ -7,7 +7,6 @@
 #include <variant>
 
 #include "central/db/pg/decode.hpp"
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/core/statements.hpp"
 #include "central/ingest/settle/core/stored_hash.hpp"
 
@@ -122,7 +121,7 @@ std::vector<wire::Released> read_releases(
         wire::Released& release = releases.emplace_back();
         pg::decode_into(row, release.id, release.seq, release.outcome);
     }
-    if (!releases.empty() && bar::has_charge_records(session)) {
+    if (!releases.empty()) {
         sign_releases(session, journal_id, releases);
     }
     return releases;

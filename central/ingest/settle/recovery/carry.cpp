@@ -249,7 +249,7 @@ class Carrying {
         );
         keep_known(to_, "SELECT keg_id FROM public.kegs WHERE keg_id = ANY($1::uuid[])", draws_);
         const bar::Rules& rules = *bar::choose_rules(to_).rules;
-        bar::with_settings(to_, rules, [&] {
+        bar::with_settings(to_, [&] {
             draw_kegs(to_, rules, draws_);
             charge_guests(to_, rules, cents_);
         });

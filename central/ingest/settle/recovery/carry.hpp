@@ -38,7 +38,7 @@ enum class Pours { taken, sent_again };
 void drop_open_pours(pg::Session& session);
 
 /// Pours with their receipts from `from` into `to`, a restored backup of it, and what they did to
-/// guests and kegs. Both are at t0007 or later and in a transaction (central/db/pg/row_copy.hpp);
+/// guests and kegs. Both are at head and in a transaction (central/db/pg/row_copy.hpp);
 /// running it again adds only what came since. Corrections and write-offs come along too.
 Carried carry_pours(pg::Session& from, pg::Session& to, const TakenOver& before, Pours pours);
 

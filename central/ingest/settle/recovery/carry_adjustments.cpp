@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/pg/texts.hpp"
@@ -104,7 +103,7 @@ std::string make_copy_corrections_sql(pg::Session& from, pg::Session& to) {
 
 void draw_carried(pg::Session& to, const std::string& keg_id, const Draw& draw) {
     const bar::Rules& rules = *bar::choose_rules(to).rules;
-    bar::with_settings(to, rules, [&] { draw_kegs(to, rules, {{keg_id, draw}}); });
+    bar::with_settings(to, [&] { draw_kegs(to, rules, {{keg_id, draw}}); });
 }
 
 /// Returns false if the restored database lacks the keg, or refuses the new volume.
@@ -123,7 +122,7 @@ bool try_draw(pg::Session& to, const std::string& keg_id, const Draw& draw) {
 }
 
 bool has_standard_corrections(pg::Session& session) {
-    return level::has(session, level::Feature::corrections) && session.boolean(no_own_tables_sql);
+    return session.boolean(no_own_tables_sql);
 }
 
 }  // namespace
@@ -174,12 +173,8 @@ void carry_write_offs(
     const std::vector<std::string>& resending,
     const std::set<std::string>& whole_kegs
 ) {
-    if (!level::has(from, level::Feature::periods)) {
-        return;
-    }
-    const bool has_table = level::has(to, level::Feature::periods);
     std::set<std::string> restored;
-    for (const pg::Row row : has_table ? to.run(write_off_rows_sql) : pg::Result()) {
+    for (const pg::Row row : to.run(write_off_rows_sql)) {
         restored.emplace(row.text(0));
     }
     const std::string insert = pg::insert_sql(
@@ -190,7 +185,7 @@ void carry_write_offs(
             continue;
         }
         const bool is_whole = whole_kegs.contains(row.keg_id);
-        if (has_table && !std::ranges::contains(resending, row.journal_id)) {
+        if (!std::ranges::contains(resending, row.journal_id)) {
             const bool is_drawn =
                 is_whole || (!row.keg_id.empty() && try_draw(to, row.keg_id, row.draw));
             to.query(insert, is_drawn ? row.json : row.json_without_keg);

@@ -6,10 +6,8 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/fleet_terms.hpp"
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/row_copy.hpp"
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/core/flags.hpp"
 #include "central/ingest/settle/core/hold_guard.hpp"
 #include "common/error.hpp"
@@ -206,9 +204,6 @@ std::vector<UnheardJournal> list_unheard_journals(pg::Session& session) {
 std::string describe_unheard_devices(
     pg::Session& session, const std::string& device, const std::string& journal_id
 ) {
-    if (!bar::has_charge_records(session)) {
-        return {};
-    }
     std::vector<std::string> names;
     for (const UnheardJournal& each : list_unheard_journals(session)) {
         if (!each.is_imported && (device.empty() || each.device == device) &&
@@ -268,44 +263,28 @@ void notice_gap(pg::Session& session, const AckClaim& claim) {
         missing.after_seq,
         missing.through_seq
     );
-    log_gap(claim.journal_id, missing.after_seq, missing.through_seq);
-}
-
-void log_gap(const std::string& journal_id, Seq cursor, Seq acked_through) {
     spdlog::warn(
         "the database has lost time: journal {} was acknowledged through pour {}, but its cursor "
         "is at {}. The pours are resent; what people entered in that period may be missing "
         "(docs/runbooks/restore.md)",
-        journal_id,
-        acked_through,
-        cursor
+        claim.journal_id,
+        missing.through_seq,
+        missing.after_seq
     );
 }
 
-bool record_restore(pg::Session& restored, const std::string& backup_taken_at) {
+void record_restore(pg::Session& restored, const std::string& backup_taken_at) {
     pg::Transaction transaction(restored, "SET LOCAL synchronous_commit = on");
-    if (!level::has(restored, level::Feature::gaps)) {
-        return false;
-    }
     restored.run(lock_gaps_sql);
     if (restored.query(extend_gap_sql, backup_taken_at, true).empty()) {
         restored.query(insert_gap_sql, backup_taken_at, "restore");
     }
     transaction.commit();
-    return true;
 }
 
 void expect_resends(pg::Session& failed, pg::Session& restored, bool charge_again) {
-    if (!level::has(restored, level::Feature::gaps)) {
-        return;
-    }
-    if (level::has(failed, level::Feature::gaps)) {
-        copy_gaps(failed, restored);
-    }
+    copy_gaps(failed, restored);
     const pg::SharedTable receipts = pg::shared_table(failed, restored, "tapline.receipt");
-    if (receipts.columns.empty()) {
-        return;
-    }
     // After a key conversion, evidence names keys that the restored database doesn't have.
     const bool rekeyed = std::ranges::contains(receipts.retyped, "guest_id") ||
                          std::ranges::contains(receipts.retyped, "keg_id");

@@ -1,6 +1,6 @@
 // A gap is a period whose writes the database has lost in a restore or an asynchronous failover.
 // Devices resend its pours, but people must enter its top-ups, card handovers and corrections
-// again. Unless noted otherwise, these functions need the tables of t0012_gaps.
+// again.
 #pragma once
 
 #include <cstdint>
@@ -54,7 +54,7 @@ struct UnheardJournal {
 [[nodiscard]] std::vector<UnheardJournal> list_unheard_journals(pg::Session& session);
 
 /// Returns a warning that names the devices of the unheard journals that weren't imported, or "" if
-/// there are none. With `device` or `journal_id`, only those count. It works on every schema.
+/// there are none. With `device` or `journal_id`, only those count.
 [[nodiscard]] std::string describe_unheard_devices(
     pg::Session& session, const std::string& device = {}, const std::string& journal_id = {}
 );
@@ -92,17 +92,12 @@ struct AckClaim {
 /// in a transaction, before the journal's last contact is updated: the gap begins at that time.
 void notice_gap(pg::Session& session, const AckClaim& claim);
 
-/// Only logs, for a database that can't record gaps.
-void log_gap(const std::string& journal_id, Seq cursor, Seq acked_through);
-
-/// Records a gap from `backup_taken_at` (ISO 8601) until now, in a transaction of its own. Returns
-/// false, and does nothing, if the database is older than t0012_gaps.
-bool record_restore(pg::Session& restored, const std::string& backup_taken_at);
+/// Records a gap from `backup_taken_at` (ISO 8601) until now, in a transaction of its own.
+void record_restore(pg::Session& restored, const std::string& backup_taken_at);
 
 /// Tells the restored database of a rollback which rows devices will resend, so that they open no
 /// gap. With `charge_again`, their evidence is ignored. It also copies the gaps of `failed`. Call
-/// it after the cursors are carried over; it is safe to repeat, and does nothing if `restored` is
-/// older than t0012_gaps.
+/// it after the cursors are carried over; it is safe to repeat.
 void expect_resends(pg::Session& failed, pg::Session& restored, bool charge_again);
 
 }  // namespace tapline::settle

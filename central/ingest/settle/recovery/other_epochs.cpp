@@ -1,6 +1,5 @@
 #include "central/ingest/settle/recovery/other_epochs.hpp"
 
-#include "central/db/level/schema_level.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/core/closed_period.hpp"
 #include "central/ingest/settle/core/statements.hpp"
@@ -63,18 +62,13 @@ std::vector<std::optional<Decision>> find_settled_before(
         }
     }
     // Receipts are read first, so one that is archived meanwhile is found in either place.
-    if (level::has(session, level::Feature::periods)) {
-        for (const auto row : session.exec(find_archived_rows, journals, seqs, hashes)) {
-            known[places[pg::decode<std::size_t>(row) - 1]] = Duplicate{};
-        }
+    for (const auto row : session.exec(find_archived_rows, journals, seqs, hashes)) {
+        known[places[pg::decode<std::size_t>(row) - 1]] = Duplicate{};
     }
     return known;
 }
 
 std::optional<Seq> find_archived_mismatch(pg::Session& session, const wire::Batch& batch) {
-    if (!level::has(session, level::Feature::periods)) {
-        return std::nullopt;
-    }
     pg::ArrayBuilder seqs, hashes;
     RowHash hash = batch.prev_hash;
     for (const RawPour& row : batch.rows) {

@@ -8,7 +8,6 @@
 #include <nlohmann/json.hpp>
 
 #include "central/db/pg/decode.hpp"
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/core/stored_hash.hpp"
 #include "common/json_text.hpp"
 
@@ -169,7 +168,7 @@ pg::Pending queue_key_and_gaps(pg::Session& session, const std::vector<const Pre
     return pg::enqueue(session, find_key_and_gaps, journals);
 }
 
-Resends::Resends(const pg::Result& key_and_gaps) : has_tables_(true) {
+Resends::Resends(const pg::Result& key_and_gaps) {
     pg::Bytes secret;
     std::optional<std::int64_t> previous_gap;
     for (const pg::Row row : key_and_gaps) {
@@ -239,22 +238,18 @@ void Resends::remember_waiting(pg::Session& session, const std::vector<SettleRow
         first == first_charges_.end() ? charges.null()
                                       : charges.text(first_charge_json(first->second));
     }
-    if (has_tables_ && !journals.empty()) {
+    if (!journals.empty()) {
         session.exec(store_waiting_resends, journals, epochs, hashes, flags, charges);
     }
 }
 
 bool may_be_from_gap(pg::Session& session, const SettleRow& row) {
-    return bar::has_charge_records(session) &&
-           may_fall_within(row, read_unreliable_periods(session));
+    return may_fall_within(row, read_unreliable_periods(session));
 }
 
 void recall_resend(
     pg::Session& session, SettleRow& row, bool operator_decided, RecalledParts parts
 ) {
-    if (!bar::has_charge_records(session)) {
-        return;
-    }
     const auto stored = session.exec(find_waiting_resend, *row.journal_id, bytea_of(*row.hash));
     auto resend = stored.empty() ? WaitingResend{} : pg::decode<WaitingResend>(stored[0]);
     const auto periods = read_unreliable_periods(session);

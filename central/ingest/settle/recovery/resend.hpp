@@ -28,7 +28,6 @@ struct UnreliablePeriod {
     std::int64_t restored_us = 0;  ///< from then on, the database has recorded everything again
 };
 
-/// Needs the tables of t0012_gaps.
 [[nodiscard]] std::vector<UnreliablePeriod> read_unreliable_periods(pg::Session& session);
 
 [[nodiscard]] pg::Pending queue_key_and_gaps(
@@ -38,7 +37,6 @@ struct UnreliablePeriod {
 /// The key and the gaps, as one settling transaction sees them.
 class Resends {
   public:
-    /// For a database without t0012_gaps: rows are flagged if the agent says that they are resent.
     Resends() = default;
     /// Takes the result of queue_key_and_gaps().
     explicit Resends(const pg::Result& key_and_gaps);
@@ -63,15 +61,13 @@ class Resends {
 
     [[nodiscard]] const MissingRange* range_of(const SettleRow& row) const;
 
-    bool has_tables_ = false;
     std::optional<EvidenceSigner> signer_;
     std::vector<UnreliablePeriod> periods_;
     std::multimap<std::string, MissingRange> ranges_;  ///< by journal, the newest gap first
     std::map<const RawPour*, FirstCharge> first_charges_;
 };
 
-/// Whether cards, kegs and prices may be out of date for the row's time. It works at every
-/// revision.
+/// Whether cards, kegs and prices may be out of date for the row's time.
 [[nodiscard]] bool may_be_from_gap(pg::Session& session, const SettleRow& row);
 
 /// The parts of a first charge that still apply. An operator who names another card or tap means
@@ -82,7 +78,7 @@ struct RecalledParts {
 };
 
 /// Does for a row in quarantine what prepare_row did when it arrived. What `row.given` already
-/// prescribes is kept. It works at every revision, and needs no access to the key.
+/// prescribes is kept. It needs no access to the key.
 void recall_resend(
     pg::Session& session, SettleRow& row, bool operator_decided, RecalledParts parts = {}
 );

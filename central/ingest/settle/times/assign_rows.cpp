@@ -93,15 +93,15 @@ class Assigner {
 
     RetentionLimits assign_all() {
         if (scopes_.empty()) {
-            return read_retention_limits(session_, rules_);
+            return read_retention_limits(session_);
         }
         pg::Pending limits;
         pg::Pending lapses;
         const History history(session_, rules_, scopes_, [&] {
             if (has_late_pour_) {
-                lapses = bar::queue_history_lapses(session_, rules_.has_stored_lapses);
+                lapses = bar::queue_history_lapses(session_);
             }
-            limits = queue_retention_limits(session_, rules_);
+            limits = queue_retention_limits(session_);
         });
         lapses_ = bar::lapses_for_rules(lapses.get(), rules_);
         std::vector<std::pair<std::size_t, Timeline>> waiting;
@@ -253,9 +253,6 @@ class Assigner {
     /// A visit's pours share one pending row while their tap is offline, and the first to be booked
     /// uses it up. An authorisation that is open after that belongs to a later pour.
     bool may_have_lost_pending_row(std::size_t pour, const CandidateSet& candidates) {
-        if (!rules_.has_charge_records) {
-            return true;  // The backend's bookings leave no receipt then.
-        }
         if ((rows_[row_of_[pour]].extra_flags & flag_history_lost) != 0) {
             return true;  // A restore loses newer pending rows, and brings used ones back.
         }

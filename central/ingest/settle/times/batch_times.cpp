@@ -22,15 +22,6 @@ WHERE r.time_quality IN ('exact', 'corrected') OR r.earliest_at IS NOT NULL AND 
 ORDER BY r.seq DESC LIMIT 1
 )sql"};
 
-// The same before t0011.
-constexpr pg::Statement find_earlier_time{"settle_earlier_time", R"sql(
-SELECT r.seq, r.time_quality, (extract(epoch FROM r.recorded_at) * 1000000)::bigint,
-    (extract(epoch FROM r.corrected_at) * 1000000)::bigint, NULL::bigint, NULL::bigint
-FROM (SELECT seq, time_quality, recorded_at, corrected_at FROM tapline.receipt
-    WHERE journal_id = $1::uuid AND epoch = $2::bigint AND seq < $3::bigint ORDER BY seq DESC LIMIT 1000) r
-WHERE r.time_quality IN ('exact', 'corrected') ORDER BY r.seq DESC LIMIT 1
-)sql"};
-
 bool is_well_dated(const PreparedRow& row) {
     const PourTime& time = row.time;
     return time.assignment_us() && *time.corrected_us - *time.earliest_us < max_request_delay_us;
@@ -62,7 +53,7 @@ EarlierPour decode_earlier_pour(const pg::Row& row) {
 }  // namespace
 
 std::vector<PourTime> narrow_batch_times(
-    pg::Session& session, const Prepared& batch, std::size_t first, const bar::Chosen* chosen
+    pg::Session& session, const Prepared& batch, std::size_t first
 ) {
     const wire::Batch& sent = batch.batch;
     const auto fresh = batch.rows.begin() + static_cast<std::ptrdiff_t>(first);
@@ -74,13 +65,8 @@ std::vector<PourTime> narrow_batch_times(
     if (first_seq == 1) {
         return {};
     }
-    const bar::Rules* rules = chosen != nullptr ? chosen->rules : bar::choose_rules(session).rules;
     const pg::Result found =
-        rules->has_charge_records
-            ? session.exec(
-                  find_earlier_interval, sent.journal_id, sent.epoch, first_seq, flag_legacy
-              )
-            : session.exec(find_earlier_time, sent.journal_id, sent.epoch, first_seq);
+        session.exec(find_earlier_interval, sent.journal_id, sent.epoch, first_seq, flag_legacy);
     if (found.empty()) {
         return {};
     }

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/core/prepare.hpp"
 
 namespace tapline::settle {
@@ -13,10 +12,7 @@ namespace tapline::settle {
 /// Returns the times of all rows, or nothing if those in `batch` stand. Runs no statement if the
 /// rows from `first` onwards are well dated.
 [[nodiscard]] std::vector<PourTime> narrow_batch_times(
-    pg::Session& session,
-    const Prepared& batch,
-    std::size_t first,
-    const bar::Chosen* chosen = nullptr
+    pg::Session& session, const Prepared& batch, std::size_t first
 );
 
 }  // namespace tapline::settle

@@ -1,10 +1,7 @@
 #include "central/ingest/settle/times/history.hpp"
 
 #include <algorithm>
-#include <array>
 #include <iterator>
-
-#include <fmt/format.h>
 
 #include "central/db/pg/array.hpp"
 #include "central/db/pg/decode.hpp"
@@ -15,44 +12,26 @@ namespace tapline::settle {
 
 namespace {
 
-// $1 cards, $2 taps, $3 the two ends of an interval, $4 limit. {0} is the column that says when an
-// entry became visible. Assuming that no transaction lasts a day lets the primary keys serve, and
-// keeps an entry that somebody has backdated by hand from casting doubt on all pours since.
-constexpr std::string_view history_entries_sql = R"sql(
+// $1 cards, $2 taps, $3 the two ends of an interval, $4 limit. Assuming that no transaction lasts a
+// day lets the primary keys serve, and keeps an entry that somebody has backdated by hand from
+// casting doubt on all pours since.
+constexpr pg::Statement find_history_entries{"settle_history", R"sql(
 SELECT h.card_uid, h.tap_id, (extract(epoch FROM h.changed_at) * 1000000)::bigint,
     (extract(epoch FROM CASE WHEN h.visible_at BETWEEN h.changed_at AND h.changed_at + interval '24 hours'
         THEN h.visible_at ELSE h.changed_at END) * 1000000)::bigint,
     (h.old_price * 100)::bigint, (h.new_price * 100)::bigint
 FROM (
-    SELECT card_uid, NULL::int AS tap_id, changed_at, {0} AS visible_at, NULL::numeric AS old_price, NULL::numeric AS new_price
+    SELECT card_uid, NULL::int AS tap_id, changed_at, visible_at, NULL::numeric AS old_price, NULL::numeric AS new_price
     FROM tapline.card_guest_history WHERE card_uid = ANY ($1::text[])
     UNION ALL
-    SELECT NULL, tap_id, changed_at, {0}, NULL, NULL FROM tapline.tap_keg_history WHERE tap_id = ANY ($2::int[])
-    {1}) h
+    SELECT NULL, tap_id, changed_at, visible_at, NULL, NULL FROM tapline.tap_keg_history WHERE tap_id = ANY ($2::int[])
+    UNION ALL
+    SELECT NULL, NULL, changed_at, visible_at, nullif(old_price_per_liter, 'NaN'), nullif(new_price_per_liter, 'NaN')
+    FROM tapline.price_history) h
 WHERE h.changed_at BETWEEN ($3::timestamptz[])[1] - interval '24 hours' AND ($3::timestamptz[])[2]
     AND greatest(h.changed_at, h.visible_at) > ($3::timestamptz[])[1]
 ORDER BY h.changed_at DESC LIMIT $4::int
-)sql";
-
-constexpr std::string_view price_entries_sql = R"sql(
-    UNION ALL
-    SELECT NULL, NULL, changed_at, {0}, nullif(old_price_per_liter, 'NaN'), nullif(new_price_per_liter, 'NaN')
-    FROM tapline.price_history
-)sql";
-
-pg::Statement history_statement(const bar::Rules& rules) {
-    const auto compose = [](std::string_view visible, bool has_prices) {
-        const std::string prices = has_prices ? fmt::format(price_entries_sql, visible) : "";
-        return fmt::format(history_entries_sql, visible, prices);
-    };
-    static const std::array texts{
-        compose("visible_at", true), compose("changed_at", true), compose("changed_at", false)};
-    if (rules.has_charge_records) {
-        return {"settle_history", texts[0]};
-    }
-    return rules.has_price_history ? pg::Statement{"settle_history_t0008", texts[1]}
-                                   : pg::Statement{"settle_history_t0001", texts[2]};
-}
+)sql"};
 
 struct HistoryEntry {
     std::optional<std::string> card_uid;
@@ -118,7 +97,7 @@ pg::Pending History::queue_entries(const SinceByCard& cards, const Interval& int
     ends.timestamp_us(std::max<std::int64_t>(interval.from_us, 0));
     ends.timestamp_us(interval.until_us);
     return pg::enqueue(
-        session_, history_statement(rules_), card_uids, tap_ids, ends, max_history_entries
+        session_, find_history_entries, card_uids, tap_ids, ends, max_history_entries
     );
 }
 

@@ -7,7 +7,6 @@
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/notices/notice.hpp"
 #include "central/ops/change/notices/sql_notices.hpp"
-#include "central/ops/plan/legacy_record.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
 #include "central/schema/rekey/files.hpp"
 #include "central/schema/rekey/rollback.hpp"
@@ -150,7 +149,8 @@ class PhaseRollback {
     }
 
     void end() const {
-        const std::string message = legacy::stepped_back_message(target_, rollback_.why);
+        const std::string message =
+            fmt::format("it was rolled back to {}: {}", target_, rollback_.why);
         if (partly_) {
             record_.add(
                 EventKind::stepped_back,
@@ -278,7 +278,7 @@ PhaseRollbackPlan find_phases(pg::Session& session, const Record& record, Rollba
         throw refuse("only the conversion's key maps are left");
     }
     const RollbackStarted rollback{
-        RollbackMethod::downgrade, legacy::reason_for(option), option, target};
+        RollbackMethod::downgrade, "asked for by " + to_cli_flags(option), option, target};
     if (has_step(plan, target) || target == start_of(plan)) {
         return {rollback, ""};
     }

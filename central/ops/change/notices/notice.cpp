@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "central/db/level/capabilities.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/ops/plan/change_traits.hpp"
 #include "central/ops/plan/reporter.hpp"
@@ -120,7 +119,7 @@ void announce(const pg::ConnectOptions& connect, const Record& record) {
 }
 
 void withdraw_window(pg::Session& session) {
-    if (level::may(session, "planned_window", level::Right::remove)) {
+    if (level::may(session, "planned_window", "DELETE")) {
         session.run("DELETE FROM tapline.planned_window");
     } else if (level::has(session, level::Feature::settling)) {
         session.run("DELETE FROM tapline.setting WHERE key = 'planned_window'");

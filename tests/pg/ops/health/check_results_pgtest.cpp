@@ -27,8 +27,7 @@ TEST_CASE(
         const std::array lines{checks::Check{"drift", verdict, "“text”", "", "", code}};
         health::store_checks(session, "", lines, 60);
         std::vector<std::string> codes;
-        for (const auto& result :
-             health::read_check_results(session).value_or(std::vector<health::CheckResult>())) {
+        for (const auto& result : health::read_check_results(session)) {
             codes.push_back(result.check.code);
         }
         return joined(codes, " ");

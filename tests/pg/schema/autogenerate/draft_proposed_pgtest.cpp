@@ -330,7 +330,7 @@ TEST_CASE("Draft.RefusesADatabaseThatStandsElsewhere") {
     CHECK(error["message"].get<std::string>().find("is at base") != std::string::npos);
     CHECK(project.files() == 1);
     made = run_central(
-        {"revision", "-m", "x", "--autogenerate", "--sql", "x", "--dir", project.path()},
+        {"revision", "-m", "x", "--autogenerate", "--upgrade-sql", "x", "--dir", project.path()},
         database.url()
     );
     CHECK(made.code == 2);
@@ -356,7 +356,8 @@ TEST_CASE("Draft.FromAFileThatDoesNotRunNamesItsLine") {
     const std::string file = project.path() + "/schema.sql";
     std::ofstream(file
     ) << "\\restrict abc\nCREATE TABLE a (id int);\nCREATE TABLE b (id nonesuch);\n";
-    const Outcome made = project.run({"revision", "-m", "x", "--from", file}, database.url());
+    const Outcome made =
+        project.run({"revision", "-m", "x", "--from-schema", file}, database.url());
     CHECK(made.code == 5);
     CHECK(
         parse_json(made.out)["error"]["message"].get<std::string>().find("schema.sql line 3: ") !=

@@ -124,7 +124,7 @@ void lint_files(
     const Directory& directory, const std::vector<std::string>& paths, Drafted& drafted
 ) {
     std::vector<std::string> arguments{
-        "lint", "--json", "--before", directory.name() + "/app/0001_head.sql"};
+        "lint", "--json", "--applied", directory.name() + "/app/0001_head.sql"};
     arguments.insert(arguments.end(), paths.begin(), paths.end());
     const Outcome outcome = run_central(arguments, "");
     const json body = parse_json(outcome.out);
@@ -245,7 +245,7 @@ Drafted draft_from(const std::string& head, const std::string& schema) {
          "drafted",
          "--rev-id",
          "dddd",
-         "--from",
+         "--from-schema",
          file.string(),
          "--json",
          "--dir",

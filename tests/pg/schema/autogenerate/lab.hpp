@@ -38,7 +38,7 @@ enum class Proposals { leave_open, accept };
     const std::string& head, const std::string& change, Proposals proposals = Proposals::leave_open
 );
 
-/// The same with --from: `schema` is the whole wanted schema.
+/// The same with --from-schema: `schema` is the whole wanted schema.
 [[nodiscard]] Drafted draft_from(const std::string& head, const std::string& schema);
 
 /// Checks that nothing is open, lint passes, and both directions reach their schema.

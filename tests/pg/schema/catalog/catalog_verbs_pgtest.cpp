@@ -100,7 +100,7 @@ TEST_CASE("CatalogVerbs.DiffComparesTwoDatabases") {
     TestDatabase from;
     TestDatabase to;
     const std::vector<std::string> arguments{
-        "diff", "--from", from.url(), "--to", to.url(), "--json"};
+        "diff", "--reference", from.url(), "--compare", to.url(), "--json"};
     CHECK(run(arguments).code == 0);
     to.connect().run("ALTER TABLE pours ALTER volume_ml SET DEFAULT 1; DROP TABLE audit_logs");
     const Outcome outcome = run(arguments);
@@ -119,8 +119,8 @@ TEST_CASE("CatalogVerbs.DiffSeesTheOwnerOfTheOnlyTable") {
     (void)rich_database();  // makes the roles
     from.connect().run("CREATE TABLE a (id integer)");
     to.connect().run("CREATE TABLE a (id integer); ALTER TABLE a OWNER TO cat_bob");
-    const json findings =
-        run({"diff", "--from", from.url(), "--to", to.url(), "--json"}).body()["findings"];
+    const json findings = run({"diff", "--reference", from.url(), "--compare", to.url(), "--json"})
+                              .body()["findings"];
     REQUIRE(findings.size() == 1);
     CHECK(findings[0]["found"] == json{{"owner", "cat_bob"}});
 }
@@ -128,14 +128,14 @@ TEST_CASE("CatalogVerbs.DiffSeesTheOwnerOfTheOnlyTable") {
 TEST_CASE("CatalogVerbs.AServerThatIsAwayIs4AndAMissingFlagIs2") {
     TestDatabase database;
     const std::string nowhere = "host=/nonexistent dbname=x connect_timeout=2";
-    Outcome outcome = run({"diff", "--from", database.url(), "--to", nowhere, "--json"});
+    Outcome outcome = run({"diff", "--reference", database.url(), "--compare", nowhere, "--json"});
     CHECK(outcome.code == 4);
     CHECK(outcome.body()["error"]["kind"] == "connect_failed");
-    CHECK(run({"diff", "--from", database.url()}).code == 2);
+    CHECK(run({"diff", "--reference", database.url()}).code == 2);
     const DatabaseUrl url(nowhere);
     CHECK(run({"check", "--json"}).code == 4);
     CHECK(run({"check", "--lineage", "nonesuch"}).code == 2);
-    outcome = run({"diff", "--from", "postgresql://u:geheim@h/d", "--to", nowhere});
+    outcome = run({"diff", "--reference", "postgresql://u:geheim@h/d", "--compare", nowhere});
     CHECK(outcome.code == 2);
     CHECK(outcome.err.find("geheim") == std::string::npos);
 }

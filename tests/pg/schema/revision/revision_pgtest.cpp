@@ -7,6 +7,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
+#include "central/schema/revision/utc_mode.hpp"
 #include "tests/pg/schema/revision/revision_lab.hpp"
 
 namespace tapline::test {
@@ -379,6 +380,51 @@ TEST_CASE("Revision.TheLogTellsWhoDidWhatAndHowToGoBack") {
     CHECK(rows[0].integer(4) == 64);
     CHECK_FALSE(rows[0].text(5).empty());
     CHECK(rows[0].text(6).find("DROP TABLE pours") != std::string_view::npos);
+}
+
+TEST_CASE("Revision.OurOwnRevisionsRunInTheUtcModeAndDoNotEndIt") {
+    TestDatabase database(TestDatabase::Schema::empty);
+    const revision::LineageSet set = revision::load_lineages({});
+    revision::Runner(set, options_for(database)).upgrade("0001_m1_baseline");
+    database.connect().run(fmt::format(
+        "ALTER DATABASE {} SET TimeZone = 'Europe/Berlin';"
+        "DELETE FROM tapline.revision_log WHERE lineage = 'sql_settings'",
+        database.name()
+    ));
+    revision::Runner runner(set, options_for(database));
+    for (const revision::Revision& next : set.back().lineage.revisions()) {
+        INFO(next.id);
+        REQUIRE(runner.upgrade(next.id).steps.size() == 1);
+        const std::string text = revision::utc_mode_consequences(runner.session());
+        CHECK(text.contains("TimeZone = Europe/Berlin"));
+        CHECK(text.contains("the settling rules bar_0001"));
+        CHECK_FALSE(text.contains("0001_m1_baseline"));
+    }
+    revision::end_utc_mode(runner.session());
+    revision::end_utc_mode(runner.session());
+    CHECK_FALSE(revision::keeps_utc(runner.session()));
+    CHECK(revision::utc_mode_consequences(runner.session()).empty());
+}
+
+TEST_CASE("Revision.TheUtcModeOutlastsARevisionThatBeganInIt") {
+    TestDatabase database;
+    database.connect().run(fmt::format(
+        "ALTER DATABASE {} SET TimeZone = 'Europe/Berlin';"
+        "DELETE FROM tapline.revision_log WHERE lineage = 'sql_settings';"
+        "INSERT INTO tapline.revision_progress VALUES ('app', 'a', 'upgrade', '', 1, false, '', "
+        "'', 0)",
+        database.name()
+    ));
+    pg::Session session = database.connect();
+    const Error error = error_of([&] { revision::end_utc_mode(session); });
+    CHECK(error.code() == "half_done");
+    CHECK(error.hint().contains("PGTZ=UTC"));
+    session.run(
+        "INSERT INTO tapline.revision_log (lineage, revision_id, action, outcome, heads_after, "
+        "duration_ms, system_user_name) VALUES ('sql_settings', 'a', 'stamp', 'done', '{}', 0, '')"
+    );
+    revision::end_utc_mode(session);
+    CHECK_FALSE(revision::keeps_utc(session));
 }
 
 }  // namespace tapline::test

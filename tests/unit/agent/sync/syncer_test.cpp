@@ -300,6 +300,7 @@ TEST_CASE("Syncer: what an operator has to decide is polled slowly and shown") {
     ));
     Bar bar;
     bar.central.refusal = problem(403, "some_code", action);
+    bar.central.grant_refusal = problem(409, "some_code", "wait");
     bar.central.hello_fault = Fault::refuse;
     bar.start();
     bar.pour();

@@ -36,11 +36,10 @@ TEST_CASE("Records of 0.1.0 give the state and advice that 0.1.0 gave", "[change
     }
 }
 
-TEST_CASE("Events are written as 0.1.0 wrote them, apart from the option", "[change]") {
+TEST_CASE("The events of 0.1.0 are read whole", "[change]") {
     const Record record = old_record(GENERATE("restore", "phases"));
     const Change change = fold(record);
     CHECK(digest_of(change.planned()) == change.planned().digest);
-    CHECK(json_text(Json(change.planned())) == json_text(record.events().at(0).data));
     for (const Event& event : record.events()) {
         CHECK(to_string(event.kind()) == event.event);
         if (event.kind() == EventKind::rehearsed) {

@@ -17,8 +17,7 @@ struct ProvenBar {
         central.name = "server:8443";
         central.seen = state.now;
         central.report_s = 10;
-        state.centrals.emplace(1, central);
-        state.checks.emplace();
+        state.centrals.assign(1, central);
         store("", "drift");
         store("", "balances");
         store(central.name, "backup_files");
@@ -32,7 +31,7 @@ struct ProvenBar {
     }
 
     void store(const std::string& source, const std::string& id) {
-        state.checks->push_back({source, {id, checks::Verdict::ok, ""}, {}, state.now, state.now});
+        state.checks.push_back({source, {id, checks::Verdict::ok, ""}, {}, state.now, state.now});
     }
 
     [[nodiscard]] When ago(std::int64_t seconds) const { return {state.now.utc_s - seconds}; }
@@ -57,15 +56,15 @@ TEST_CASE_METHOD(
 ) {
     CHECK(verdict() == "|");
     SECTION("it has never run") {
-        state.checks->erase(state.checks->begin());
+        state.checks.erase(state.checks.begin());
         CHECK(verdict() == "|drift");
     }
     SECTION("its host may not look") {
-        state.checks->back().check.verdict = checks::Verdict::unknown;
+        state.checks.back().check.verdict = checks::Verdict::unknown;
         CHECK(verdict() == "|backup_files");
     }
-    SECTION("an older central runs none") {
-        state.checks->pop_back();
+    SECTION("a central has stored none") {
+        state.checks.pop_back();
         CHECK(verdict() == "|centrals");
     }
     SECTION("they are overdue") {
@@ -83,16 +82,16 @@ TEST_CASE_METHOD(
 }
 
 TEST_CASE_METHOD(ProvenBar, "A stored problem outlasts its result's lifetime") {
-    state.checks->front().check = {"drift", checks::Verdict::warn, "a column", "look", "", "drift"};
-    state.checks->front().expires = ago(day_s);
+    state.checks.front().check = {"drift", checks::Verdict::warn, "a column", "look", "", "drift"};
+    state.checks.front().expires = ago(day_s);
     CHECK(verdict() == "drift|drift");
     CHECK(remedy_of(find_problems(state).at(0)) == "look");
 }
 
 TEST_CASE_METHOD(ProvenBar, "A killed central is missed after three of its own periods") {
-    state.centrals->front().seen = ago(30);
+    state.centrals.front().seen = ago(30);
     CHECK_FALSE(no_central_problem(state));
-    state.centrals->front().seen = ago(31);
+    state.centrals.front().seen = ago(31);
     CHECK(no_central_problem(state));
 }
 
@@ -103,7 +102,7 @@ TEST_CASE_METHOD(
     state.devices[0].free_bytes = 100 << 20;
     CHECK(verdict() == "no_copy_command disk_space|");
     state.policy.accepted = {"room"};
-    state.centrals->front().accepted_problems = "idle,no_copy_command";
+    state.centrals.front().accepted_problems = "idle,no_copy_command";
     CHECK(verdict() == "|");
     CHECK(DeviceRules(state).open_problems_of(state.devices[0]).empty());
     state.devices[0].free_bytes = 0;

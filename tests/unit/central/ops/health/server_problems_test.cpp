@@ -17,7 +17,7 @@ State two_healthy_centrals() {
     central.fullest_disk = {"/", 1 << 30};
     central.clock_offset_ms = -5'000;
     central.certificates = {"a", "a", state.now.utc_s + 30 * day_s, state.now.utc_s + 180 * day_s};
-    state.centrals.emplace(2, central);
+    state.centrals.assign(2, central);
     return state;
 }
 
@@ -32,7 +32,7 @@ std::string kinds_found(const State& state) {
 TEST_CASE("ServerProblems.BeginJustPastTheirLimits") {
     State state = two_healthy_centrals();
     CHECK(kinds_found(state).empty());
-    Central& other = state.centrals->back();
+    Central& other = state.centrals.back();
     --other.certificates.ends_s;
     --other.certificates.ca_ends_s;
     --other.fullest_disk.free_bytes;
@@ -45,7 +45,7 @@ TEST_CASE("ServerProblems.BeginJustPastTheirLimits") {
 
 TEST_CASE("ServerProblems.IncludeThePageAndItsOwnCertificate") {
     State state = two_healthy_centrals();
-    PageState& page = state.centrals->back().page;
+    PageState& page = state.centrals.back().page;
     page.certificate_ends_s = state.now.utc_s + 14 * day_s;
     CHECK(kinds_found(state).empty());
     page = {page.certificate_ends_s - 1, "its port is in use"};
@@ -54,21 +54,21 @@ TEST_CASE("ServerProblems.IncludeThePageAndItsOwnCertificate") {
 
 TEST_CASE("ServerProblems.LeaveOutACentralThatANewMachineHasReplaced") {
     State state = two_healthy_centrals();
-    state.centrals->back().seen.utc_s -= 2 * day_s;
+    state.centrals.back().seen.utc_s -= 2 * day_s;
     CHECK(kinds_found(state).empty());
 }
 
 TEST_CASE("ServerProblems.AllowACentralWithoutTheKeyOfTheCa") {
     State state = two_healthy_centrals();
-    state.centrals->back().certificates.issuer_id = "";
+    state.centrals.back().certificates.issuer_id = "";
     CHECK(kinds_found(state).empty());
-    state.centrals->back().certificates.issuer_id = "b";
+    state.centrals.back().certificates.issuer_id = "b";
     CHECK(kinds_found(state) == "tls_differs");
 }
 
 TEST_CASE("ServerProblems.GiveANightlyBackupTimeToBeCopied") {
     State state = two_healthy_centrals();
-    state.offsite = {{state.now.utc_s - 30 * hour_s}, "", true, {}};
+    state.offsite = {{state.now.utc_s - 30 * hour_s}, "", {}};
     CHECK(kinds_found(state).empty());
     --state.offsite.required_since.utc_s;
     CHECK(kinds_found(state) == "backup_copy");

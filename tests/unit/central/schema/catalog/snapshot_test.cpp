@@ -97,7 +97,7 @@ TEST_CASE("Snapshot.IsFoundInTheDirectoryAndElseAmongTheBuiltInOnes") {
     CHECK(fs::exists(directory / "app" / "snapshots" / "a+b.json"));
     CHECK(find_snapshot(directory, LineageName::app, {"b", "a"})->catalog.objects.size() == 4);
     // The directory hasn't got the lineage tapline: the built-in one counts.
-    CHECK(find_snapshot(directory, LineageName::tapline, {"t0001_settling"}));
+    CHECK(find_snapshot(directory, LineageName::tapline, {"t0007_epochs"}));
     CHECK_FALSE(find_snapshot(directory, LineageName::app, {"0001_m1_baseline"}));
     CHECK(find_snapshot(std::nullopt, LineageName::app, {"0001_m1_baseline"}));
     CHECK_FALSE(find_snapshot(std::nullopt, LineageName::app, {"nonesuch"}));

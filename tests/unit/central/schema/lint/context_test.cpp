@@ -1,4 +1,4 @@
-// --schema, --before, several files, revision files.
+// --schema, --applied, several files, revision files.
 #include <catch2/catch.hpp>
 
 #include "common/revision/directory.hpp"

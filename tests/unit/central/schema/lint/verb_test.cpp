@@ -127,10 +127,10 @@ TEST_CASE("LintVerb.SchemaBeforeAndNoTransactionAreRead") {
     const std::string file = folder.write(
         "x.sql", "ALTER TABLE t ALTER a TYPE varchar(30);\nALTER TABLE t VALIDATE CONSTRAINT c;"
     );
-    CHECK(run_lint({"--schema", schema, "--before", before, "--no-transaction", file})
+    CHECK(run_lint({"--schema", schema, "--applied", before, "--no-transaction", file})
               .output["findings"]
               .empty());
-    const Run together = run_lint({"--schema", schema, "--before", before, file});
+    const Run together = run_lint({"--schema", schema, "--applied", before, file});
     REQUIRE(together.output["findings"].size() == 1);
     CHECK(together.output["findings"][0]["hazard"] == "slow_work_under_lock");
 }
