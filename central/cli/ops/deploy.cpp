@@ -286,12 +286,13 @@ bool names_database(const Context& context) {
 /// Returns what it has changed, as sentences, or nothing if the command ends here. It has an
 /// operator of its own, because the word for this change doesn't confirm the bar's revisions.
 std::optional<std::vector<std::string>> deploy_own_schema(
-    Context& context, const DeployOptions& options
+    Context& context, DeployOptions& options
 ) {
     TerminalOperator person(context, options);
     deploy::Deployment deployment{options, person, person.site()};
     deployment.request.plan = options.apply.plan;
     deploy::Result stop = deploy::upgrade_own_schema(deployment);
+    options.apply.plan.accept = deployment.request.plan.accept;
     if (pg::Session session = deployment.connect(); !stop && options.directory.empty() &&
                                                     !options.is_recorded &&
                                                     !access::find_schema_obstacle(session)) {

@@ -99,15 +99,20 @@ std::optional<Error> find_grants_obstacle(pg::Session& session, const std::strin
         const std::string text = fmt::format("tapline's own schema lacks tables of {}", own_head);
         return Error(ErrorKind::refused, "behind_head", text, deploy_advice);
     }
+    const std::string role = printable(session.text("SELECT current_user"));
     return Error(
         ErrorKind::refused,
         "missing_grants",
         fmt::format(
-            "the role {} lacks privileges on tapline's tables that the {} needs",
-            printable(session.text("SELECT current_user")),
-            kind
+            "the role {} lacks privileges on tapline's tables that the {} needs", role, kind
         ),
-        fmt::format("as the database's owner, {}", deploy_advice)
+        fmt::format(
+            "as the database's owner, {}. If `grants` has never had this role's name, run "
+            "`tapline-central grants --{}-role {}` instead",
+            deploy_advice,
+            kind,
+            role
+        )
     );
 }
 

@@ -177,7 +177,8 @@ bool will_keep_alembic(pg::Session& session, const PlanRequest& request) {
 /// Such a plan leaves the bar's lineage out, so it needs no checkout.
 LineageSet load_files(pg::Session& session, Plan& plan, const PlanRequest& request) {
     revision::Ledger ledger(session);
-    if (plan.files.empty() && request.stamp.empty() && request.accept.empty() &&
+    if (plan.files.empty() &&
+        (request.only_own || (request.stamp.empty() && request.accept.empty())) &&
         !ledger.heads(revision::LineageName::app).empty() &&
         !ledger.heads(revision::LineageName::tapline).empty()) {
         plan.begins_at.resize(1);

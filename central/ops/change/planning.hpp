@@ -23,6 +23,7 @@ struct PlanRequest {
     std::string replaces;       ///< an open change that the caller abandons in favour of this one
 
     // Only `deploy` sets these.
+    bool only_own = false;  ///< it leaves the bar's lineage out, also if it accepts differences
     bool by_deploy = false;
     std::vector<PlannedJournal> journals{};
     /// The change ends as State::split instead of running, so the fleet needn't be ready for it.

@@ -40,6 +40,7 @@ void inherit_options(const Plan& plan, PlanRequest& request) {
         request.from = plan.window.from;
         request.until = plan.window.until;
     }
+    request.only_own |= plan.begins_at.size() == 1 && is_own_upgrade(plan);
     request.keep_alembic = request.keep_alembic || (plan.keeps_alembic && request.files.empty());
 }
 

@@ -26,6 +26,12 @@ RollbackPreview preview_strategy(
     if (strategy.way == RollbackMethod::nothing) {
         return {strategy};
     }
+    if (is_own_upgrade(change.planned())) {
+        report_lines(
+            "warning: central of this release then settles nothing, until you install the earlier "
+            "package or run `deploy` again\n"
+        );
+    }
     Losses losses(change, record, request.lose, Losses::Mode::preview);
     if (strategy.way == RollbackMethod::downgrade) {
         auto unaccepted =

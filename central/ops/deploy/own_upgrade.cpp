@@ -13,33 +13,27 @@ namespace tapline::deploy {
 
 namespace {
 
-Result end_utc_mode_if_agreed(Deployment& deployment, pg::Session& session) {
-    const std::string consequences = revision::utc_mode_consequences(session);
+Result ask_about_utc_mode(const Deployment& deployment, const std::string& consequences) {
     deployment.person.warn(consequences);
-    if (!consequences.empty() && !deployment.request.end_utc_mode &&
-        !deployment.person.agrees("Use the database's own settings from now on?")) {
-        return Stop{
-            "utc_mode",
-            "Ending the UTC mode may change results, as described above. To agree, use a "
-            "terminal, or add --end-utc-mode."};
+    if (consequences.empty() || deployment.request.end_utc_mode ||
+        deployment.person.agrees("Use the database's own settings from now on?")) {
+        return std::nullopt;
     }
-    revision::end_utc_mode(session);
-    deployment.own_changes.emplace_back("It has ended the UTC mode.");
-    return std::nullopt;
+    return Stop{
+        "utc_mode",
+        "Ending the UTC mode may change results, as described above. To agree, use a terminal, or "
+        "add --end-utc-mode."};
 }
 
 Result apply_own_revisions(Deployment& deployment) {
     if (deployment.is_production()) {
-        const change::PlanRequest& asked = deployment.request.plan;
-        change::PlanRequest request;
+        change::PlanRequest request = deployment.request.plan;
         request.title = fmt::format("upgrade tapline to {}", access::own_head);
-        request.from = asked.from;
-        request.until = asked.until;
-        // In a project, the differences are those of the bar's tables.
-        request.accept = deployment.request.directory.empty() ? asked.accept : request.accept;
+        request.only_own = true;
         if (auto stop = stop_of_change(deployment.person.apply_change(request, [] {}))) {
             return stop;
         }
+        deployment.request.plan.accept.clear();  // They are no differences for the next change.
     } else {
         deployment.person.migrate({"tapline", ""}, {.target = "heads"});
     }
@@ -57,6 +51,15 @@ bool has_open_upgrade(const Deployment& deployment) {
     });
 }
 
+Stop end_of_dry_run(Deployment& deployment) {
+    deployment.not_rehearsed.emplace_back(access::own_head);
+    return {
+        "",
+        "This was a dry run, so nothing was changed. A deployment first upgrades tapline's own "
+        "schema, and your revisions can be planned and rehearsed only after that.",
+        0};
+}
+
 }  // namespace
 
 Result upgrade_own_schema(Deployment& deployment) {
@@ -69,24 +72,30 @@ Result upgrade_own_schema(Deployment& deployment) {
     deployment.database = session.text("SELECT current_database()");
     deployment.environment = access::environment_of(session).environment;
     const bool needs_revisions = access::is_behind_head(session) || has_open_upgrade(deployment);
-    if (deployment.request.dry_run && (keeps_utc || needs_revisions)) {
-        deployment.person.warn(revision::utc_mode_consequences(session));
-        deployment.not_rehearsed.emplace_back(access::own_head);
-        return Stop{
-            "",
-            "This was a dry run, so nothing was changed. A deployment first upgrades tapline's own "
-            "schema, and your revisions can be planned and rehearsed only after that.",
-            0};
-    }
+    const std::string consequences = revision::utc_mode_consequences(session);
     if (deployment.request.dry_run) {
-        return std::nullopt;
+        for (const std::string& role : access::roles_with_stale_grants(session)) {
+            deployment.person.warn(fmt::format("A deployment renews the grants of {}.\n", role));
+        }
+        deployment.person.warn(consequences);
+        return keeps_utc || needs_revisions ? end_of_dry_run(deployment) : Result();
     }
-    if (auto stop = keeps_utc ? end_utc_mode_if_agreed(deployment, session) : Result();
-        stop || !is_installed) {
+    if (auto stop = ask_about_utc_mode(deployment, consequences)) {
         return stop;
     }
     if (auto stop = needs_revisions ? apply_own_revisions(deployment) : Result()) {
         return stop;
+    }
+    // It can't be undone, so it follows the change's backup.
+    if (keeps_utc) {
+        if (!consequences.empty() && deployment.is_production()) {
+            deployment.person.require_word(deployment.database, "this ends the UTC mode");
+        }
+        revision::end_utc_mode(session);
+        deployment.own_changes.emplace_back("It has ended the UTC mode.");
+    }
+    if (!is_installed) {
+        return std::nullopt;
     }
     for (const std::string& role : access::grant_rights_of_rules(session)) {
         deployment.own_changes.push_back(fmt::format("It has renewed the grants of {}.", role));

@@ -377,8 +377,9 @@ Problem schema_problem(const Error& obstacle) {
         .key = obstacle.code(),
         .subject = "revisions",
         .detail = fmt::format(
-            "Central of this release settles nothing, because {}. The taps keep pouring, and keep "
-            "their pours.",
+            "Central of this release settles nothing, because {}. Unless an earlier release still "
+            "serves, "
+            "the taps keep their pours.",
             obstacle.what()
         ),
         .advice = "To end that, " + obstacle.hint() + ".",

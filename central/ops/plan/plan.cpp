@@ -176,8 +176,11 @@ bool brings_tapline(const Plan& plan) {
 
 bool is_own_upgrade(const Plan& plan) {
     const auto is_ours = [](const PlannedStep& step) { return step.lineage == "tapline"; };
+    // Accepting a difference takes a stamp of the revision that is applied.
+    const bool stamps_nothing_else =
+        plan.stamp.empty() || (plan.begins_at.size() == 1 && plan.begins_at == plan.rows_before);
     return !plan.steps.empty() && std::ranges::all_of(plan.steps, is_ours) &&
-           !plan.rows_before.back().empty() && plan.stamp.empty() && plan.journals.empty();
+           !plan.rows_before.back().empty() && stamps_nothing_else && plan.journals.empty();
 }
 
 bool is_written(const Writes& writes, const std::string& name) {

@@ -287,7 +287,8 @@ std::string newest_to_undo(const std::string& directory, const Plan& plan) {
 
 bool can_stay(const Change& later, const Change& change) {
     const Plan& plan = later.planned();
-    return later.state == State::closed && plan.stamp.empty() && !plan.steps.empty() &&
+    return later.state == State::closed && (plan.stamp.empty() || is_own_upgrade(plan)) &&
+           !plan.steps.empty() &&
            std::ranges::all_of(plan.steps, [&change](const PlannedStep& step) {
                return is_independent(step.id, change);
            });

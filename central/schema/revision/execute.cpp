@@ -93,7 +93,7 @@ IdSet unstamped(
 
 /// Stops the user's revisions until a person has agreed to the end of the UTC mode.
 void refuse_in_utc_mode(pg::Session& session) {
-    if (!utc_mode_consequences(session).empty()) {
+    if (leaves_utc_mode(session)) {
         throw Error(
             ErrorKind::refused,
             "utc_mode",
@@ -104,11 +104,9 @@ void refuse_in_utc_mode(pg::Session& session) {
     }
 }
 
-/// Ends the UTC mode if no result can change. A half-done revision may be resumed with PGTZ=UTC,
-/// and that session can't tell.
+/// Ends the UTC mode if no result can change.
 void end_harmless_utc_mode(pg::Session& session) {
-    if (keeps_utc(session) && HalfDoneLedger(session).all(LineageName::app).empty() &&
-        utc_mode_consequences(session).empty()) {
+    if (keeps_utc(session) && utc_mode_consequences(session).empty()) {
         end_utc_mode(session);
     }
 }

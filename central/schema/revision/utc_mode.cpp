@@ -13,6 +13,7 @@
 #include "central/db/sql/text.hpp"
 #include "central/schema/revision/half_done.hpp"
 #include "central/schema/revision/ledger.hpp"
+#include "common/config.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
 #include "common/strings.hpp"
@@ -49,6 +50,13 @@ WHERE CASE s.name WHEN 'DateStyle' THEN s.reset_val !~* '^ISO' WHEN 'bytea_outpu
 ORDER BY s.name <> 'TimeZone', s.name
 )sql";
 
+// What other roles get when they log in to this database.
+constexpr std::string_view role_settings_sql = R"sql(
+SELECT format('%s for the role %s', setting, setrole::regrole) FROM pg_db_role_setting, unnest(setconfig) AS setting
+WHERE setrole <> 0 AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+    AND setting ~* '^(TimeZone|DateStyle|bytea_output)=(?!(Etc/)?UTC$|ISO|hex$)' ORDER BY 1
+)sql";
+
 // $1 tables
 constexpr std::string_view local_time_columns_sql = R"sql(
 SELECT DISTINCT format('%s.%I', a.attrelid::regclass, a.attname)
@@ -58,6 +66,17 @@ WHERE ARRAY[y.oid, y.typbasetype]::regtype[] && '{date,time,timestamp}' ORDER BY
 
 std::vector<std::string> differing_settings(pg::Session& session, bool with_search_path) {
     return pg::first_column(session.query(differing_settings_sql, with_search_path));
+}
+
+/// Returns the settings that central's sessions may have, although this session doesn't show them.
+std::vector<std::string> hidden_settings(pg::Session& session) {
+    std::vector<std::string> settings = pg::first_column(session.run(role_settings_sql));
+    for (const char* variable : {"PGTZ", "PGDATESTYLE", "PGOPTIONS"}) {
+        if (!process_environment()(variable).value_or("").empty()) {
+            settings.push_back(fmt::format("the settings that {} hides here", variable));
+        }
+    }
+    return settings;
 }
 
 std::vector<std::string> half_done_in_utc(pg::Session& session) {
@@ -118,22 +137,14 @@ std::string consequences_for_rules(pg::Session& session) try {
     return "That applies to the settling rules, which can't be read at present.\n";
 }
 
-}  // namespace
-
-bool keeps_utc(pg::Session& session) {
-    return level::has(session, level::Feature::revision_log) &&
-           session.query(find_mark_sql, "*").empty();
-}
-
-std::string utc_mode_consequences(pg::Session& session) {
-    if (!keeps_utc(session)) {
-        return {};
-    }
+std::string consequences_with(pg::Session& session, const std::vector<std::string>& hidden) {
     const std::vector<std::string> revisions = revisions_in_utc(session);
     // The rules have always had the database's search path.
-    const std::vector<std::string> settings = differing_settings(session, !revisions.empty());
-    std::string affected =
-        differing_settings(session, false).empty() ? "" : consequences_for_rules(session);
+    std::vector<std::string> settings = differing_settings(session, !revisions.empty());
+    settings.append_range(hidden);
+    std::string affected = hidden.empty() && differing_settings(session, false).empty()
+                               ? ""
+                               : consequences_for_rules(session);
     if (!settings.empty() && !revisions.empty()) {
         affected += fmt::format(
             "These revisions ran in UTC and in the schema public, but their downgrades and replays "
@@ -150,6 +161,21 @@ std::string utc_mode_consequences(pg::Session& session) {
         joined(settings, "; "),
         affected
     );
+}
+
+}  // namespace
+
+bool keeps_utc(pg::Session& session) {
+    return level::has(session, level::Feature::revision_log) &&
+           session.query(find_mark_sql, "*").empty();
+}
+
+std::string utc_mode_consequences(pg::Session& session) {
+    return keeps_utc(session) ? consequences_with(session, hidden_settings(session)) : "";
+}
+
+bool leaves_utc_mode(pg::Session& session) {
+    return keeps_utc(session) && !consequences_with(session, {}).empty();
 }
 
 void end_utc_mode(pg::Session& session) {

@@ -16,6 +16,9 @@ namespace tapline::revision {
 /// is empty if the database is converted, or if no result can change.
 [[nodiscard]] std::string utc_mode_consequences(pg::Session& session);
 
+/// Whether SQL of this very session could give other results than the database's UTC mode did.
+[[nodiscard]] bool leaves_utc_mode(pg::Session& session);
+
 /// Converts the database in a transaction of its own, unless it is converted. It changes no stored
 /// value. Throws Error{refused, "runner_busy"}, and Error{refused, "half_done"} if a revision would
 /// end under other settings than it began with.

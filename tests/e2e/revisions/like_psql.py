@@ -255,6 +255,19 @@ class Settings(RevisionCase):
             self.central(*command)
             self.assertTrue(self.is_converted(), command)
 
+    def test_the_utc_mode_stays_if_this_session_cannot_see_the_zone_of_others(self):
+        self.add("CREATE TABLE a ();")
+        self.create(["timezone = 'Europe/Berlin'"])
+        self.upgrade_in_utc_mode()
+        self.central("upgrade", PGTZ="UTC")
+        self.assertFalse(self.is_converted())
+        self.create(["timezone = 'UTC'"])
+        self.upgrade_in_utc_mode()
+        self.sql("CREATE ROLE in_berlin; ALTER ROLE in_berlin SET timezone = 'Europe/Berlin'")
+        self.central("upgrade")
+        self.sql("DROP ROLE in_berlin")
+        self.assertFalse(self.is_converted())
+
     def test_no_revision_of_the_users_runs_in_the_utc_mode(self):
         self.create(["timezone = 'UTC'", "search_path = shop, public"])
         self.add("CREATE SCHEMA shop; CREATE TABLE a ();", "DROP TABLE a;")

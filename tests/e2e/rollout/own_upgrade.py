@@ -2,6 +2,7 @@
 # ctest: quick
 
 import os
+import re
 import unittest
 
 from lab import Stage, Systemd, wait_until
@@ -64,6 +65,27 @@ class OwnUpgrade(ChangeCase):
         self.assertEqual(os.listdir(self.stage.path("changes")).count("c0002"), 0)
         self.assertEqual(self.good("check", "--dir", self.files, "--lineage", "tapline")["findings"], [])
 
+    def test_drift_is_accepted_without_a_checkout_and_the_utc_mode_ends_only_at_the_word(self):
+        self.commit(aaaa=MORE)
+        self.good("upgrade", "--dir", self.files)
+        self.central.stop()
+        self.fall_behind()
+        self.cluster.rows("CREATE INDEX by_hand ON tapline.receipt (amount);"
+                          "ALTER DATABASE bar SET timezone = 'Europe/Berlin';"
+                          "DELETE FROM tapline.revision_log WHERE lineage = 'sql_settings'")
+        deploy = ("deploy", "--end-utc-mode", "--spread", "0")
+        code, _, errors = self.verb(*deploy, "--confirm", WORD)
+        self.assertEqual(code, 3, errors)
+        accept = ("--accept", re.search(r"\bindex \S*by_hand", errors)[0] + "=for a report")
+        self.refused("not_confirmed", *deploy, *accept)
+        self.assertEqual(self.cluster.rows("SELECT FROM tapline.revision_log WHERE lineage = 'sql_settings'"), [])
+        self.good(*deploy, *accept, "--confirm", WORD)
+        self.good("pours", "list")
+        self.cluster.rows("DELETE FROM tapline.revision_log WHERE lineage = 'sql_settings'")
+        self.refused("not_confirmed", *deploy)
+        self.refused("behind_head", "pours", "list")
+        self.assertIn("then settles nothing", self.verb("change", "undo", "--dry-run")[2])
+
     def test_a_running_central_stops_listening_on_an_older_schema_and_ends_at_a_signal(self):
         self.fall_behind()
         self.wait_until_it_waits()
@@ -77,6 +99,7 @@ class OwnUpgrade(ChangeCase):
         self.central.start()
         self.wait_until_it_waits()
         self.assertIn("tapline-central deploy", str(self.verb("status")[1]["problems"]))
+        self.assertIn(f"renews the grants of {Stage.GATEWAY_ROLE}", self.verb("deploy", "--dry-run")[2])
         self.assertEqual(self.good("deploy")["changed"], [f"It has renewed the grants of {Stage.GATEWAY_ROLE}."])
         self.central.wait_ready()
 
