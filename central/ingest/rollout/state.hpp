@@ -95,8 +95,8 @@ struct JournalState {
     std::string journal_id{};  ///< empty: the device has never sent a hello
     std::string last_seen{};   ///< ISO 8601, UTC; empty: never
     bool online = true;
-    std::optional<bool> bar_open{};   ///< nullopt: its hours are unknown, or no rollout needs them
-    bool has_report = false;          ///< its last hello named its revision
+    std::optional<bool> bar_open{};  ///< nullopt: its hours are unknown, or no rollout needs them
+    bool has_report = false;         ///< its last hello named its revision
     bool accepts_remote = true;
     std::string head{};
     std::string chain_digest{};

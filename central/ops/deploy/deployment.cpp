@@ -122,7 +122,7 @@ void Deployment::read() {
         });
     }
     for (StageSize& stage : stages) {
-        if (!stage.bar.empty() && !is_empty && !request.undo) {
+        if (!stage.bar.empty() && !request.undo && has_rollouts(session)) {
             stage.bar = fleet::get_bar(session, stage.bar).name;
         }
     }

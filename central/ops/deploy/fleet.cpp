@@ -310,6 +310,9 @@ Result explain_stop(const Deployment& deployment, Result stop) {
         return stop;
     }
     pg::Session session = deployment.connect();
+    if (!has_rollouts(session)) {
+        return stop;
+    }
     if (stop && is_central_stopped(session)) {
         return Stop{
             "devices",

@@ -163,7 +163,7 @@ void refuse_obstacles(pg::Session& session) {
         refuse_uninstall(
             "behind_head",
             "tapline's schema is older than t0008_rules, or was only partly installed",
-            "run `tapline-central setup` first"
+            "run `tapline-central deploy` first, or `setup` to finish an installation"
         );
     }
     if (hold::peek(session)) {

@@ -129,6 +129,7 @@ std::string consequences_for_rules(pg::Session& session) try {
         text += fmt::format("These columns without a time zone hold UTC so far: {}.\n", columns);
     }
     return text;
+
 } catch (const Error& error) {
     // Only a converted database takes the revision that repairs such rules.
     if (error.kind() == ErrorKind::unreachable) {

@@ -327,7 +327,7 @@ class Changes(RekeyCase):
         fill, = pathlib.Path(self.files).glob("app/rekey1_fill*")
         fill.write_text(fill.read_text().replace("guests t SET", "guests t SET balance = 0,"))
         plan = self.good("change", "plan", "--title", "x", "--dir", self.files)
-        self.assertEqual(("conversion" in plan, bool(plan["kept_in_hold"])), (False, True))
+        self.assertEqual((plan["conversion"], bool(plan["kept_in_hold"])), ("", True))
         self.settings('[change.rekey]\nbroken = "shrug"\n')
         self.assertEqual(self.verb("change", "list")[1]["error"]["kind"], "config")
 

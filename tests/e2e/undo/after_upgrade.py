@@ -22,7 +22,7 @@ class AfterUpgrade(CarryCase):
 
     def fall_behind(self, revision):
         self.stage.central.stop()
-        self.cluster.rows("ALTER DATABASE bar SET tapline.environment = 'dev'")
+        self.good("environment", "dev", "--confirm", WORD)
         self.good("downgrade", revision, "--lineage", "tapline")
 
     def upgrade_after_a_change(self):
