@@ -606,7 +606,7 @@ class StoredSetup(StoredBar):
         self.assertEqual(len(self.gaps(self.central(*steps["Look"], codes=range(6)))), 1)
         self.central(*steps["Mark"])
         self.assertEqual(self.gaps(self.central(*steps["Look"], codes=range(6))), [])
-        [note] = [note for note in rebuilt["notes"] if " is now " not in note]
+        [note] = [note for note in rebuilt["notes"] if note.startswith("the revision files")]
         files = pathlib.Path(note.removeprefix("the revision files are in "))
         for folder in ("app", "journal"):
             self.assertCountEqual(*([file.read_text() for file in (project / folder).glob("*.sql")]
