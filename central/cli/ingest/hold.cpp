@@ -9,6 +9,7 @@
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/fleet_text.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/access/current_schema.hpp"
 #include "central/ops/change/pause.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
@@ -124,6 +125,7 @@ void run_open(Context& context, const HoldOptions& options) {
         );
     }
     pg::Session session(context.connect_options());
+    access::require_installed(session);
     if (!open.freeze_role.empty() && !may_freeze(context, session, options)) {
         return;
     }
@@ -138,6 +140,7 @@ void run_open(Context& context, const HoldOptions& options) {
 
 void run_status(Context& context) {
     pg::Session session(context.connect_options());
+    access::require_installed(session);
     const std::optional<hold::Hold> open = hold::current(session);
     const auto keepers = hold::keepers(session);
     print(
@@ -150,6 +153,8 @@ void run_status(Context& context) {
 
 void run_close(Context& context, change::CloseRequest request) {
     request.reason = printable(request.reason);
+    pg::Session session(context.connect_options());
+    access::require_installed(session);
     const hold::Hold closed =
         change::close_hold(context.connect_options(), context.settings().change, request);
     print(

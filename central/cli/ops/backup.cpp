@@ -7,6 +7,7 @@
 #include "central/cli/ops/backup_offsite.hpp"
 #include "central/cli/support/doctor_scope.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/access/current_schema.hpp"
 #include "central/ingest/fleet/backups.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
@@ -18,6 +19,7 @@ namespace {
 
 void begin(const Context& context, const std::string& note) {
     pg::Session session(context.connect_options());
+    access::require_installed(session);
     const auto begun = fleet::begin_backup(session, note, revision::who());
     print(
         context,
@@ -35,6 +37,7 @@ void begin(const Context& context, const std::string& note) {
 void mark_verified(const Context& context, const std::string& id, bool is_copied) {
     announce_copy_command(context);
     pg::Session session(context.connect_options());
+    access::require_installed(session);
     auto moved = fleet::mark_backup_verified(session, id, revision::who());
     if (is_copied) {
         moved += fleet::mark_backup_copied(session, id).value_or(0);

@@ -148,6 +148,12 @@ std::optional<Error> find_schema_obstacle(pg::Session& session) {
     return role.kind.empty() ? std::nullopt : find_grants_obstacle(session, role.kind);
 }
 
+void require_installed(pg::Session& session) {
+    if (!read_role_view(session).is_installed) {
+        require_current_schema(session);
+    }
+}
+
 void require_current_schema(pg::Session& session) {
     if (const auto obstacle = find_schema_obstacle(session)) {
         throw Error(*obstacle);

@@ -21,6 +21,9 @@ inline constexpr std::string_view own_head = "t0025_kegs";
 /// schema passes. Any role may call it, also on a standby.
 [[nodiscard]] std::optional<Error> find_schema_obstacle(pg::Session& session);
 
+/// Throws the gate's refusal only if tapline isn't installed at all.
+void require_installed(pg::Session& session);
+
 /// Throws what find_schema_obstacle() returns.
 void require_current_schema(pg::Session& session);
 

@@ -153,6 +153,9 @@ rollout::Rollout require_rollout(const FleetWatch& watch, const std::string& tar
 }  // namespace
 
 Result stop_if_paused(const Deployment& deployment) {
+    if (pg::Session session = deployment.connect(); !has_rollouts(session)) {
+        return std::nullopt;
+    }
     const FleetWatch watch(deployment);
     const rollout::Plan& plan = watch.overview.plan;
     const std::size_t unchanged = rollout::count_unchanged(plan, deployment.files);
@@ -165,6 +168,9 @@ Result stop_if_paused(const Deployment& deployment) {
 }
 
 void restrict_to_closing_time(const Deployment& deployment) {
+    if (pg::Session session = deployment.connect(); !has_rollouts(session)) {
+        return;
+    }
     FleetWatch watch(deployment);
     const auto current = watch.rollout_to(watch.overview.target);
     if (current && !current->when_closed && !current->pause &&

@@ -186,7 +186,7 @@ offline::Trial run_trial(
 
 offline::Trial check_rules(pg::Session& session, const RulesCheck& options) {
     // Without tapline's schema, the trial makes its own.
-    if (level::has(session, level::Feature::settling)) {
+    if (options.store || level::has(session, level::Feature::settling)) {
         access::require_current_schema(session);
     }
     pg::Transaction transaction(session);

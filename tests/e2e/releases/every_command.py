@@ -124,7 +124,7 @@ class EveryCommand(StoredCase):
         return run_command("tapline-central", words, timeout_s=120, stdin=PASSWORD + "\n",
                            env={**self.environment("bar"), "EDITOR": "true", **variables})
 
-    def run_all(self):
+    def run_all(self, advice="tapline-central deploy"):
         """Runs each command on the present state. Returns those that succeeded, and those that the gate refused."""
         self.keep_state()
         succeeded, refused = set(), set()
@@ -138,7 +138,7 @@ class EveryCommand(StoredCase):
                 if error.get("kind") in ("behind_head", "missing_grants"):
                     refused.add(path)
                     self.assertEqual((done.returncode, error["kind"]), (3, "behind_head"))
-                    self.assertIn("tapline-central deploy", error["hint"])
+                    self.assertRegex(error["hint"], advice)
                 elif done.returncode == 2:
                     parsed = self.run_line(words, TAPLINE_TEST_STOP_AT="command.parsed:1")
                     self.assertEqual(parsed.returncode, -signal.SIGKILL, f"mend ARGUMENTS: {parsed.stderr}")
@@ -163,6 +163,14 @@ class EveryCommand(StoredCase):
         succeeded, refused = self.run_all()
         self.assertEqual(refused, set())
         self.assertEqual({"pours list", "pours void", "quarantine write-off", "reconcile"} - succeeded, set())
+
+    def test_it_works_or_names_setup_on_a_database_without_tapline(self):
+        self.cluster.rows("DROP SCHEMA tapline CASCADE")
+        self.admin("ALTER DATABASE bar SET tapline.environment = 'dev'")
+        self.lines["deploy"] += ["--dir", "migrations", "--when-closed"]
+        succeeded, refused = self.run_all(advice="setup|upgrade")
+        self.assertEqual({"deploy", "upgrade", "backup take"} - succeeded, set())
+        self.assertEqual({"serve", "pours list", "takings", "devices list"} - refused, set())
 
 
 def error_of(output):

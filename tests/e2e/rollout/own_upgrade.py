@@ -103,6 +103,13 @@ class OwnUpgrade(ChangeCase):
         self.assertEqual(self.good("deploy")["changed"], [f"It has renewed the grants of {Stage.GATEWAY_ROLE}."])
         self.central.wait_ready()
 
+    def test_an_empty_database_gets_both_lineages(self):
+        self.commit(aaaa=MORE)
+        empty = {"DATABASE_URL": self.cluster.create_database("empty")}
+        self.refused("behind_head", "pours", "list", env=empty)
+        self.assertEqual(self.good("deploy", "--dir", self.files, env=empty)["outcome"], "done")
+        self.assertEqual(self.cluster.one(OWN_REVISION, database="empty"), self.head)
+
     def test_central_starts_on_the_next_releases_schema(self):
         self.central.stop()
         self.cluster.rows("ALTER TABLE tapline.receipt ADD later int")
