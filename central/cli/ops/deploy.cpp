@@ -289,7 +289,8 @@ std::optional<std::vector<std::string>> deploy_own_schema(
     Context& context, DeployOptions& options
 ) {
     TerminalOperator person(context, options);
-    deploy::Deployment deployment{options, person, person.site()};
+    deploy::Deployment deployment{static_cast<const deploy::Request&>(options), person};
+    deployment.site = person.site();
     deployment.request.plan = options.apply.plan;
     deploy::Result stop = deploy::upgrade_own_schema(deployment);
     options.apply.plan.accept = deployment.request.plan.accept;
