@@ -115,27 +115,30 @@ std::string local_time_columns(pg::Session& session, const bar::Rules& rules) {
     return joined(pg::first_column(session.query(local_time_columns_sql, tables)));
 }
 
-std::string consequences_for_rules(pg::Session& session) try {
-    const bar::Situation situation = bar::inspect_schema(session);
-    const bar::Rules* rules = bar::readable(situation.rules, situation.schema);
-    if (rules == nullptr) {
-        return {};
+std::string consequences_for_rules(pg::Session& session) {
+    try {
+        const bar::Situation situation = bar::inspect_schema(session);
+        const bar::Rules* rules = bar::readable(situation.rules, situation.schema);
+        if (rules == nullptr) {
+            return {};
+        }
+        std::string text = fmt::format(
+            "That applies to the settling rules {}, and to the triggers and defaults that they "
+            "run.\n",
+            rules->name
+        );
+        if (const std::string columns = local_time_columns(session, *rules); !columns.empty()) {
+            text +=
+                fmt::format("These columns without a time zone hold UTC so far: {}.\n", columns);
+        }
+        return text;
+    } catch (const Error& error) {
+        // Only a converted database takes the revision that repairs such rules.
+        if (error.kind() == ErrorKind::unreachable) {
+            throw;
+        }
+        return "That applies to the settling rules, which can't be read at present.\n";
     }
-    std::string text = fmt::format(
-        "That applies to the settling rules {}, and to the triggers and defaults that they run.\n",
-        rules->name
-    );
-    if (const std::string columns = local_time_columns(session, *rules); !columns.empty()) {
-        text += fmt::format("These columns without a time zone hold UTC so far: {}.\n", columns);
-    }
-    return text;
-
-} catch (const Error& error) {
-    // Only a converted database takes the revision that repairs such rules.
-    if (error.kind() == ErrorKind::unreachable) {
-        throw;
-    }
-    return "That applies to the settling rules, which can't be read at present.\n";
 }
 
 std::string consequences_with(pg::Session& session, const std::vector<std::string>& hidden) {
