@@ -143,8 +143,14 @@ class TerminalOperator final : public deploy::Operator {
             warn("note: `sudo tapline-central deploy` restarts this machine's outdated central\n");
             return;
         }
-        if (pg::Session session(context_.connect_options()); obstacle_in_schema(session)) {
-            return;  // It would stop a bar that the rest of this deployment may mend.
+        pg::Session session(context_.connect_options());
+        if (const auto obstacle = obstacle_in_schema(session)) {
+            warn(fmt::format(
+                "warning: central still runs the earlier package, because the new one couldn't "
+                "settle: {}. Once that is mended, run `sudo tapline-central deploy` again\n",
+                *obstacle
+            ));
+            return;
         }
         setup::restart_running_service("/");
         std::filesystem::remove(outdated_service_stamp, ignored);

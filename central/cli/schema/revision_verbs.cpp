@@ -259,7 +259,7 @@ void update_settling_roles(const Context& context, pg::Session& used, bool migra
         // A revision may have changed the database's search_path, which only a new session sees.
         std::optional<pg::Session> fresh;
         pg::Session& session = migrated ? fresh.emplace(context.connect_options()) : used;
-        for (const std::string& role : access::grant_rights_of_rules(session)) {
+        for (const std::string& role : access::renew_grants(session)) {
             std::cerr << fmt::format("renewed the grants of {}\n", role);
         }
     } catch (const Error& error) {

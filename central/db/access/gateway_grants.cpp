@@ -324,7 +324,7 @@ std::vector<std::string> roles_with_stale_grants(pg::Session& session) {
     return stale;
 }
 
-std::vector<std::string> grant_rights_of_rules(pg::Session& session) {
+std::vector<std::string> renew_grants(pg::Session& session) {
     const pg::Result roles = recorded_roles(session);
     if (roles.empty()) {
         return {};

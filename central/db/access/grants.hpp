@@ -62,7 +62,7 @@ void run_grants(pg::Session& session, const GrantPlan& plan, bool revoke = false
 /// Gives the recorded gateway and page roles what they lack on tapline's tables and for the
 /// settling rules in use. It revokes nothing, and returns the roles that got some. Call it outside
 /// a transaction. Throws Error{refused, "missing_grants"} if this session's role can't grant them.
-[[nodiscard]] std::vector<std::string> grant_rights_of_rules(pg::Session& session);
+[[nodiscard]] std::vector<std::string> renew_grants(pg::Session& session);
 
 /// The statements that take every privilege from the recorded gateway and page roles.
 [[nodiscard]] std::vector<std::string> revoke_from_settling_roles_sql(pg::Session& session);

@@ -97,7 +97,7 @@ Result upgrade_own_schema(Deployment& deployment) {
     if (!is_installed) {
         return std::nullopt;
     }
-    for (const std::string& role : access::grant_rights_of_rules(session)) {
+    for (const std::string& role : access::renew_grants(session)) {
         deployment.own_changes.push_back(fmt::format("It has renewed the grants of {}.", role));
     }
     access::require_current_schema(session);

@@ -49,7 +49,7 @@ void SettlingGuard::note_rules(pg::Session& session) {
 
 void SettlingGuard::grant_rights() const {
     pg::Session session = deployment_.connect();
-    for (const std::string& role : access::grant_rights_of_rules(session)) {
+    for (const std::string& role : access::renew_grants(session)) {
         deployment_.person.warn(fmt::format("granted {} what the settling rules now need\n", role));
     }
 }

@@ -297,7 +297,7 @@ void give_grants(const Plan& plan, const pg::ConnectOptions& connect) {
         access::run_grants(session, access::plan_page_grants(session, plan.settings.page_role));
     }
     // Roles that the settings don't name must go on settling too.
-    std::ignore = access::grant_rights_of_rules(session);
+    std::ignore = access::renew_grants(session);
 }
 
 }  // namespace tapline::change

@@ -9,14 +9,12 @@ namespace tapline::migration {
 
 void raise_own_schema(const pg::ConnectOptions& connect) {
     pg::Session session(connect);
-    if (revision::keeps_utc(session) && revision::utc_mode_consequences(session).empty()) {
-        revision::end_utc_mode(session);
-    }
+    revision::end_harmless_utc_mode(session);
     if (access::is_behind_head(session)) {
         const auto ours = revision::load_lineages({std::nullopt, revision::LineageName::tapline});
         revision::Runner(ours, {.connect = connect}).upgrade("heads");
     }
-    std::ignore = access::grant_rights_of_rules(session);
+    std::ignore = access::renew_grants(session);
 }
 
 }  // namespace tapline::migration

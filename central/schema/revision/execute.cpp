@@ -104,13 +104,6 @@ void refuse_in_utc_mode(pg::Session& session) {
     }
 }
 
-/// Ends the UTC mode if no result can change.
-void end_harmless_utc_mode(pg::Session& session) {
-    if (keeps_utc(session) && utc_mode_consequences(session).empty()) {
-        end_utc_mode(session);
-    }
-}
-
 }  // namespace
 
 Runner::Runner(const LineageSet& set, RunOptions options)

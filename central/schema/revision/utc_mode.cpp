@@ -210,4 +210,10 @@ void end_utc_mode(pg::Session& session) {
     transaction.commit();
 }
 
+void end_harmless_utc_mode(pg::Session& session) {
+    if (keeps_utc(session) && utc_mode_consequences(session).empty()) {
+        end_utc_mode(session);
+    }
+}
+
 }  // namespace tapline::revision

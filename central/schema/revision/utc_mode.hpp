@@ -24,4 +24,7 @@ namespace tapline::revision {
 /// end under other settings than it began with.
 void end_utc_mode(pg::Session& session);
 
+/// Converts the database only if no result can change.
+void end_harmless_utc_mode(pg::Session& session);
+
 }  // namespace tapline::revision

@@ -394,7 +394,7 @@ TEST_CASE("A gateway role settles only with the privileges of the optional secti
     bar::forget_rules();
     CHECK_THROWS_WITH(bar::choose_rules(f.session), Catch::Contains("SELECT on audit_logs"));
     f.session.run("RESET ROLE");
-    CHECK(access::grant_rights_of_rules(f.session) == std::vector<std::string>{"outage_gateway"});
+    CHECK(access::renew_grants(f.session) == std::vector<std::string>{"outage_gateway"});
     f.pour_at(10, "a", 400);
     f.pour_at(20, "b", 300);
     f.book_at(60, 300);
