@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/json_text.hpp"
+#include "common/log.hpp"
 #include "common/salvage_note.hpp"
 #include "common/strings.hpp"
 #include "common/time_value.hpp"
@@ -139,7 +140,11 @@ Verdict take_volume(const RawPour& pour, CleanPour& clean) {
     }
     const auto volume_ml = whole_number(value);
     if (!volume_ml) {
-        return reject("volume_not_integer", fmt::format("volume_ml is {}", kind_of(*value)));
+        const auto* text = std::get_if<Text>(value);
+        const std::string shown = text != nullptr ? ": " + printable(text->bytes, 80) : "";
+        return reject(
+            "volume_not_integer", fmt::format("volume_ml is {}{}", kind_of(*value), shown)
+        );
     }
     if (*volume_ml < 0) {
         return reject("volume_negative", fmt::format("volume_ml is {}", *volume_ml));

@@ -54,6 +54,12 @@ inline constexpr std::int64_t max_price_cents = 1'000'000;
 inline constexpr std::size_t max_client_tx_id_chars = 100;  // pours.client_tx_id varchar(100)
 inline constexpr std::size_t max_card_uid_chars = 50;       // pours.card_uid varchar(50)
 
+/// A legacy_status that begins with one of these comes from a program's own table, and makes the
+/// pour wait. The first two are followed by the id of the earlier pour, and the last by the reason.
+inline constexpr std::string_view changed_row_status = "changed ";
+inline constexpr std::string_view repeated_row_status = "repeated ";
+inline constexpr std::string_view refused_row_status = "refused ";
+
 /// A pour whose every value is of the right type and within bounds. Nothing here says whether card,
 /// tap or keg exist: only PostgreSQL knows.
 struct CleanPour {

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "common/strings.hpp"
 #include "common/test_pour.hpp"
 
 namespace tapline::settle {
@@ -138,6 +139,22 @@ std::optional<Rejection> legacy_verdict(const CleanPour& pour) {
             "legacy_confirmed_missing",
             "the journal marks this pour as confirmed before adoption, but the table `pours` has "
             "no row with its id"};
+    }
+    std::string_view rest = *pour.legacy_status;
+    if (const bool is_changed = take_prefix(rest, changed_row_status);
+        is_changed || take_prefix(rest, repeated_row_status)) {
+        return Rejection{
+            "conflict",
+            fmt::format(
+                "the tap's program has {} the row of {}. Resolve this one only if it is another "
+                "pour; otherwise dismiss it, and amend the first if that is wrong",
+                is_changed ? "changed" : "written again",
+                rest.empty() ? "a pour that was paid earlier" : fmt::format("pour {:.100}", rest)
+            )};
+    }
+    if (take_prefix(rest, refused_row_status)) {
+        return Rejection{
+            "conflict", fmt::format("the journal has refused its added values: {:.200}", rest)};
     }
     return Rejection{
         "legacy_unpaid",

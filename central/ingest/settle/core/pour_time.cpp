@@ -357,6 +357,11 @@ RowStamp stamp_of(const CleanPour& pour) {
         if (written_us) {
             stamp.length_us = *written_us - *pour.start_us;
         }
+    } else if (pour.recorded_us && pour.end_us && plausible(*pour.end_us) && *pour.end_us < *pour.recorded_us) {
+        // The row may have been written long after its pour.
+        stamp.started_us = *pour.end_us - stamp.length_us;
+        stamp.has_start_ts = true;
+        stamp.length_us = *pour.recorded_us - *stamp.started_us;
     } else if (written_us) {
         stamp.started_us = *written_us - stamp.length_us;
     }

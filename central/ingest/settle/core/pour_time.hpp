@@ -61,9 +61,9 @@ struct ClockView {
 /// What a row says about its own time, by the device's clock.
 struct RowStamp {
     Seq seq = 0;
-    std::optional<std::int64_t> started_us;  ///< start_ts, else recorded_at - duration_ms
+    std::optional<std::int64_t> started_us;  ///< start_ts, else the end - duration_ms
     std::int64_t length_us = 0;              ///< from the start until the row was written
-    bool has_start_ts = false;
+    bool has_start_ts = false;               ///< or an end_ts that stands for it
     bool is_legacy = false;
     bool has_recorded_at = true;
     bool lacks_offset = false;  ///< started_us may be a local time

@@ -183,6 +183,12 @@ TEST_CASE("of legacy rows only new is charged, the others by an operator's word"
     auto pour = clean();
     pour.legacy_status = "confirmed";
     CHECK(std::get<Rejection>(decide_once(pour, facts())).code == "legacy_confirmed_missing");
+    for (const auto status : {changed_row_status, repeated_row_status, refused_row_status}) {
+        pour.legacy_status = std::string(status) + "id-7";
+        const auto doubt = std::get<Rejection>(decide_once(pour, facts()));
+        CHECK(doubt.code == "conflict");
+        CHECK(doubt.detail.contains("id-7"));
+    }
     pour.legacy_status = "audit_only";
     CHECK(std::get<Rejection>(decide_once(pour, facts())).code == "legacy_unpaid");
     Running running;

@@ -56,6 +56,16 @@ TEST_CASE("start_ts goes before recorded_at") {
     CHECK(view.of(pour).poured_us == now_us - 100 * s);
 }
 
+TEST_CASE("end_ts dates a pour as start_ts does, unless it can't be true") {
+    const View view{{{"b2", 1, true, {}}}};
+    auto pour = recorded(5, now_us);
+    pour.end_us = now_us - 48 * hour_ms * 1'000;
+    CHECK(view.of(pour).quality == TimeQuality::exact);
+    CHECK(view.of(pour).poured_us == *pour.end_us - 4 * s);
+    pour.end_us = GENERATE(60 * s, now_us * 2);
+    CHECK(view.of(pour).poured_us == now_us - 4 * s);
+}
+
 TEST_CASE("a row that was copied late keeps its own time, which may be local") {
     const View view{{{"b2", 1, true, {}}}};
     CleanPour pour;
