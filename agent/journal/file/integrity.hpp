@@ -14,7 +14,8 @@ enum class CheckDepth {
     full,   ///< PRAGMA integrity_check, up to 20 findings
 };
 
-/// Empty for a sound file. It leaves out the unreadable_objects().
+/// Empty for a sound file. It leaves out the unreadable_objects(), and findings about the values
+/// in other people's columns and computed indexes.
 [[nodiscard]] std::vector<std::string> integrity_errors(Database& database, CheckDepth depth);
 
 /// The tap's objects that we can neither check nor copy, such as "table calibration".
