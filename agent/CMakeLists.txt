@@ -2,6 +2,7 @@
 add_compile_options($<$<CONFIG:Release>:-Os>)
 
 add_subdirectory(journal)
+add_subdirectory(own_table)
 add_subdirectory(salvage)
 add_subdirectory(sync)
 add_subdirectory(endpoint)

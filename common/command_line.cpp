@@ -119,6 +119,11 @@ Option* Option::check(std::function<std::string(const std::string&)> objection) 
     return this;
 }
 
+Option* Option::rewrite(std::function<std::string(std::string)> change) {
+    option_->transform(std::move(change));
+    return this;
+}
+
 Option* Option::delimiter(char between) {
     option_->delimiter(between);
     return this;

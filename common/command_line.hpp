@@ -78,6 +78,8 @@ class Option {
     Option* one_of(const std::vector<std::string>& words);
     /// `objection` returns what is wrong with a value, or an empty text.
     Option* check(std::function<std::string(const std::string&)> objection);
+    /// The command gets what `change` makes of the value.
+    Option* rewrite(std::function<std::string(std::string)> change);
 
     /// For a list: one argument may hold several values, as in `a,b`.
     Option* delimiter(char between);

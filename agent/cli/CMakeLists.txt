@@ -7,4 +7,4 @@ tapline_library(tapline_agent_cli SMALL
         diagnostics/status_verb.cpp diagnostics/tar_writer.cpp support/check_output.cpp support/pour_json.cpp
         support/settings_flags.cpp support/whole_file.cpp support/writer_sql.cpp
         support/journal_output.cpp ${journal_verbs}
-    LINK ZLIB::ZLIB tapline_command_line tapline_agent_service tapline_common tapline_doctor tapline_endpoint tapline_handover tapline_identity tapline_journal tapline_journal_revisions tapline_salvage tapline_sync)
+    LINK ZLIB::ZLIB tapline_command_line tapline_agent_service tapline_common tapline_doctor tapline_endpoint tapline_handover tapline_identity tapline_journal tapline_journal_revisions tapline_salvage tapline_sync tapline_own_table)

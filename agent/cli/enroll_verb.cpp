@@ -52,7 +52,10 @@ void give_to_owner(const std::filesystem::path& directory, const service::Settin
     }
     bool given = ::chown(directory.c_str(), owner.st_uid, owner.st_gid) == 0;
     for (const auto& entry : std::filesystem::directory_iterator(directory)) {
-        given = ::lchown(entry.path().c_str(), owner.st_uid, owner.st_gid) == 0 && given;
+        // The journal of a connected file stays with that file's owner.
+        if (!entry.is_directory()) {
+            given = ::lchown(entry.path().c_str(), owner.st_uid, owner.st_gid) == 0 && given;
+        }
     }
     if (!given) {
         throw Error(

@@ -5,20 +5,50 @@
 
 #include "agent/cli/support/commands.hpp"
 #include "agent/cli/support/print_safely.hpp"
+#include "agent/doctor/local_endpoint.hpp"
+#include "agent/own_table/location.hpp"
+#include "agent/own_table/move.hpp"
 #include "agent/service/run.hpp"
 #include "agent/service/settings.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/system/notify.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::cli {
 
 namespace {
 
+constexpr std::chrono::minutes move_may_take{30};
+
 struct RunArguments : service::Flags {
     bool check = false;
     bool keep_running = false;
 };
+
+/// Moves the journals out of the files that an older release has connected. A file that can't be
+/// moved stays an ordinary journal, and `status` reports it.
+void move_journals(const service::Flags& flags, const Environment& environment) {
+    const auto settings = service::readable_settings(flags, environment).settings;
+    for (const std::string& file : settings.journals) {
+        Notifier(environment).extend_start(move_may_take);
+        try {
+            if (own_table::is_connected(file)) {
+                own_table::remove_leftovers(file);
+            } else if (own_table::has_old_connection(file) && !doctor::has_endpoint(doctor::Look(), file)) {
+                own_table::move_journal(file, settings.state_dir);
+            }
+        } catch (const std::exception& failure) {
+            fmt::print(
+                stderr,
+                "{}: tapline's old tables stay in the file: {}\n",
+                file,
+                printable(failure.what())
+            );
+        }
+    }
+}
 
 int run_agent(const RunArguments& arguments) {
     const service::Flags& flags = arguments;
@@ -31,6 +61,7 @@ int run_agent(const RunArguments& arguments) {
         }
         test_slow_at("run.settings");
         const service::SettingsLoader loader(flags, environment, arguments.keep_running);
+        move_journals(flags, environment);
         return service::run(loader, environment);
     } catch (const Error& failure) {
         fmt::print(stderr, "{}", render_error("tapline-agent", failure));

@@ -17,6 +17,7 @@
 #include "agent/handover/example.hpp"
 #include "agent/journal/file/new_file.hpp"
 #include "agent/journal/file/owner.hpp"
+#include "agent/own_table/location.hpp"
 #include "agent/service/living.hpp"
 #include "common/strings.hpp"
 #include "common/system/test_hook.hpp"
@@ -96,7 +97,10 @@ int run_setup(const SetupArguments& given) {
     handover::require_root(doctor::Look(switchover.root));
     const auto settings = service::load_settings(enrolment.flags, process_environment(), false);
     require_same_central(enrolment.url, settings);
-    adoption.file = switchover.order.journal = choose_journal(switchover, settings, !user.empty());
+    adoption.file = switchover.order.journal = own_table::journal_of(
+        choose_journal(switchover, settings, !user.empty()), settings.state_dir
+    );
+    own_table::open_state_dir(adoption.file);
     if (!user.empty()) {
         journal::check_new_file(adoption.file, user);
     } else if (std::error_code missing; !std::filesystem::is_regular_file(adoption.file, missing)) {

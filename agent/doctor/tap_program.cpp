@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/own_table/location.hpp"
 #include "common/log.hpp"
 #include "common/net/url.hpp"
 #include "common/parse_integer.hpp"
@@ -227,7 +228,9 @@ std::string shown_url(const std::string& url) {
     );
 }
 
-std::vector<TapProgram> find_tap_programs(const Look& look, const fs::path& journal) {
+std::vector<TapProgram> find_tap_programs(const Look& look, const fs::path& named) {
+    const fs::path journal = own_table::program_file_of(named);
+
     struct stat file {};
 
     const bool there = ::stat(journal.c_str(), &file) == 0;

@@ -73,7 +73,7 @@ struct ServerAddress {
 /// the journal's directory (the tap's program names its journal relative to it, and has it open for
 /// moments only). At most 8; ours are left out. Root sees all, others their own.
 [[nodiscard]] std::vector<TapProgram> find_tap_programs(
-    const Look& look, const std::filesystem::path& journal
+    const Look& look, const std::filesystem::path& named
 );
 
 /// True if a running `tapline-agent endpoint` has this journal on its command line.

@@ -6,6 +6,7 @@
 #include "agent/handover/systemctl.hpp"
 #include "agent/handover/texts.hpp"
 #include "agent/journal/file/owner.hpp"
+#include "agent/own_table/location.hpp"
 #include "agent/service/offline.hpp"
 #include "common/error.hpp"
 #include "common/system/files.hpp"
@@ -44,7 +45,8 @@ bool leave_example(
     const std::string line = "journal = " + in_quotes(example) + "\n";
     std::string text = "\n" + read_file_if_exists(config).value_or("");
     const std::size_t at = text.find("\n" + line);
-    const std::string own = journal::real_journal_path(journal).string();
+    const std::string own =
+        journal::real_journal_path(own_table::program_file_of(journal)).string();
     if (at == std::string::npos || !look.exists(example_program) ||
         own == journal::real_journal_path(example).string()) {
         return false;

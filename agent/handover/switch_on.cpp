@@ -10,6 +10,7 @@
 #include "agent/handover/systemctl.hpp"
 #include "agent/handover/texts.hpp"
 #include "agent/journal/file/owner.hpp"
+#include "agent/own_table/location.hpp"
 #include "agent/service/living.hpp"
 #include "agent/service/systemd_unit.hpp"
 #include "common/log.hpp"
@@ -41,19 +42,19 @@ bool same_file(const std::string& one, const std::string& other) {
 }
 
 NewText drop_in_of(const SwitchOn& order) {
-    const auto owner = journal::owner_names(order.journal);
+    const fs::path file = own_table::program_file_of(order.journal);
+    const auto owner = journal::owner_names(file);
     const DropIn wanted{
         owner.user,
         owner.group,
         order.journal.parent_path().string(),
-        journal::has_same_owner(
-            order.journal, ConfigFile::read(order.config, false).texts("journal")
-        )};
+        journal::has_same_owner(file, ConfigFile::read(order.config, false).texts("journal"))};
     return drop_in_text(wanted, read_file_if_exists(order.look.at(drop_in_file)));
 }
 
 NewText settings_of(const SwitchOn& order) {
-    return settings_text(read_file_if_exists(order.config), order.journal.string(), &same_file);
+    const std::string file = own_table::program_file_of(order.journal);
+    return settings_text(read_file_if_exists(order.config), file, &same_file);
 }
 
 /// Puts it in place; the word of the check.
@@ -213,8 +214,11 @@ std::vector<std::string> commands_for(const SwitchOn& order) {
         commands.push_back(fmt::format(
             "name the journal in {}: {}",
             order.config.string(),
-            settings.changed ? fmt::format("journal = \"{}\"", order.journal.string())
-                             : settings.to_write
+            settings.changed
+                ? fmt::format(
+                      "journal = \"{}\"", own_table::program_file_of(order.journal).string()
+                  )
+                : settings.to_write
         ));
     }
     const auto owner = journal::owner_names(order.journal);

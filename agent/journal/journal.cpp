@@ -40,10 +40,8 @@
 #include "agent/journal/schema/drift_log.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/repair/altered_table.hpp"
+#include "agent/journal/schema/repair/manual_triggers.hpp"
 #include "agent/journal/schema/repair/own_objects.hpp"
-#include "agent/journal/schema/source/source_ledger.hpp"
-#include "agent/journal/schema/source/source_rebuild.hpp"
-#include "agent/journal/schema/source/source_table.hpp"
 #include "agent/journal/schema/sql/extras.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "agent/journal/schema_guard.hpp"
@@ -84,12 +82,6 @@ constexpr std::int64_t longest_wal_in_little_room = 64;
 /// Longer only after somebody kept it from being reset: the writer itself copies back 1000 pages.
 constexpr std::int64_t usual_wal_bytes = std::int64_t{5} << 20U;
 
-Database open_to_work(const std::filesystem::path& file, FileLock& lock) {
-    Database database(after_last_stop(file, lock));
-    recover_connected_file(database);
-    return database;
-}
-
 class SqliteJournal final : public Journal {
   public:
     enum class Access { look, work };
@@ -99,7 +91,7 @@ class SqliteJournal final : public Journal {
         : restored_(is_newer_than_its_lock(file)),
           lock_(access == Access::work ? std::make_unique<FileLock>(file) : nullptr),
           main_(key_of(file)),
-          database_(lock_ ? open_to_work(file, *lock_) : open_to_look(file)),
+          database_(lock_ ? Database(after_last_stop(file, *lock_)) : open_to_look(file)),
           left_wal_mode_(database_.text(sql_journal_mode_now) != "wal" && !restored_),
           revisions_(check_revision(database_, access == Access::work)),
           rows_(database_),
@@ -138,7 +130,7 @@ class SqliteJournal final : public Journal {
 
     Counts counts() override;
 
-    std::int64_t data_version() override { return first_integer(data_version_) + copied_rows_; }
+    std::int64_t data_version() override { return first_integer(data_version_); }
 
     Seq max_seq() override { return rows_.max_seq(); }
 
@@ -159,12 +151,7 @@ class SqliteJournal final : public Journal {
 
     bool left_wal_mode() const override { return left_wal_mode_; }
 
-    void drop_broken_triggers() override {
-        unless_busy([this] { protect_program(); });
-    }
-
     bool maintain_file() override {
-        drop_broken_triggers();
         const FileState state = replacement_.poll();
         if (state == FileState::in_place) {
             unless_busy([this] { keep_guards(); });
@@ -284,39 +271,18 @@ class SqliteJournal final : public Journal {
         }
     }
 
-    /// A tap that rebuilds `pours` or its own table drops our triggers with it.
+    /// A tap that rebuilds `pours` drops our triggers with it.
     void keep_guards() {
         const auto schema = schema_cookie(database_);
         if (schema == guarded_schema_) {
             return;
         }
-        if (has_source_ && lacks_journal_tables(database_)) {
-            throw replaced_error(database_.file(), "another program has dropped tapline's tables");
-        }
         if (lock_ && witness_.is_ours() && read_revision_starts(database_) == revisions_) {
             guard_pours(database_, revisions_.back().second);
-            copied_rows_ += restore_source(database_);
-            has_source_ = has_table(database_, source_rows_table);
+            remember_manual_triggers(database_, find_manual_triggers(database_));
             read_drift();
         }
         guarded_schema_ = schema;
-    }
-
-    /// It comes before any other repair, because the program's writes fail meanwhile.
-    void protect_program() {
-        if (const auto schema = has_source_ ? schema_cookie(database_) : protected_schema_;
-            schema != protected_schema_) {
-            drop_unusable_triggers(database_);
-            protected_schema_ = schema;
-        }
-    }
-
-    /// A failure must not hold pours back. The next call makes up for it.
-    void record_source_rows() {
-        const std::string failure = has_source_ ? update_ledger(database_) : "";
-        if (std::exchange(ledger_failure_, failure) != failure && !failure.empty()) {
-            spdlog::warn("the sent rows can't be recorded: {}", printable(failure));
-        }
     }
 
     void read_drift() {
@@ -352,10 +318,6 @@ class SqliteJournal final : public Journal {
     bool left_out_told_ = false;
     std::int64_t schema_ = -1;  ///< for which rows_ knows the added columns
     std::int64_t guarded_schema_ = -1;
-    std::int64_t protected_schema_ = -1;
-    bool has_source_ = lock_ && has_table(database_, source_rows_table);
-    std::string ledger_failure_;
-    std::int64_t copied_rows_ = 0;  ///< from the program's own table, through this connection
     ReplacementMonitor replacement_;
 };
 
@@ -385,7 +347,6 @@ std::optional<wire::Batch> SqliteJournal::next_batch(
 ) {
     keep_guards();
     auto snapshot = hold_snapshot(database_);
-    record_source_rows();
     // Somebody may add or drop a column at any time; each changes the schema's number.
     if (const auto schema = schema_cookie(database_); schema != schema_) {
         if (schema != guarded_schema_) {
@@ -541,7 +502,6 @@ void SqliteJournal::record_ack(const AckRecord& ack) {
     const auto written = cursor_.read();
     clock_.commit_with_notes(transaction);
     witness_.wrote(written);
-    record_source_rows();
 }
 
 /// More rows than one transaction may change: all but the last of them before the cursor moves.

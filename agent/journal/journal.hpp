@@ -71,8 +71,7 @@ class Journal : public JournalReader, public PourLog {
     /// (docs/reference/salvage.md).
     [[nodiscard]] virtual bool needs_check() = 0;
 
-    /// Changes whenever another connection has committed (PRAGMA data_version), or this one has
-    /// copied pours from the program's own table; no disk write.
+    /// Changes whenever another connection has committed (PRAGMA data_version); no disk write.
     [[nodiscard]] virtual std::int64_t data_version() = 0;
 
     /// The process that has a write transaction open now (lock_holder.hpp); no disk write.
@@ -80,9 +79,6 @@ class Journal : public JournalReader, public PourLog {
 
     /// Another journal mode was found when it was opened, and WAL set again.
     [[nodiscard]] virtual bool left_wal_mode() const = 0;
-
-    /// Drops triggers of ours that make the program's writes fail since it changed its schema.
-    virtual void drop_broken_triggers() = 0;
 
     /// Saves the pours of a file that was removed, or restores tapline's triggers after a schema
     /// change. Returns true if the journal must be reopened: the path names another file, or its

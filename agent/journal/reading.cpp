@@ -14,8 +14,6 @@
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/schema/adoption/raise.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
-#include "agent/journal/schema/source/source_ledger.hpp"
-#include "agent/journal/schema/source/source_rebuild.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/system/shell.hpp"
@@ -149,28 +147,6 @@ std::string waiting_advice(const std::filesystem::path& real_journal) {
     );
 }
 
-void refuse_lost_tables(Database& database) {
-    const auto source =
-        lacks_journal_tables(database) ? SourceLedger(database.file()).source() : std::nullopt;
-    if (source && !source->is_stopped) {
-        throw Error(
-            ErrorKind::refused,
-            "emptied",
-            fmt::format(
-                "{} has lost tapline's tables, so the pours in the table {} aren't sent",
-                database.file().string(),
-                printable(source->table)
-            ),
-            fmt::format(
-                "A running agent repairs that within seconds, once the program has that table. "
-                "Otherwise run this, with --table NAME if it was renamed: sudo tapline-agent "
-                "journal connect {}",
-                in_shell_quotes(database.file().string())
-            )
-        );
-    }
-}
-
 Error not_ours(const std::filesystem::path& real_journal, const std::string& shape) {
     const auto name = in_shell_quotes(real_journal.string());
     if (shape == "empty" && read_central_word(real_journal) != CentralWord{}) {
@@ -250,7 +226,6 @@ Reading open_for_reading(const std::filesystem::path& file, bool to_stay) {
     }
     become_owner(real);
     Database database = to_stay ? Database(real) : open_to_look(real);
-    refuse_lost_tables(database);
     const auto shape = recognise(database);
     if (shape.kind == Recognised::Kind::unknown) {
         throw unknown_shape(real, shape);

@@ -54,7 +54,4 @@ struct Reading {
 /// The result changes whenever another connection has committed.
 [[nodiscard]] std::int64_t data_version(Reading& reading);
 
-/// Throws refused/"emptied" if the file of a connected table has lost tapline's tables.
-void refuse_lost_tables(Database& database);
-
 }  // namespace tapline::journal

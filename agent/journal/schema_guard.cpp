@@ -63,7 +63,6 @@ RevisionStarts read_revision_starts(Database& database) {
 }
 
 RevisionStarts check_revision(Database& database, bool may_write) {
-    refuse_lost_tables(database);
     const auto found = recognise(database);
     if (found.kind == Recognised::Kind::unknown) {
         throw unknown_shape(database.file(), found);

@@ -13,11 +13,11 @@
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/file/schema_queries.hpp"
 #include "agent/journal/pours/evidence_tables.hpp"
-#include "agent/journal/schema/source/source_table.hpp"
 #include "agent/journal/schema/sql/extras.hpp"
 #include "agent/salvage/btree.hpp"
 #include "agent/salvage/record.hpp"
 #include "common/error.hpp"
+#include "common/log.hpp"
 #include "common/pour.hpp"
 #include "common/strings.hpp"
 
@@ -60,7 +60,8 @@ void for_each_key(
 }
 
 /// A statement that fails must be undone, which journal_mode=OFF doesn't do.
-constexpr std::string_view sql_undoable = "PRAGMA journal_mode=MEMORY; PRAGMA synchronous=OFF";
+constexpr std::string_view sql_undoable =
+    "PRAGMA journal_mode=MEMORY; PRAGMA synchronous=OFF; PRAGMA ignore_check_constraints=ON";
 constexpr std::string_view sql_key_without_rowid = R"sql(
 SELECT c.name FROM pragma_table_list(?1) AS t, pragma_table_info(?1) AS c WHERE t.wr AND c.pk ORDER BY c.pk)sql";
 constexpr std::string_view sql_root_page =
@@ -129,6 +130,9 @@ class RowCopier {
         });
     }
 
+    /// Whether a row could be read, but broke a rule of its table as our SQLite evaluates it.
+    [[nodiscard]] bool has_refused_row() const { return has_refused_row_; }
+
   private:
     journal::Statement select(const std::string& condition) {
         return from_.prepare(
@@ -138,15 +142,22 @@ class RowCopier {
 
     journal::Statement insert() {
         const auto places = joined(std::vector<std::string>(columns_.size(), "?"));
-        return into_.prepare(fmt::format("INSERT OR ABORT INTO {} VALUES ({})", name_, places));
+        // Only damage makes a key appear twice. A virtual table takes no such clause.
+        const bool is_virtual = journal::table_sql(into_, table_).starts_with("CREATE VIRTUAL");
+        return into_.prepare(fmt::format(
+            "INSERT OR ABORT INTO {} VALUES ({}) {}",
+            name_,
+            places,
+            is_virtual ? "" : "ON CONFLICT DO NOTHING"
+        ));
     }
 
-    void copy(journal::Statement& read, journal::Statement& write) const {
+    void copy(journal::Statement& read, journal::Statement& write) {
         while (read.step()) {
             for (int i = 0; i < static_cast<int>(columns_.size()); ++i) {
                 write.bind(i + 1, read.value(i));
             }
-            write.run();
+            has_refused_row_ |= !succeeds([&write] { write.run(); });
         }
     }
 
@@ -155,18 +166,36 @@ class RowCopier {
     std::string table_;
     std::string name_;
     std::vector<std::string> columns_;
+    bool has_refused_row_ = false;
 };
 
-/// Returns false if rows may be missing.
-bool copy_table_rows(
+enum class Copied { all, all_readable, not_all_readable };
+
+Copied copy_table_rows(
     journal::Database& into, journal::Database& from, Pages& pages, const std::string& table
 ) {
     RowCopier copier(into, from, table);
-    if (succeeds([&] { copier.copy_in_order(); })) {
-        return true;
+    const bool is_sound = succeeds([&] { copier.copy_in_order(); });
+    if (!is_sound) {
+        succeeds([&] { copier.copy_by_key(pages); });
     }
-    succeeds([&] { copier.copy_by_key(pages); });
-    return false;
+    return copier.has_refused_row() ? Copied::not_all_readable
+           : is_sound               ? Copied::all
+                                    : Copied::all_readable;
+}
+
+[[noreturn]] void refuse_lost_rows(const AddedObject& table) {
+    throw Error(
+        ErrorKind::refused,
+        "would_lose_rows",
+        fmt::format(
+            "the journal is damaged, but a salvage would lose readable rows of the {}, which "
+            "break its rules in the agent's SQLite",
+            printable(table.title())
+        ),
+        "Nothing was changed. Save that table with the tap's own SQLite. Then stop the agent, and "
+        "run `sudo tapline-agent journal salvage FILE --drop-unreadable`."
+    );
 }
 
 /// AUTOINCREMENT never gives a key twice, and a tap may build its pours' ids from those keys.
@@ -221,7 +250,8 @@ std::vector<std::string> copy_added(
     const std::filesystem::path& into,
     const std::filesystem::path& damaged,
     Pages& pages,
-    const std::vector<AddedObject>& objects
+    const std::vector<AddedObject>& objects,
+    bool may_lose_rows
 ) {
     journal::Database target(into);
     target.exec(sql_undoable);
@@ -246,17 +276,27 @@ std::vector<std::string> copy_added(
             const auto copy_key = [&] { copy_counter(target, *source, object.name); };
             bool whole = create_added(target, object);
             if (whole && type == "table") {
-                const bool rows = source && copy_table_rows(target, *source, pages, object.name);
-                whole = source && succeeds(copy_key) && rows;
+                const Copied rows = source ? copy_table_rows(target, *source, pages, object.name)
+                                           : Copied::all_readable;
+                if (rows == Copied::not_all_readable && !may_lose_rows) {
+                    refuse_lost_rows(object);
+                }
+                whole = source && succeeds(copy_key) && rows == Copied::all;
             }
             if (!whole) {
                 left.push_back(object.title());
             }
         }
     }
-    const bool lost_keys =
-        std::ranges::contains(left, fmt::format("table {}", journal::source_rows_table));
-    succeeds([&] { journal::repair_source_list(target, lost_keys); });
+    // Without their records, rows of a program's own table would be sent again.
+    if (std::ranges::contains(left, "table _tapline_row")) {
+        succeeds([&] {
+            target.exec(
+                "UPDATE _tapline_source SET value = 'the list of its sent rows was damaged' WHERE "
+                "name = 'question'"
+            );
+        });
+    }
     transaction.commit();
     return left;
 }

@@ -23,12 +23,14 @@ struct AddedObject {
 /// The tap's program may write to its own tables with each pour, and can't pour without them.
 /// Creates each object in the scratch file `into`, and copies user_version, application_id and each
 /// table's rows from `damaged`, whose `pages` they are. Returns the titles of the objects that are
-/// missing or incomplete. Throws storage_full and io_error.
+/// missing or incomplete. Throws storage_full and io_error, and unless `may_lose_rows`,
+/// refused/"would_lose_rows" for a readable row that can't be copied.
 [[nodiscard]] std::vector<std::string> copy_added(
     const std::filesystem::path& into,
     const std::filesystem::path& damaged,
     Pages& pages,
-    const std::vector<AddedObject>& objects
+    const std::vector<AddedObject>& objects,
+    bool may_lose_rows
 );
 
 }  // namespace tapline::salvage

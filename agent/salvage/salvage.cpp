@@ -401,7 +401,8 @@ Made Salvage::make(std::string_view name) {
     if (made.torn) {
         report.to_send += add_seen(into, copy.main());
     }
-    report.left_behind = copy_added(into, copy.main(), pages, examined.found.added);
+    report.left_behind =
+        copy_added(into, copy.main(), pages, examined.found.added, options_.drop_unreadable);
     fs::remove(journal::JournalPaths(copy.main()).shm());
     test_stop_at("salvage.made");
     if (made.torn) {

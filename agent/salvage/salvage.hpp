@@ -22,7 +22,7 @@ struct SalvageOptions {
     std::optional<std::chrono::milliseconds> deadline = std::chrono::milliseconds{2000};
     /// Where the file doesn't tell its own id any more; empty: it becomes a new journal then.
     std::string journal_id;
-    /// Also rebuilds a sound file, without the objects that our SQLite can't read.
+    /// Also rebuilds a sound file, without the objects that our SQLite can't read or copy.
     bool drop_unreadable = false;
     /// More damaged copies than these beside the journal: refused. For who runs unattended.
     std::optional<std::size_t> max_kept;

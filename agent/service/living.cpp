@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <iterator>
 
+#include "agent/own_table/location.hpp"
 #include "agent/service/status_file.hpp"
 
 namespace tapline::service {
@@ -12,7 +13,7 @@ namespace {
 
 std::string real_path(const std::string& file) {
     std::error_code missing;
-    const auto real = std::filesystem::weakly_canonical(file, missing);
+    const auto real = std::filesystem::weakly_canonical(own_table::program_file_of(file), missing);
     return missing ? file : real.string();
 }
 

@@ -45,6 +45,7 @@ void read_recent_pours(journal::Database& database, JournalFacts& facts) {
 }  // namespace
 
 JournalFacts read_facts(const std::filesystem::path& file) {
+    own_table::refuse_unconnected(file);
     auto reading = journal::open_for_reading(file);
     auto& database = reading.database;
     JournalFacts facts;
@@ -75,7 +76,7 @@ JournalFacts read_facts(const std::filesystem::path& file) {
     if (const auto drift = journal::recent_drift(database)) {
         facts.drift = drift->describe();
     }
-    facts.source_problem = journal::source_problem(database);
+    facts.source_problem = own_table::source_problem(database);
     facts.attempt = sync::read_attempt(database.file());
     facts.oversized = journal::find_oversized_rows(database.file());
     facts.left_wal_at = sync::read_wal_marker(database.file().string());

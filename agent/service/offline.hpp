@@ -5,7 +5,7 @@
 
 #include "agent/journal/journal.hpp"
 #include "agent/journal/pours/oversized_rows.hpp"
-#include "agent/journal/schema/source/source_table.hpp"
+#include "agent/own_table/source_problem.hpp"
 #include "agent/sync/attempt_record.hpp"
 
 namespace tapline::service {
@@ -22,7 +22,7 @@ struct JournalFacts {
     std::string user_revision;          ///< empty at the base
     std::string unfinished_revision;
     std::string drift;  ///< what the tap's program has recently changed in the table
-    std::optional<journal::SourceProblem> source_problem;
+    std::optional<own_table::SourceProblem> source_problem;
     sync::AttemptRecord attempt;
     journal::OversizedRows oversized;
     std::int64_t quarantine_marks = 0;  ///< among the newest 10,000 rows; includes dismissed pours

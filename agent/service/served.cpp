@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/opened_files.hpp"
+#include "agent/own_table/source_problem.hpp"
 #include "common/error.hpp"
 
 namespace tapline::service {
@@ -16,6 +17,7 @@ Served::Served(const std::string& named, Wiring wiring, sync::SyncOptions option
       store(
           std::move(wiring.storage),
           [named, spare = wiring.state_dir] {
+              own_table::refuse_unconnected(named);
               journal::refuse_removed_companions_in_use(named);
               return journal::Journal::open(named, spare);
           }

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <string>
+#include <thread>
 
 #include "agent/identity/central_clock.hpp"
 #include "agent/identity/renewer.hpp"
@@ -35,6 +36,7 @@ struct Served {
     sync::Store store;
     FileMaintenance maintenance;
     sync::Syncer syncer;
+    std::jthread follower;  ///< of the program's own table, if one is connected
     int generation = 0;    ///< of the settings that it runs by
     bool leaving = false;  ///< told to end, the agent stays
     bool ended = false;

@@ -61,6 +61,7 @@ class Service {
     void start_renewing();
     void serve(const std::string& file);
     [[nodiscard]] sync::SyncOptions sync_options(const std::string& file);
+    void follow_table(Served& served);
     void journal_ended(Served& served, const std::exception_ptr& failure);
     void remove(Served& served);
 

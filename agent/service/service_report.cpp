@@ -46,6 +46,7 @@ void Service::changed(Served& served) {
             "recovery", served.file + ": central answers again, and has all pours"
         );
     }
+    follow_table(served);
     choose_log_level();
     if (status_due_ || stopping_) {
         return;

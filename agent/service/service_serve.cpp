@@ -7,6 +7,8 @@
 #include <boost/asio/post.hpp>
 
 #include "agent/journal/pours/identity.hpp"
+#include "agent/own_table/follower.hpp"
+#include "agent/own_table/location.hpp"
 #include "agent/service/service.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -213,6 +215,21 @@ void Service::serve(const std::string& file) {
     asio::co_spawn(io_, served.syncer.run(), [this, &served](std::exception_ptr failure) {
         journal_ended(served, failure);
     });
+}
+
+/// The follower waits for the journal's first opening, which checks it and leaves root behind.
+void Service::follow_table(Served& served) {
+    const auto& status = served.syncer.status();
+    if (served.leaving || served.follower.joinable()) {
+        return;
+    }
+    if (!status.journal_id.empty()) {
+        if (own_table::is_connected(served.file)) {
+            served.follower = own_table::start_following(served.file);
+        }
+    } else if (own_table::journal_of(served.file, settings_.state_dir) != served.file) {
+        asio::post(io_, [this] { reload(); });  // It has been connected since the start.
+    }
 }
 
 void Service::journal_ended(Served& served, const std::exception_ptr& failure) {

@@ -11,6 +11,7 @@
 
 #include "agent/identity/identity.hpp"
 #include "agent/journal/schema/sql/writer_statements.hpp"
+#include "agent/own_table/location.hpp"
 #include "agent/sync/link/https_transport.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -23,7 +24,6 @@ namespace {
 
 constexpr std::size_t max_journals = 64;
 constexpr std::size_t max_name_chars = 64;
-constexpr const char* default_state_dir = "/var/lib/tapline";
 constexpr std::int64_t max_retry_ms = 3'600'000;
 constexpr std::int64_t max_spread_s = 3'600;
 constexpr std::int64_t max_keep_days = 3'650;
@@ -353,11 +353,14 @@ Settings read(Source& source, ConfigFile& file, const Flags& flags, const Troubl
                                .value_or("");
     const Setting state_dir{
         "state_dir",
-        "Where the device's key and certificate are kept.",
-        fmt::format("\"{}\"", default_state_dir)};
+        "Where the device's key, its certificate and the journals of connected tables are kept.",
+        fmt::format("\"{}\"", own_table::default_state_dir)};
     settings.state_dir =
         source.text(state_dir, flags.state_dir)
-            .value_or(source.variable("STATE_DIRECTORY").value_or(default_state_dir));
+            .value_or(source.variable("STATE_DIRECTORY").value_or(own_table::default_state_dir));
+    for (std::string& journal : settings.journals) {
+        journal = own_table::journal_of(journal, settings.state_dir);
+    }
     settings.central = central_in_use(settings.state_dir, settings.central);
     read_numbers(source, flags, troubles, settings);
     const Setting remote{

@@ -31,7 +31,7 @@ struct Flags {
 };
 
 struct Settings {
-    std::vector<std::string> journals;
+    std::vector<std::string> journals;  ///< a connected file is replaced by its journal
     std::string central;
     std::string name;
     bool custody = true;  ///< tap_gate: "custody" or "ack"

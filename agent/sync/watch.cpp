@@ -281,7 +281,6 @@ bool Watch::ask(Entry& entry) {
     std::int64_t version = 0;
     try {
         version = journal->data_version();
-        journal->drop_broken_triggers();
     } catch (const Error&) {
         // The syncer's own calls meet the same trouble and report it; it is told to look.
         tell(entry, entry.handlers.changed);

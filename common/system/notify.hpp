@@ -22,6 +22,11 @@ class Notifier {
     /// Until ready() is said again (sd_notify(3), RELOADING=1).
     void reloading() const;
 
+    /// Lets the start take so much longer than now.
+    void extend_start(std::chrono::microseconds time) const {
+        send("EXTEND_TIMEOUT_USEC=" + std::to_string(time.count()));
+    }
+
     void alive() const { send("WATCHDOG=1"); }
 
     void status(const std::string& text) const { send("STATUS=" + text); }

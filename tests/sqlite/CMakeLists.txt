@@ -6,7 +6,10 @@ target_compile_definitions(sqlite_tests PRIVATE
     TAPLINE_FROZEN_DIGESTS="${CMAKE_CURRENT_SOURCE_DIR}/frozen_digests.txt")
 tapline_tests(salvage_tests sqlite SANITIZED TIMEOUT 300
     SOURCES damage.cpp damage_check_test.cpp evidence_test.cpp files.cpp flipped_test.cpp last_stop_test.cpp orphaned_wal_test.cpp salvage_added_test.cpp salvage_again_test.cpp salvage_checks.cpp salvage_cut_test.cpp salvage_frames_test.cpp salvage_race_test.cpp salvage_random_test.cpp salvage_test.cpp take_back_test.cpp unreadable_schema_test.cpp
-    LINK tapline_salvage tapline_journal SQLite3::SQLite3)
+    LINK tapline_salvage tapline_journal tapline_own_table SQLite3::SQLite3)
 tapline_tests(user_revision_tests sqlite TIMEOUT 300
-    SOURCES files.cpp source_table_test.cpp user_revision_sandbox_test.cpp user_revision_steps_test.cpp user_revision_test.cpp
+    SOURCES files.cpp user_revision_sandbox_test.cpp user_revision_steps_test.cpp user_revision_test.cpp
     LINK tapline_journal SQLite3::SQLite3)
+tapline_tests(own_table_tests sqlite SANITIZED TIMEOUT 300
+    SOURCES files.cpp own_table_connect_test.cpp own_table_rows_test.cpp
+    LINK tapline_own_table SQLite3::SQLite3)

@@ -3,7 +3,8 @@
 
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema/source/source_table.hpp"
+#include "agent/own_table/records.hpp"
+#include "agent/own_table/source.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/sqlite/salvage_checks.hpp"
 
@@ -106,26 +107,54 @@ TEST_CASE("A program's own table loses only the rows of its damaged page") {
     );
 }
 
-TEST_CASE("A connected table's lost keys are free for new pours after a salvage") {
+TEST_CASE("A finding about values is no damage, and no salvage drops the rows behind it") {
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    make_known_journal(file, {200, 100, 100});
+    // Our SQLite then computes other values than the one that wrote the rows.
+    const auto [from, to, can_copy] = GENERATE(table<std::string, std::string, bool>({
+        {"(a + 0)", "(a + NULL)", false},
+        {"(a + 1)", "(a + 2)", true},
+        {"a > 0", "a > 9", true},
+    }));
+    CAPTURE(to);
+    Plain(file).exec(
+        "CREATE TABLE notes (a CHECK (a > 0), b AS (a + 0) NOT NULL); CREATE INDEX by_a ON notes "
+        "((a + 1)); INSERT INTO notes VALUES (1), (2); PRAGMA writable_schema = ON; UPDATE "
+        "sqlite_schema SET sql = replace(sql, '" +
+        from + "', '" + to + "') WHERE tbl_name = 'notes'; PRAGMA wal_checkpoint(TRUNCATE)"
+    );
+    REQUIRE(Plain(file).one("PRAGMA integrity_check") != "ok");
+    CHECK(!salvage::salvage(file).damaged);
+    const auto leaf = Plain(file).one(
+        "SELECT pageno FROM dbstat WHERE name = 'pours' AND pagetype = 'leaf' LIMIT 1 OFFSET 1"
+    );
+    zero_page(file, map_pages(file), std::stoll(leaf));
+    if (can_copy) {
+        CHECK(salvage::salvage(file).left_behind.empty());
+    } else {
+        CHECK_THROWS_WITH(salvage::salvage(file), Catch::Contains("would lose readable rows"));
+    }
+    CHECK(Plain(file).one("SELECT sum(a) FROM notes NOT INDEXED") == "3");
+}
+
+TEST_CASE("A salvage that loses records of a connected table stops the copying") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";
     make_known_journal(file, {20, 10, 10});
-    Plain(file).exec(
-        "CREATE TABLE dispenses (id INTEGER PRIMARY KEY, ml); INSERT INTO dispenses VALUES (1, 100)"
-    );
     {
         journal::Database database(file);
-        journal::connect_source(
-            database, {{"dispenses", "id", {{"tap_id", "1"}, {"volume_ml", "ml"}}}, "0"}
-        );
+        own_table::Records(database).create();
+        own_table::Records(database).save({.key = "1", .print = {}, .pour_id = {}});
+        own_table::store_source(database, {});
     }
     Plain(file).exec("PRAGMA wal_checkpoint(TRUNCATE)");
     const auto root =
-        Plain(file).one("SELECT rootpage FROM sqlite_schema WHERE name = 'dispenses'");
+        Plain(file).one("SELECT rootpage FROM sqlite_schema WHERE name = '_tapline_row'");
     zero_page(file, map_pages(file), std::stoll(root));
     REQUIRE(salvage::salvage(file).changed);
-    Plain(file).exec("INSERT INTO dispenses (ml) VALUES (777)");
-    CHECK(Plain(file).one("SELECT count(*) FROM pours WHERE volume_ml = 777") == "1");
+    journal::Database database(file);
+    CHECK(!own_table::read_source(database).value().question.empty());
 }
 
 TEST_CASE("A tap that keeps its connection through two salvages finds its own index again") {

@@ -115,8 +115,6 @@ class MemoryJournal final : public journal::Journal {
 
     bool left_wal_mode() const override { return false; }
 
-    void drop_broken_triggers() override {}
-
     std::string keep_unsent(Seq) override { return {}; }
 
     void try_pour() override {}

@@ -14,6 +14,7 @@
 #include "agent/doctor/device_status.hpp"
 #include "agent/doctor/problems.hpp"
 #include "agent/journal/schema/drift_log.hpp"
+#include "agent/own_table/location.hpp"
 #include "agent/service/living.hpp"
 #include "agent/service/settings.hpp"
 #include "agent/sync/attempt_json.hpp"
@@ -124,7 +125,8 @@ std::string free_space(const JournalStatus& line) {
 }
 
 void print_line(const JournalStatus& line) {
-    print_safely("{}\n", line.file);
+    print_safely("{}\n", own_table::program_file_of(line.file).string());
+    print_field("journal", own_table::is_connected(line.file) ? line.file : "");
     const auto state = sync::state_named(line.state);
     std::string words(state ? sync::description_of(*state) : std::string_view(line.state));
     std::ranges::replace(words, '_', ' ');

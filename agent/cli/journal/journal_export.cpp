@@ -12,6 +12,9 @@
 #include "agent/cli/support/settings_flags.hpp"
 #include "agent/cli/support/whole_file.hpp"
 #include "agent/journal/export.hpp"
+#include "agent/journal/file/owner.hpp"
+#include "agent/own_table/follower.hpp"
+#include "agent/own_table/location.hpp"
 #include "agent/salvage/repaired_copy.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
@@ -90,7 +93,25 @@ std::string export_to_output(const ExportArguments& arguments) {
     }
 }
 
+/// Copies the rows that a stopped agent hasn't read. On another Pi's card, the link to the
+/// program's file would lead to this machine's.
+void read_connected_table(const std::string& journal) {
+    const std::string file = own_table::program_file_of(journal);
+    std::error_code missing;
+    if (file == journal ||
+        !std::filesystem::equivalent(journal_named(file, {}), journal, missing)) {
+        return;
+    }
+    try {
+        const journal::AsOwner as_owner(journal);
+        own_table::Follower(journal, system_clock()).catch_up();
+    } catch (const Error& error) {
+        print_safely(stderr, "Warning: the table's newest rows may be missing: {}\n", error.what());
+    }
+}
+
 int run_export(const ExportArguments& arguments) {
+    read_connected_table(arguments.file);
     auto said = parse_json(export_to_output(arguments));
     const auto rows = said.at("rows").get<std::int64_t>();
     said["file"] = rows > 0 ? json(arguments.output) : json(nullptr);

@@ -14,6 +14,7 @@
 #include "agent/handover/redirect.hpp"
 #include "agent/handover/undo.hpp"
 #include "agent/journal/file/mount.hpp"
+#include "agent/own_table/location.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {
@@ -24,7 +25,7 @@ constexpr std::int64_t longest_handover_s = 600;
 
 std::string last_line(const handover::Outcome& outcome, const HandoverArguments& arguments) {
     const auto& code = outcome.code;
-    const auto& file = arguments.order.journal;
+    const std::string file = own_table::program_file_of(arguments.order.journal);
     if (code == "until_reboot") {
         return "This lasts only until the next reboot, because /etc is in RAM. Leave the read-only "
                "root (docs/guides/images.md), and run the command again.";
@@ -78,6 +79,10 @@ int hand_over(const HandoverArguments& arguments) {
 
 nlohmann::json run_handover(const HandoverArguments& arguments) {
     auto order = arguments.order;
+    if (!order.journal.empty()) {
+        order.journal = journal_named(order.journal, order.flags);
+        own_table::open_state_dir(order.journal);
+    }
     order.environment = process_environment();
     order.look = doctor::Look(arguments.root);
     order.wait = std::chrono::seconds(arguments.wait_s);

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/own_table/location.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 
@@ -17,8 +18,16 @@ std::string refuse_empty(const std::string& name) {
 
 }  // namespace
 
+std::string journal_named(const std::string& file, const service::Flags& flags) {
+    const auto readable = service::readable_settings(flags, process_environment());
+    return own_table::journal_of(file, readable.settings.state_dir);
+}
+
 Option* add_journal_file(Command& verb, std::string& file, const std::string& about) {
-    return verb.add_option("file", file, about)->required()->check(refuse_empty);
+    return verb.add_option("file", file, about)
+        ->required()
+        ->check(refuse_empty)
+        ->rewrite([](const std::string& named) { return journal_named(named, {}); });
 }
 
 void add_optional_journal(Command& verb, std::string& file) {

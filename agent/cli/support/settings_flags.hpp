@@ -9,6 +9,9 @@
 
 namespace tapline::cli {
 
+/// Returns the journal of a connected file, and any other file as it is.
+[[nodiscard]] std::string journal_named(const std::string& file, const service::Flags& flags);
+
 /// The verb's positional journal; an empty name is a mistake of a script, not a file.
 Option* add_journal_file(
     Command& verb, std::string& file, const std::string& about = "The journal"

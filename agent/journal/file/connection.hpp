@@ -29,6 +29,7 @@ class Connection {
 
     std::filesystem::path file;
     bool is_copy;  ///< `file` is the name of the journal that it was copied from
+    bool is_unlocked;
     std::optional<std::chrono::steady_clock::time_point> deadline;
     std::function<bool()> should_stop;
     std::chrono::milliseconds longest_lock{0};

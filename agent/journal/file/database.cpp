@@ -22,6 +22,7 @@
 #include "agent/journal/file/modes.hpp"
 #include "agent/journal/file/mount.hpp"
 #include "agent/journal/file/opened_files.hpp"
+#include "agent/journal/file/unlocked_vfs.hpp"
 #include "agent/journal/file/unparsed_schema.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "common/error.hpp"
@@ -53,6 +54,11 @@ constexpr std::string_view sql_journal_mode = "PRAGMA journal_mode";
 constexpr std::string_view connection_pragmas =
     "PRAGMA wal_autocheckpoint=0; PRAGMA mmap_size=0; PRAGMA synchronous=NORMAL; "
     "PRAGMA legacy_alter_table=ON;";
+
+constexpr std::string_view unlocked_pragmas =
+    "PRAGMA locking_mode=EXCLUSIVE; PRAGMA temp_store=MEMORY; PRAGMA cache_size=-256";
+/// A longer value of another program fails its statement, instead of filling the agent's memory.
+constexpr int max_unlocked_value_bytes = 1 << 20;
 
 /// SQLite's own descriptor: opening and closing another one would drop its locks.
 sqlite3_file* main_file(sqlite3* handle) {
@@ -86,7 +92,22 @@ void translating(const Connection& connection, const Call& call) {
 }  // namespace
 
 Connection::Connection(const std::filesystem::path& name, int flags, const OpenOptions& options)
-    : file(options.shown_as.value_or(name)), is_copy(file != name) {
+    : file(options.shown_as.value_or(name)), is_copy(file != name), is_unlocked(options.unlocked) {
+    if (is_unlocked) {
+        translating(*this, [&] {
+            database = std::make_unique<SQLite::Database>(
+                name.string(), SQLite::OPEN_READONLY, 0, unlocked_vfs()
+            );
+        });
+        sqlite3* const handle = database->getHandle();
+        sqlite3_db_config(handle, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
+        // SQLite then leaves out the objects whose syntax is too new for it.
+        sqlite3_db_config(handle, SQLITE_DBCONFIG_WRITABLE_SCHEMA, 1, nullptr);
+        // Otherwise it takes an unknown name in double quotes for a text.
+        sqlite3_db_config(handle, SQLITE_DBCONFIG_DQS_DML, 0, nullptr);
+        sqlite3_limit(handle, SQLITE_LIMIT_LENGTH, max_unlocked_value_bytes);
+        return;
+    }
     const bool memory = name == ":memory:";
     if (!memory) {
         refuse_write_protected(name);
@@ -200,6 +221,18 @@ Error busy_error(const std::filesystem::path& file, const std::string& what) {
 }
 
 void Connection::raise(const SQLite::Exception& error) const {
+    if (is_unlocked) {
+        const bool is_statement = std::ranges::contains(
+            std::array{SQLITE_ERROR, SQLITE_TOOBIG, SQLITE_AUTH}, error.getErrorCode()
+        );
+        throw Error(
+            ErrorKind::storage,
+            is_statement ? "sqlite" : "unreadable_file",
+            fmt::format("{}: {}", file.string(), error.what()),
+            "tapline never repairs a program's own file. Check it with `PRAGMA integrity_check` in "
+            "that program's SQLite, and restore it from a backup if it is damaged."
+        );
+    }
     // What looks like damage or a failing card is then only the wrong -wal.
     if (detect_split(file, opened) == FileSplit::blocks_reads) {
         throw split_error(file, FileSplit::blocks_reads);
@@ -395,6 +428,10 @@ Value Statement::value(int column) const {
 Database::Database(const std::filesystem::path& file, const OpenOptions& options) {
     const int flags = SQLite::OPEN_READWRITE | (options.create ? SQLite::OPEN_CREATE : 0);
     connection_ = std::make_shared<Connection>(file, flags, options);
+    if (options.unlocked) {
+        exec(unlocked_pragmas);
+        return;
+    }
     if (options.alone) {
         exec("PRAGMA locking_mode=EXCLUSIVE");
     }

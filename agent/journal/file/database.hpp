@@ -106,7 +106,7 @@ struct OpenOptions {
     bool create = false;
     std::chrono::milliseconds busy_timeout = default_busy_timeout;
     /// Errors name this file instead: a copy's own name tells a technician nothing.
-    std::optional<std::filesystem::path> shown_as;
+    std::optional<std::filesystem::path> shown_as{};
     /// Whatever stands in the file, it counts as an empty database
     /// (SQLITE_DBCONFIG_RESET_DATABASE): the only way to open one whose header is broken. For
     /// overwrite() only.
@@ -116,6 +116,9 @@ struct OpenOptions {
     bool immutable = false;
     /// Nobody else can open it, and no -shm is needed (https://sqlite.org/wal.html#noshm).
     bool alone = false;
+    /// Another program's file, read without a lock (unlocked_vfs.hpp). Every error of SQLite is
+    /// storage/"sqlite" if the statement is at fault, and storage/"unreadable_file" otherwise.
+    bool unlocked = false;
 };
 
 class Database {
@@ -137,6 +140,10 @@ class Database {
     /// First column of the first row; 0 or "" when there is no row.
     [[nodiscard]] std::int64_t integer(std::string_view sql);
     [[nodiscard]] std::string text(std::string_view sql);
+
+    /// Defines an SQL function that returns its one argument, and first shows it to `see` if it is
+    /// a text or a blob. `see` must not throw.
+    void watch_text(const char* function, std::function<void(std::string_view)> see);
 
     [[nodiscard]] bool in_transaction() const noexcept;
     [[nodiscard]] const std::filesystem::path& file() const noexcept;

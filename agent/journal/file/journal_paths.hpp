@@ -34,7 +34,7 @@ class JournalPaths {
     /// Has the state of the last revision order (attempt_record.hpp).
     [[nodiscard]] std::string attempt() const { return main_ + ".tapline.attempt"; }
 
-    /// Lists the sent rows of a program's own table (source_ledger.hpp).
+    /// 0.5.0 listed the sent rows of a program's own table there (old_records.hpp).
     [[nodiscard]] std::string ledger() const { return main_ + ".tapline.source"; }
 
     /// These three pass facts between the agent and the endpoint (side_files.hpp).

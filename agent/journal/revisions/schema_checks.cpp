@@ -149,11 +149,7 @@ void check_schema_facts(Database& database, const SchemaFacts& before) {
                 ErrorKind::refused,
                 "part_broken",
                 fmt::format("{} wouldn't work: {}", printable(object), printable(reason)),
-                has_table(database, "_tapline_source")
-                    ? "Correct it, or drop it in the same revision. If a connected table fills "
-                      "that column, first run on the Pi: sudo tapline-agent journal connect FILE "
-                      "--value COLUMN="
-                    : "Correct it, or drop it in the same revision."
+                "Correct it, or drop it in the same revision."
             );
         }
     }

@@ -4,8 +4,6 @@ tapline_library(tapline_journal_schema
         adoption/inspect.cpp adoption/raise.cpp adoption/rehearse.cpp adoption/stamp.cpp repair/altered_table.cpp
         repair/damage_check.cpp repair/omitted_pours.cpp repair/own_objects.cpp repair/restored_table.cpp
         repair/take_back.cpp sql/create_parts.cpp sql/extras.cpp sql/fence.cpp sql/schema_diff.cpp sql/shape.cpp
-        sql/totals.cpp sql/writer_statements.cpp probe/write_probe.cpp source/manual_triggers.cpp
-        source/source_catch_up.cpp source/source_check.cpp source/source_ledger.cpp source/source_preview.cpp
-        source/source_rebuild.cpp source/source_row.cpp source/source_sql.cpp source/source_table.cpp
+        sql/totals.cpp sql/writer_statements.cpp probe/write_probe.cpp repair/manual_triggers.cpp
     LINK tapline_journal_pours tapline_revision)
 tapline_embed_sql(tapline_journal_schema tapline::journal::embedded_revisions ${CMAKE_SOURCE_DIR}/migrations/sqlite)

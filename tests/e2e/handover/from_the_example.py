@@ -44,7 +44,8 @@ class FromTheExample(ReferenceBar):
 
         wait_until(lambda: volumes() == [100, 200], 60, "both programs' pours have arrived")
         self.assertNotEqual(pi.run("systemctl", "is-active", "example-tap", code=None), "active")
-        self.assertEqual(pi.run("stat", "-c", "%U", OWN_FILE + ".tapline.source"), OPERATOR)
+        self.assertEqual(pi.run("ls", "/var/lib/tap/own"), "tap.db")
+        self.assertIn("No problem", self.type("sudo tapline-agent status", login))
         self.assertIn(f"User={OPERATOR}", pi.run("sh", "-c", "cat /etc/systemd/system/tapline-agent.service.d/*"))
 
 

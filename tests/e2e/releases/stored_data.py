@@ -7,7 +7,6 @@ import pathlib
 import re
 import shlex
 import shutil
-import sqlite3
 import ssl
 import subprocess
 import unittest
@@ -387,78 +386,6 @@ class StoredGap(StoredBar):
         self.assertEqual(self.gaps(self.central("status", codes=range(6))), [])
         charges = [(pour["volume_ml"], pour["amount_cents"]) for pour in self.central("pours", "list")["pours"]]
         self.assertCountEqual(charges, [(ml, 50 * ml) for ml in range(100, 600, 100)])
-        self.central("reconcile")
-
-
-class StoredOwnTable(StoredBar):
-    """The rows have 100 to 600 ml. The program had sent the first itself, and the agent the next two. The last one
-    isn't finished."""
-
-    RELEASE = "2e3f6555"
-
-    def check_charged(self, *volumes_ml):
-        def charged():
-            return tuple(ml for ml, in self.cluster.rows("SELECT volume_ml FROM pours ORDER BY 1"))
-
-        wait_until(lambda: len(charged()) >= len(volumes_ml), 60, lambda: f"{volumes_ml} arrive, not {charged()}")
-        self.assertEqual(charged(), volumes_ml)
-        self.assertEqual(self.central("quarantine", "list")["quarantine"], [])
-
-    def dispense(self, litres):
-        sql(self.journal, "INSERT INTO dispenses (faucet, card, litres, finished)"
-                          " SELECT 1, card, ?, datetime('now') FROM dispenses LIMIT 1", (litres,))
-
-    def test_unsent_unfinished_and_new_rows_arrive_once(self):
-        self.unpack(f"{self.RELEASE}.own_table")
-        self.deploy_own_schema()
-        self.check_accounts()
-        self.dispense(0.7)  # The program goes on writing while its agent is being upgraded.
-        self.deliver()
-        self.check_charged(200, 300, 400, 500, 700)
-        # An update of a row that is dealt with must copy nothing. The new row shows that the agent has got past it.
-        sql(self.journal, "UPDATE dispenses SET sent = 1, finished = coalesce(finished, datetime('now'))")
-        self.dispense(0.8)
-        self.check_charged(200, 300, 400, 500, 600, 700, 800)
-        # As Alembic's batch mode does it, which drops the table's triggers.
-        [(create,)] = sql(self.journal, "SELECT sql FROM sqlite_master WHERE name = 'dispenses'")
-        with contextlib.closing(sqlite3.connect(self.journal, timeout=20)) as connection:
-            connection.executescript(f"""BEGIN IMMEDIATE; {create.replace("dispenses", "rebuilt")};
-                INSERT INTO rebuilt SELECT * FROM dispenses; DROP TABLE dispenses;
-                ALTER TABLE rebuilt RENAME TO dispenses; COMMIT""")
-        self.dispense(0.9)
-        self.check_charged(200, 300, 400, 500, 600, 700, 800, 900)
-        self.central("reconcile")
-
-
-class OwnTableOf6153e336(StoredOwnTable):
-    RELEASE = "6153e336"
-
-    def test_the_connection_returns_although_a_schema_tool_has_dropped_all_of_it(self):
-        """Only the file beside the program's own then knows the connection, and which rows were sent."""
-        self.unpack(f"{self.RELEASE}.own_table")
-        self.deploy_own_schema()
-        self.check_figures()
-        ours = "type IN ('trigger', 'view', 'table') AND name NOT IN ('dispenses', 'sqlite_sequence')"
-        for kind, name in sql(self.journal, f"SELECT type, name FROM sqlite_master WHERE {ours} ORDER BY type DESC"):
-            sql(self.journal, f"DROP {kind} {name}")
-        self.dispense(0.7)
-        self.start_programs()
-        self.check_charged(200, 300, 400, 500, 700)
-
-    def test_a_doubtful_row_waits_for_a_decision_and_then_arrives_once(self):
-        """The program has replaced the row of 200 ml by one of 700 ml, with the same key and time."""
-        self.unpack(f"{self.RELEASE}.undecided")
-        self.deploy_own_schema()
-        self.check_figures()
-        self.dispense(0.8)
-        agent = self.start_programs()
-        self.check_charged(200, 300, 400, 500, 800)
-        status = ["status", "--journal", self.journal, "--status-file", agent.status_file]
-        self.assertIn("source_table", json.dumps(self.run_json("tapline-agent", status, range(6))))
-        for _ in range(2):
-            self.run_json("tapline-agent", ["journal", "connect", self.journal, "--unpaid", "id = 2"])
-        self.dispense(0.9)
-        self.check_charged(200, 300, 400, 500, 700, 800, 900)
         self.central("reconcile")
 
 

@@ -95,12 +95,3 @@ class OldSyncLoop(threading.Thread):
     def stop(self):
         self.stopping.set()
         self.join(15)
-
-
-def can_insert(file: str, table: str) -> bool:
-    """Whether the table's triggers compile. It writes nothing."""
-    try:
-        sql(file, f"EXPLAIN INSERT INTO {table} DEFAULT VALUES")
-    except sqlite3.OperationalError:
-        return False
-    return True

@@ -251,11 +251,42 @@ void refuse_other_tables(Database& database, const std::vector<Extra>& extras) {
                 first_few(names, 5)
             ),
             "Nothing was changed. The agent sends only the table pours. `tapline-agent journal "
-            "connect` adds that table, and fills it from the program's own "
+            "connect` copies the program's own table into a journal instead "
             "(docs/reference/own-table.md).",
             std::move(differences)
         );
     }
+}
+
+void refuse_foreign_pours(Database& database) {
+    if (const std::string encoding = database.text("PRAGMA encoding"); encoding != "UTF-8") {
+        throw FileError(
+            "unknown_shape",
+            fmt::format(
+                "{} has the encoding {}, and tapline needs UTF-8",
+                database.file().string(),
+                encoding
+            ),
+            "Nothing was changed. Stop the tap's program, and convert the file: `sqlite3 OLD .dump "
+            "| sqlite3 NEW`.",
+            recognise(database).differences
+        );
+    }
+    const auto pours = read_table(database, "pours");
+    if (!pours || pours->columns.contains("client_tx_id") || has_ledger(database) ||
+        recognise(database).kind != Recognised::Kind::unknown) {
+        return;
+    }
+    throw FileError(
+        "unknown_shape",
+        fmt::format(
+            "{}: the table pours is the program's own, so the file can't be a journal",
+            database.file().string()
+        ),
+        "Nothing was changed. Let the agent read that table with `tapline-agent journal connect` "
+        "(docs/reference/own-table.md).",
+        recognise(database).differences
+    );
 }
 
 Inspection look(const fs::path& file, Database& database, const Rehearse& wanted) {
@@ -312,38 +343,6 @@ Inspection look(const fs::path& file, Database& database, const Rehearse& wanted
 }
 
 }  // namespace
-
-void refuse_foreign_pours(Database& database) {
-    if (const std::string encoding = database.text("PRAGMA encoding"); encoding != "UTF-8") {
-        throw FileError(
-            "unknown_shape",
-            fmt::format(
-                "{} has the encoding {}, and tapline needs UTF-8",
-                database.file().string(),
-                encoding
-            ),
-            "Nothing was changed. Stop the tap's program, and convert the file: `sqlite3 OLD .dump "
-            "| sqlite3 NEW`.",
-            recognise(database).differences
-        );
-    }
-    const auto pours = read_table(database, "pours");
-    if (!pours || pours->columns.contains("client_tx_id") || has_ledger(database) ||
-        recognise(database).kind != Recognised::Kind::unknown) {
-        return;
-    }
-    throw FileError(
-        "unknown_shape",
-        fmt::format(
-            "{}: the table pours is the program's own, and tapline needs that name",
-            database.file().string()
-        ),
-        "Nothing was changed. Rename that table, in the file and in the program, and then connect "
-        "it with `tapline-agent journal connect`. Or have the program also insert each pour into a "
-        "journal of its own (docs/reference/own-table.md).",
-        recognise(database).differences
-    );
-}
 
 Inspection inspect(const fs::path& file, const Rehearse& wanted) {
     if (!file_exists(file)) {

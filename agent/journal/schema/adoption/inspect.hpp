@@ -52,7 +52,4 @@ struct Rehearse {
 /// unknown_shape, and refused/"breaks_writer".
 [[nodiscard]] Inspection inspect(const std::filesystem::path& file, const Rehearse& wanted);
 
-/// Throws FileError{"unknown_shape"} if `pours` is a table of some other program's.
-void refuse_foreign_pours(Database& database);
-
 }  // namespace tapline::journal

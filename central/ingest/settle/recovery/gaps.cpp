@@ -219,8 +219,7 @@ std::string describe_unheard_devices(
         "warning: a journal of {} hasn't reported since the database was restored, so pours that "
         "it had delivered may be missing. A Pi resends them when it returns. If the Pi or its SD "
         "card was replaced, only the old card has them: run `tapline-agent journal export --all` "
-        "on it, and import that file (docs/guides/usb-export.md#after-a-restore). For a program's "
-        "own table, run `sudo tapline-agent journal connect FILE --resend all` instead\n",
+        "on it, and import that file (docs/guides/usb-export.md#after-a-restore)\n",
         printable(first_few(names, 5))
     );
 }

@@ -1,4 +1,4 @@
-#include "agent/journal/schema/source/manual_triggers.hpp"
+#include "agent/journal/schema/repair/manual_triggers.hpp"
 
 #include <algorithm>
 
