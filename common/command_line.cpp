@@ -120,7 +120,13 @@ Option* Option::check(std::function<std::string(const std::string&)> objection) 
 }
 
 Option* Option::rewrite(std::function<std::string(std::string)> change) {
-    option_->transform(std::move(change));
+    option_->transform(CLI::Validator(
+        [change = std::move(change)](std::string& text) {
+            text = change(text);
+            return std::string();
+        },
+        ""
+    ));
     return this;
 }
 

@@ -159,7 +159,9 @@ class Connector {
         }
         is_redefined_ =
             before && (before->key != definition.key || before->values != definition.values);
-        earlier_ = is_redefined_ && !is_other_table ? usable(database, *before) : std::nullopt;
+        earlier_ = is_redefined_ && !is_other_table
+                       ? usable(database, static_cast<const Definition&>(*before))
+                       : std::nullopt;
         asks_for_all_ = is_other_table || before->is_stopped || !before->question.empty() ||
                         before->condition != definition.condition ||
                         (before->key != definition.key && !earlier_);

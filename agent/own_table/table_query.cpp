@@ -35,6 +35,7 @@ constexpr std::string_view sql_index_columns = "SELECT lower(name) FROM pragma_i
 
 /// The first text that a statement has taken for a number. All queries of a connection share the
 /// SQL function that sets it.
+// NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): see above
 thread_local std::optional<std::string> not_a_number;
 
 void note_text(std::string_view text) {

@@ -267,23 +267,22 @@ std::vector<std::string> copy_added(
     if (source) {
         succeeds([&] { copy_evidence(target, *source, pages); });
     }
+    const auto copy_whole_table = [&](const AddedObject& table) {
+        const Copied rows =
+            source ? copy_table_rows(target, *source, pages, table.name) : Copied::all_readable;
+        if (rows == Copied::not_all_readable && !may_lose_rows) {
+            refuse_lost_rows(table);
+        }
+        return source && succeeds([&] { copy_counter(target, *source, table.name); }) &&
+               rows == Copied::all;
+    };
     // Triggers come last, so that the copied rows don't fire them.
     for (const std::string_view type : {"table", "index", "view", "trigger"}) {
         for (const auto& object : objects) {
             if (object.type != type || (type == "table" && is_shadow(target, object.name))) {
                 continue;
             }
-            const auto copy_key = [&] { copy_counter(target, *source, object.name); };
-            bool whole = create_added(target, object);
-            if (whole && type == "table") {
-                const Copied rows = source ? copy_table_rows(target, *source, pages, object.name)
-                                           : Copied::all_readable;
-                if (rows == Copied::not_all_readable && !may_lose_rows) {
-                    refuse_lost_rows(object);
-                }
-                whole = source && succeeds(copy_key) && rows == Copied::all;
-            }
-            if (!whole) {
+            if (!create_added(target, object) || (type == "table" && !copy_whole_table(object))) {
                 left.push_back(object.title());
             }
         }

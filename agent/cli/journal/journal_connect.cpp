@@ -59,7 +59,7 @@ own_table::ConnectRequest request_of(
             ErrorKind::usage, "usage", "no table is connected yet", "Name one with --table."
         );
     }
-    own_table::ConnectRequest request{stored};
+    own_table::ConnectRequest request{static_cast<const own_table::Definition&>(stored)};
     own_table::Definition& definition = request.definition;
     definition.table = arguments.table.value_or(stored.table);
     const bool is_replaced = lower_case(definition.table) != lower_case(stored.table) &&
