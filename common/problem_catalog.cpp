@@ -334,9 +334,9 @@ constexpr auto rows = std::to_array<ProblemType>({
      "tapline-central pours list --unseen"},
     {"gap",
      critical,
-     "Enter that period's top-ups, card handovers, keg and price changes and corrections again. "
-     "Then run on the server:",
-     "tapline-central pours seen --gap {}"},
+     "Enter that period's card handovers, keg and price changes, top-ups and corrections again. "
+     "Pours may wait until you then run on the server:",
+     "tapline-central gap close"},
     {"card_in_gap",
      warning,
      "Bring them back as in docs/guides/usb-export.md#after-a-restore. An export from before the "
@@ -345,6 +345,12 @@ constexpr auto rows = std::to_array<ProblemType>({
      critical,
      "Late pours wait in quarantine, because their guest, keg or price is in doubt. Run this with "
      "the database URL of the table's owner:"},
+    {"no_history",
+     warning,
+     "Late pours wait in quarantine, because the guest, keg or price of their time isn't known. "
+     "Run "
+     "on the server:",
+     "tapline-central rules history"},
     {"value_misfit",
      warning,
      "The pours are settled, and their values are kept. Correct the tap's program; a day later "

@@ -28,6 +28,8 @@ constexpr AuditedCommand audited[] = {
     {"setup"},
     {"environment", "environment", "environment"},
     {"rules add"},
+    {"rules history"},
+    {"gap close", "--answer --rest --unknown --history"},
     {"grants", "--app-role --gateway-role --page-role"},
     {"maintainers add", "role"},
     {"maintainers remove", "role --reason"},
@@ -70,7 +72,7 @@ constexpr ExemptCommands exempt[] = {
     {"It only reads.",
      "status, accepted, maintainers, settings get, pours list, pours show, quarantine list, "
      "quarantine show, "
-     "people list, people log, kegs, takings, recognise, accepted list, rules "
+     "people list, people log, gap, kegs, takings, recognise, accepted list, rules "
      "list, rules show, rules check, maintainers list, backup list, change status, change list, "
      "change report, rekey plan, rekey status, rekey verify, audit verify, current, history, "
      "heads, bases, branches, show, check, diff, lint, period list, hold status, tls show, "

@@ -28,7 +28,7 @@ constexpr Job jobs[] = {
     {"see whether all is well", "status,doctor,alerts"},
     {"manage the Pis", "devices,bars", "", "import"},
     {"find pours and keep the books", "pours,quarantine,takings,kegs,reconcile"},
-    {"back up and recover", "backup,rebuild"},
+    {"back up and recover", "backup,rebuild,gap"},
     {"write a revision",
      "revision,init,lint,verify-migrations",
      "",

@@ -97,7 +97,7 @@ void add_commands(Command& app, Context& context, std::string_view wanted) {
         add_bars_commands,     add_kegs_commands,   add_alerts_commands,    add_rollout_commands,
         add_backup_verbs,      add_rebuild_command, add_deploy_command,     add_change_verbs,
         add_rekey_commands,    add_audit_verbs,     add_takings_command,    add_uninstall_command,
-        add_baseline_command,
+        add_baseline_command,  add_gap_commands,
     };
     for (const auto add : families) {
         add(app, context);

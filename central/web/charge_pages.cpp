@@ -206,13 +206,7 @@ Page read_gap_page(const View& view, pg::Session& session) {
     if (gap->seen_at) {
         gap->seen_at = in_zone(session, *gap->seen_at);
     }
-    const auto affected = settle::list_gap_pours(session, gap->id, pours::max_page_size);
-    std::vector<std::string> guests;
-    guests.reserve(affected.first.size());
-    for (const settle::GapPour& pour : affected.first) {
-        guests.push_back(pour.guest_id);
-    }
-    return gap_page(view, *gap, affected, read_labels(view, session, guests, {}));
+    return gap_page(view, *gap);
 }
 
 }  // namespace tapline::page

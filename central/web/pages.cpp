@@ -5,7 +5,7 @@
 
 #include "central/db/access/environment.hpp"
 #include "central/ingest/fleet/devices/bars.hpp"
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "central/ingest/settle/quarantine/quarantine_estimate.hpp"
 #include "central/web/charge_pages.hpp"
 #include "central/web/data/changes.hpp"

@@ -3,15 +3,15 @@
 #include <algorithm>
 #include <chrono>
 #include <optional>
-#include <set>
 #include <string_view>
 
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
+#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/core/flags.hpp"
 #include "central/ingest/settle/quarantine/quarantine.hpp"
-#include "central/ingest/settle/recovery/gaps.hpp"
+#include "central/ingest/settle/recovery/gap_close.hpp"
 #include "common/strings.hpp"
 #include "tests/pg/ingest/bar.hpp"
 #include "tests/support/resolve.hpp"
@@ -100,18 +100,6 @@ std::string describe_charge(const PourTry& pour, const ChargedRow& row) {
     );
 }
 
-/// These include pours that were settled before central noticed the gap, and so have no flag.
-std::set<std::string> listed_under_gaps(pg::Session& session, std::int64_t limit) {
-    std::set<std::string> pour_ids;
-    for (const auto& gap : settle::list_gaps(session, settle::GapFilter::all)) {
-        const auto listed = settle::list_gap_pours(session, gap.id, limit);
-        for (const auto& pour : listed.first) {
-            pour_ids.insert(pour.pour_id);
-        }
-    }
-    return pour_ids;
-}
-
 }  // namespace
 
 std::string ChargeReport::summary() const {
@@ -125,27 +113,46 @@ std::string ChargeReport::summary() const {
         codes.push_back(fmt::format("{} {}", code, count));
     }
     return fmt::format(
-        "{} charged, {} of them by the backend, {} resent; {} waited [{}]; {} flagged, {} of them "
-        "wrong; {} wrong and not "
-        "shown",
+        "{} charged, {} of them by the backend, {} resent; {} waited for a gap to close; {} waited "
+        "for a person [{}]; {} wrong, and {} of the backend's",
         charged,
         booked_by_backend,
         resent,
+        share(waited_for_gap),
         share(waited),
         joined(codes, ", "),
-        share(flagged),
-        wrong_flagged,
-        wrong_hidden
+        wrong,
+        wrong_by_backend
     );
 }
 
+void ChargeOracle::close_gap(pg::Session& session) {
+    settle::watch_for_restore(session);
+    const auto& rules = *bar::choose_rules(session).rules;
+    const auto review = settle::review_gap(session, rules);
+    if (!review.gap) {
+        return;
+    }
+    pg::Transaction transaction(session);
+    static_cast<void>(settle::close_gap(session, rules, review, bar_.answers_for(review)));
+    transaction.commit();
+    for (const settle::WaitingPour& pour : review.waiting) {
+        waited_for_gap_ +=
+            settle::retry_quarantined(session, pour.id, {"simulation", "gap close"}).outcome !=
+                    "waiting"
+                ? 1
+                : 0;
+    }
+}
+
 void ChargeOracle::resolve_waiting(pg::Session& session) {
+    close_gap(session);
     for (const auto& row : pg::decode_all<WaitingRow>(session.query(waiting_pours_sql))) {
         const PourTry* pour = ledger_.find(row.client_tx_id);
         if (pour == nullptr) {
             continue;  // the ledger reports it
         }
-        waited_.emplace(pour->id, row.code);
+        waited_[pour->id] = row.code;
         if (!faults_ && !bar_.changed_within(*pour, row.interval.from(), row.interval.until())) {
             findings_.add(
                 "waits without a change",
@@ -153,9 +160,6 @@ void ChargeOracle::resolve_waiting(pg::Session& session) {
             );
         }
         resolve(session, row.id, *pour);
-    }
-    for (const auto& gap : settle::list_gaps(session, settle::GapFilter::unseen)) {
-        settle::mark_gap_seen(session, gap.id, "simulation");
     }
 }
 
@@ -169,7 +173,7 @@ void ChargeOracle::resolve(pg::Session& session, std::int64_t id, const PourTry&
         truth.given = right->assignment();
     } else {
         truth.given = {guest_id(pour.guest), std::nullopt, keg_id(pour.keg), pour.cents_per_liter};
-        if (!bar_.is_lost(pour.started)) {
+        if (!bar_.is_lost(pour.started) && waited_.at(pour.id) != settle::history_lapse_code) {
             findings_.add(
                 "the truth is no candidate",
                 fmt::format("{} has {}: {}", pour.id, candidates.size(), waited_.at(pour.id))
@@ -186,10 +190,9 @@ void ChargeOracle::resolve(pg::Session& session, std::int64_t id, const PourTry&
 }
 
 ChargeReport ChargeOracle::audit(pg::Session& session) const {
-    constexpr auto doubts = settle::flag_assignment_uncertain | settle::flag_history_lost;
     ChargeReport report;
     Findings findings = findings_;
-    const auto listed = listed_under_gaps(session, ledger_.tries());
+    report.waited_for_gap = waited_for_gap_;
     for (const auto& row : pg::decode_all<ChargedRow>(session.query(charged_pours_sql))) {
         const PourTry* pour = ledger_.find(row.client_tx_id);
         if (pour == nullptr) {
@@ -202,12 +205,6 @@ ChargeReport ChargeOracle::audit(pg::Session& session) const {
         };
         const bool booked = (row.flags & settle::flag_booked_by_backend) != 0;
         const bool resent = (row.flags & settle::flag_resent) != 0;
-        // If a restore has lost the booking, central repeats its charge and keeps the flags. There
-        // price_differs doesn't count, because it would also excuse central's own wrong prices.
-        const bool differs =
-            ((booked || resent) && (row.flags & settle::flag_booking_differs) != 0) ||
-            (booked && (row.flags & settle::flag_price_differs) != 0);
-        const bool shown = differs || (row.flags & doubts) != 0 || listed.contains(row.pour_id);
         // It makes no difference who gets an empty session.
         const bool wrong = pour->volume_ml > 0 && !is_true_charge(row, *pour);
         const UtcTime from = row.interval.from();
@@ -215,15 +212,18 @@ ChargeReport ChargeOracle::audit(pg::Session& session) const {
         ++report.charged;
         report.resent += resent ? 1 : 0;
         report.booked_by_backend += booked ? 1 : 0;
-        report.flagged += shown ? 1 : 0;
-        report.wrong_flagged += wrong && shown ? 1 : 0;
-        report.wrong_hidden += wrong && !shown ? 1 : 0;
-        fail_if(wrong && !shown, "wrong and not shown");
-        const bool overtaken =
-            differs && bar_.changed_within(*pour, pour->started, pour->started + longest_booking);
-        fail_if(wrong && shown && !overtaken && !bar_.is_lost(pour->started), "guessed wrongly");
+        // The backend takes the keg of the moment at which it books.
+        const bool by_backend =
+            bar_.has_booked(*pour) &&
+            bar_.changed_within(*pour, pour->started, pour->started + longest_booking);
+        report.wrong += wrong && !by_backend ? 1 : 0;
+        report.wrong_by_backend += wrong && by_backend ? 1 : 0;
+        fail_if(wrong && !by_backend, "charged wrongly");
         fail_if(pour->started < from || pour->started > until, "outside its interval");
-        fail_if(!faults_ && shown, "flagged without a fault");
+        fail_if(
+            !faults_ && (row.flags & settle::flag_assignment_uncertain) != 0,
+            "flagged without a fault"
+        );
         fail_if(!faults_ && until - from > widest_interval_without_faults, "wide interval");
     }
     for (const auto& [id, code] : waited_) {

@@ -18,11 +18,9 @@ struct ChargeReport {
     std::int64_t waited = 0;  ///< for an operator, at any time
     std::int64_t resent = 0;
     std::int64_t booked_by_backend = 0;
-    /// Shown as a guess, as affected by a gap or as a differing booking. Other flags don't say that
-    /// a charge may be wrong.
-    std::int64_t flagged = 0;
-    std::int64_t wrong_flagged = 0;
-    std::int64_t wrong_hidden = 0;
+    std::int64_t waited_for_gap = 0;  ///< and were charged when it was closed
+    std::int64_t wrong = 0;
+    std::int64_t wrong_by_backend = 0;
     std::map<std::string, std::int64_t> waited_by_code;
     std::vector<std::string> findings;
 
@@ -35,20 +33,21 @@ class ChargeOracle {
     ChargeOracle(const Ledger& ledger, const StormBar& bar, bool faults)
         : ledger_(ledger), bar_(bar), faults_(faults) {}
 
-    /// Resolves each waiting pour to the truth, and marks the gaps as seen.
+    /// Closes the gap, and resolves each pour that still waits to the truth.
     void resolve_waiting(pg::Session& session);
 
-    /// A wrong charge is accepted only if it is flagged and a restore has lost the pour's history,
-    /// or the backend has booked it after a change.
+    /// No wrong charge of tapline's is accepted, whatever its flags.
     [[nodiscard]] ChargeReport audit(pg::Session& session) const;
 
   private:
+    void close_gap(pg::Session& session);
     void resolve(pg::Session& session, std::int64_t id, const PourTry& pour);
 
     const Ledger& ledger_;
     const StormBar& bar_;
     bool faults_;
     std::map<std::string, std::string> waited_;  ///< the quarantine code of each pour
+    std::int64_t waited_for_gap_ = 0;
     Findings findings_;
 };
 

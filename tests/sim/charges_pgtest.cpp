@@ -28,7 +28,7 @@ TEST_CASE("Charges: without faults a pour waits only if its interval contains a 
     INFO(joined(storm.wrong(), "\n"));
     CHECK(storm.wrong().empty());
     CHECK(charges.charged > options.pours * 3 / 4);
-    // At 0016 the authorisation settles the price, so nothing need wait there.
+    // At 0016 the tap's amount may tell the price, so nothing need wait there.
     CHECK((charges.waited > 0 || options.revision == BarRevision::r0016));
 }
 
@@ -44,16 +44,12 @@ TEST_CASE("Charges: the oracle fails a central that guesses") {
     storm.run();
     const auto charges = storm.charges();
     report(fmt::format("uncertain_pours = guess: {}", charges.summary()));
-    CHECK_THAT(joined(storm.wrong(), "\n"), Catch::Contains("guessed wrongly: "));
-    CHECK(charges.wrong_hidden == 0);
+    CHECK_THAT(joined(storm.wrong(), "\n"), Catch::Contains("charged wrongly: "));
     CHECK(charges.waited_by_code.count("assignment_uncertain") == 0);
 
     storm.connect().run("UPDATE tapline.receipt SET flags = 0, latest_at = earliest_at");
-    CHECK(storm.charges().wrong_hidden == charges.wrong_flagged);
-    CHECK_THAT(
-        joined(storm.wrong(), "\n"),
-        Catch::Contains("wrong and not shown: ") && Catch::Contains("outside its interval: ")
-    );
+    CHECK(storm.charges().wrong == charges.wrong);
+    CHECK_THAT(joined(storm.wrong(), "\n"), Catch::Contains("outside its interval: "));
 }
 
 }  // namespace tapline::test

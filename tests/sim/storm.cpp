@@ -260,6 +260,9 @@ void Storm::every_minute() {
             );
         }
     }
+    if (central_.runs()) {
+        settle::watch_for_restore(central_.session());
+    }
     if (central_.runs() && options_.revision == BarRevision::r0016) {
         settle::release_idle_taps(central_.session(), {});
     }
@@ -319,10 +322,9 @@ void Storm::restart_central(const std::function<void()>& meanwhile) {
 }
 
 void Storm::restore_central() {
-    // Nobody can notice a failover that has lost no acknowledged pour.
-    const bool failover = pick(2) == 1 && central_.journals_past_backup() > 2;
-    log_.fault(0, failover ? "failover" : "central restored");
-    central_.restore(!failover);
+    const bool by_tapline = pick(2) == 1;
+    log_.fault(0, by_tapline ? "central restored" : "central restored by another tool");
+    central_.restore(by_tapline);
     ledger_.restored();
     central_.hold_off();
     bar_.lose_since(central_.backup_time());

@@ -146,10 +146,12 @@ std::optional<PourTry> StormBar::open_valve(int tap, int card) {
     if (!open_ || holder.value == 0 || holder.pouring || keg.value == 0 || keg.pouring) {
         return std::nullopt;
     }
-    holder.entered =
-        holder.entered || write(central_.session(), {Kind::holder, card, holder.value});
     if (!holder.entered) {
-        return std::nullopt;
+        holder.entered = write(central_.session(), {Kind::holder, card, holder.value});
+        if (!holder.entered) {
+            return std::nullopt;
+        }
+        holder.entries.push_back(clock_.now_utc());
     }
     PourTry pour;
     pour.device = tap;
@@ -184,10 +186,15 @@ bool StormBar::sync(const PourTry& pour, bool refuses) {
     }
     pg::Session& session = central_.session();
     const pg::Result visit = session.exec(find_locked_visit, sim_card_uid(pour.card), pour.device);
-    return !visit.empty() &&
-           sync_pour(
-               session, std::string(visit[0].text(0)), "now", {pour.id, pour.volume_ml, refuses}
-           );
+    const bool is_stored =
+        !visit.empty() &&
+        sync_pour(
+            session, std::string(visit[0].text(0)), "now", {pour.id, pour.volume_ml, refuses}
+        );
+    if (is_stored && !refuses) {
+        booked_.insert(pour.id);
+    }
+    return is_stored;
 }
 
 bool StormBar::may_change(const BarChange& change) const {
@@ -237,6 +244,9 @@ void StormBar::make_true(const BarChange& change) {
     Fact& fact = facts_.at({change.kind, change.subject});
     if (std::exchange(fact.value, change.value) != change.value) {
         fact.changes.push_back(clock_.now_utc());
+    }
+    if (change.value != 0) {
+        fact.entries.push_back(clock_.now_utc());
     }
     fact.locked = false;
     fact.entered = true;
@@ -305,6 +315,40 @@ bool StormBar::changed_within(const PourTry& pour, UtcTime from, UtcTime until) 
     };
     return changed(Kind::holder, pour.card) || changed(Kind::keg, pour.device) ||
            changed(Kind::price, beer_in(pour.keg));
+}
+
+settle::GapAnswers StormBar::answers_for(const settle::GapReview& review) const {
+    constexpr std::int64_t second_us = 1'000'000;
+    settle::GapAnswers answers{{}, {}, "simulation"};
+    answers.times.resize(review.changes.size());
+    for (const auto& [name, fact] : facts_) {
+        const auto [kind, number] = name;
+        const settle::Lapse part =
+            kind == Kind::holder ? settle::Lapse{"cards", sim_card_uid(number)}
+            : kind == Kind::keg  ? settle::Lapse{"kegs", std::to_string(number)}
+                                 : settle::Lapse{"prices", beer_id(number)};
+        std::vector<std::int64_t> happened_us;
+        for (const UtcTime time : fact.entries) {
+            if (const std::chrono::microseconds at = time.time_since_epoch();
+                at.count() >= review.period.from_us) {
+                happened_us.push_back(at.count());
+            }
+        }
+        std::vector<std::size_t> entered;
+        for (std::size_t i = 0; i < review.changes.size(); ++i) {
+            if (review.changes[i].subject == part.subject && review.changes[i].key == part.key) {
+                entered.push_back(i);
+            }
+        }
+        if (happened_us.size() != 1 || entered.size() != 1) {
+            if (!happened_us.empty() || !entered.empty()) {
+                answers.unknown.push_back({part.subject, kind == Kind::price ? "" : part.key});
+            }
+        } else if (happened_us[0] + 1 < review.changes[entered[0]].entered_us) {
+            answers.times[entered[0]] = {happened_us[0] - second_us, happened_us[0] + second_us};
+        }
+    }
+    return answers;
 }
 
 bool StormBar::is_lost(UtcTime time) const {

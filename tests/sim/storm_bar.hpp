@@ -6,9 +6,12 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
+#include "central/ingest/settle/recovery/gap_close.hpp"
 #include "tests/sim/ledger.hpp"
 #include "tests/sim/storm_central.hpp"
 
@@ -68,6 +71,11 @@ class StormBar {
     /// Whether a restore has lost what the database knew about this moment.
     [[nodiscard]] bool is_lost(UtcTime time) const;
 
+    [[nodiscard]] bool has_booked(const PourTry& pour) const { return booked_.contains(pour.id); }
+
+    /// Staff remember a change to the second if it was the only one of its card, tap or beer.
+    [[nodiscard]] settle::GapAnswers answers_for(const settle::GapReview& review) const;
+
   private:
     using Kind = BarChange::Kind;
 
@@ -77,6 +85,7 @@ class StormBar {
         bool locked = false;  ///< by an open transaction
         bool entered = true;  ///< false if the database may have an older value
         std::vector<UtcTime> changes;
+        std::vector<UtcTime> entries;  ///< when it got a value that a restore could lose
     };
 
     struct OpenChange {
@@ -100,6 +109,7 @@ class StormBar {
     bool open_ = true;
     std::map<std::pair<Kind, int>, Fact> facts_;
     std::map<std::pair<int, int>, UtcTime> last_authorised_;  ///< by tap and card
+    std::set<std::string> booked_;
     std::deque<OpenChange> uncommitted_;
     std::vector<std::pair<UtcTime, UtcTime>> lost_;
 };

@@ -15,9 +15,6 @@ namespace tapline::test {
 
 namespace {
 
-constexpr const char* sql_journals_since =
-    "SELECT count(DISTINCT journal_id) FROM tapline.receipt WHERE settled_at > $1::timestamptz";
-
 pg::Session administrator() {
     return PgCluster::shared().connect("postgres");
 }
@@ -71,6 +68,7 @@ asio::awaitable<void> StormCentral::work(std::shared_ptr<Instance> instance) {
 void StormCentral::start() {
     instance_ = std::make_shared<Instance>(database_.url(), clock_, io_, rules_);
     bar::forget_rules();
+    settle::watch_for_restore(session());
     instance_->backend.before_database([this] { update_database_time(); });
     instance_->backend.guess_uncertain(guess_uncertain);
     instance_->backend.drop_evidence_of(without_evidence);
@@ -110,10 +108,6 @@ void StormCentral::back_up() {
     administrator().run(create_database(name, database_.name()));
     backup_ = name;
     backup_time_ = clock_.now_utc();
-}
-
-std::int64_t StormCentral::journals_past_backup() {
-    return session().query(sql_journals_since, format_utc(backup_time_))[0].integer(0);
 }
 
 void StormCentral::restore(bool record_gap) {

@@ -41,8 +41,6 @@ class StormCentral {
 
     [[nodiscard]] UtcTime backup_time() const noexcept { return backup_time_; }
 
-    /// The number of journals that have delivered rows since the backup.
-    [[nodiscard]] std::int64_t journals_past_backup();
     /// `backup restore` records the gap. After a failover, central has to notice it.
     void restore(bool record_gap);
     /// The server's own crash: SIGQUIT to PostgreSQL.

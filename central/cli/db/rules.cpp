@@ -1,15 +1,18 @@
 // rules: by which SQL pours are settled into this database, and trying others.
+#include <chrono>
 #include <memory>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/access/current_schema.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/settling_rules/fit.hpp"
 #include "central/ops/setup/rules_check.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -116,6 +119,17 @@ void start(Context& context) {
     );
 }
 
+void start_history(Context& context) {
+    pg::Session session(context.connect_options());
+    access::require_current_schema(session);
+    pg::Transaction transaction(session);
+    session.set_local_timeouts(std::chrono::seconds(5), std::chrono::seconds(30));
+    const auto [lines, is_complete] = setup::record_history(session);
+    transaction.commit();
+    context.exit_code = is_complete ? 0 : 1;
+    print(context, {{"complete", is_complete}, {"seen", lines}}, joined(lines, "\n") + '\n');
+}
+
 void add_trial_options(Command* verb, Context& context, bool store) {
     const auto options = std::make_shared<setup::RulesCheck>();
     options->store = store;
@@ -210,6 +224,16 @@ void add_rules_commands(Command& app, Context& context) {
              "Existing tables aren't changed. For the bar's standard tables, `upgrade` does this."}
     );
     verb->callback([&context] { start(context); });
+    verb = add_verb(
+        *family,
+        context,
+        "history",
+        "record the history of cards, kegs and prices in your own tables",
+        {.examples = {"tapline-central rules history"},
+         .notes = "It creates triggers, so run it as the tables' owner.\nExit code 1: a history is "
+                  "still missing."}
+    );
+    verb->callback([&context] { start_history(context); });
 }
 
 }  // namespace tapline::cli

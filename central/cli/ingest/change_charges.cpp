@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/ingest/reconcile_output.hpp"
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"

@@ -62,7 +62,6 @@ struct PoursSeenOptions {
     std::string id;
     std::vector<std::string> flags;
     bool all = false;
-    std::optional<std::int64_t> gap_id;
 };
 
 /// An unset shell variable must not widen a search or drop a part of a correction.
@@ -182,11 +181,7 @@ void mark_pours_seen(const Context& context, const PoursSeenOptions& options) {
     pg::Session session(context.connect_options());
     std::int64_t marked = 0;
     std::string text;
-    if (options.gap_id) {
-        marked = settle::mark_gap_seen(session, *options.gap_id, request.who) ? 1 : 0;
-        text = fmt::format("Marked {} as seen.\n", counted(marked, "gap"));
-        std::cerr << settle::describe_unheard_devices(session);
-    } else if (options.all || !options.flags.empty() || !options.id.empty()) {
+    if (options.all || !options.flags.empty() || !options.id.empty()) {
         if (!options.id.empty()) {
             request.receipt = pours::find_pour(pours::Store(session), options.id).receipt;
         }
@@ -345,23 +340,15 @@ void add_pours_seen(Command& family, Context& context) {
         family,
         context,
         "seen",
-        "mark flags or a gap as seen, and show what is still unseen",
-        {.examples =
-             {"tapline-central pours seen",
-              "tapline-central pours seen --flag overdrawn",
-              "tapline-central pours seen --gap 1"},
+        "mark flags as seen, and show what is still unseen",
+        {.examples = {"tapline-central pours seen", "tapline-central pours seen --flag overdrawn"},
          .notes = "Without arguments, it marks nothing."}
     );
     const Option* id = add_nonblank_option(command, "id", options->id, "only this pour");
     command.add_option("--flag", options->flags, "only these flags")
         ->delimiter(',')
         ->one_value_per_use();
-    command.add_flag("--all", options->all, "the flags of all pours, but no gap")->excludes(id);
-    command.add_option("--gap", options->gap_id, "this gap, once its lost data is entered again")
-        ->in_range(1, 2147483647)
-        ->excludes(id)
-        ->excludes("--flag")
-        ->excludes("--all");
+    command.add_flag("--all", options->all, "the flags of all pours")->excludes(id);
     command.callback([&context, options] { mark_pours_seen(context, *options); });
 }
 

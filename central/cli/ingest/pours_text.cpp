@@ -6,7 +6,7 @@
 
 #include "central/cli/ingest/pours_output.hpp"
 #include "central/cli/support/page_words.hpp"
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "central/ingest/settle/core/settle_row.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"

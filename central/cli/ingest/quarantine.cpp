@@ -110,21 +110,9 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
                 : fmt::format("Next: tapline-central quarantine show {}\n", items.front().id));
 }
 
-void warn_of_gap(pg::Session& session, std::int64_t id) {
-    use_bar_wording(session);
-    if (!local_style().only_records && settle::is_poured_in_gap(session, id)) {
-        std::cerr << "warning: this pour may be from a period that a restore has lost. Card "
-                     "holders, kegs and prices that were entered again count only from then, so "
-                     "those that tapline finds for the pour's time may be out of date. `resolve "
-                     "--guest GUEST --keg KEG --price MONEY` names the true ones, with the price "
-                     "per litre\n";
-    }
-}
-
 void show_waiting(const Context& context, const QuarantineOptions& options) {
     pg::Session session = connect_for_display(context);
     const auto item = settle::find_quarantined(session, options.id);
-    warn_of_gap(session, options.id);
     const QuarantinePrinter printer(session, word_of(context, options));
     std::cout
         << (context.json ? json_text(printer.details_json(item)) + '\n'
@@ -297,11 +285,6 @@ void decide(Context& context, const QuarantineOptions& options, actions::Verdict
     const auto word = word_of(context, options);
     const actions::Decision decision{verdict, word, override_of(session, options, word)};
     const auto preview = [&] { return actions::preview(session, options.id, decision); };
-    const bool needs_history =
-        options.guest.empty() || options.instead.keg_id.empty() || !options.price;
-    if (verdict == actions::Verdict::resolve && needs_history) {
-        warn_of_gap(session, options.id);
-    }
     if (!options.instead.card_uid.empty() && decision.instead.given.guest_id.empty()) {
         warn_of_former_holder(session, preview());
     }

@@ -42,8 +42,7 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
     {"unknown_guest", "enter the guest again, and name them with `resolve --all --guest GUEST`"},
     {"unknown_keg", "enter the keg again, and name it with `resolve --all --keg KEY`"},
     {"unknown_visit",
-     "open the visit again or, if the guest has left, mark the gap with `pours seen --gap N`; then "
-     "`retry`"},
+     "open the visit again, unless the guest has left; then run `tapline-central gap close`"},
     {"booking_ambiguous",
      "let the device send all its pours, and decide on the others first. Then `resolve` this one, "
      "or use `resolve --separate` if the booking was for other beer. If the device is gone, "
@@ -64,6 +63,10 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
      "`resolve --price MONEY` with the price per litre"},
     {"tap_", "name the tap with `resolve --tap N`"},
     {"unknown_tap", "add the tap and `retry`, or use `resolve --tap N`"},
+    {"history_lapse",
+     "`tapline-central gap` tells how to charge all such pours. For one alone, name what isn't "
+     "known "
+     "with `resolve --guest GUEST --keg KEY --price MONEY`, with the price per litre"},
     {"history_missing",
      "use `resolve --guest GUEST --keg KEY --price MONEY` with that time's price per litre"},
     {"settle_error/22",

@@ -21,7 +21,7 @@
 #include "central/ingest/pours/names.hpp"
 #include "central/ingest/reconcile/accept.hpp"
 #include "central/ingest/reconcile/correct.hpp"
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/plan/record_sync.hpp"
 #include "central/schema/revision/ledger.hpp"

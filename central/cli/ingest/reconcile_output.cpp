@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/support/page_words.hpp"
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "common/counted.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
@@ -452,57 +452,24 @@ Json reconcile_flags_json(const pours::UnseenFlags& flags) {
     return {{"pours", flags.pours}, {"by_flag", by_flag}};
 }
 
-std::string gap_report_text(const reconcile::GapReport& report) {
-    const settle::Gap& gap = report.gap;
-    std::string text = fmt::format(
-        "gap {}: {}\n  {} of {} resent so far\n",
+std::string gap_report_text(const settle::Gap& gap) {
+    return fmt::format(
+        "gap {}: {}\n  {} of {} resent so far; `tapline-central gap` says more\n",
         gap.id,
         settle::describe_gap(gap),
         gap.missing_rows - gap.outstanding_rows,
         counted(gap.missing_rows, "missing row")
     );
-    if (local_style().only_records) {
-        return text;
-    }
-    for (const settle::GapPour& pour : report.pours.first) {
-        text += fmt::format(
-            "  check pour {}, {} to guest {}: {}\n",
-            printable(pour.pour_id),
-            settle::money_text(pour.amount_cents),
-            printable(pour.guest_id),
-            pour.resent ? "resent without evidence of its first charge"
-                        : "charged while data was missing"
-        );
-    }
-    if (report.pours.total > std::ssize(report.pours.first)) {
-        text += fmt::format("  ({} in all; --limit N shows more)\n", report.pours.total);
-    }
-    return text +
-           fmt::format(
-               "  enter the missing data, then run `tapline-central pours seen --gap {}`\n", gap.id
-           );
 }
 
-Json gap_report_json(const reconcile::GapReport& report) {
-    const auto pour_json = [](const settle::GapPour& pour) {
-        return Json{
-            {"pour_id", pour.pour_id},
-            {"journal_id", pour.journal_id},
-            {"epoch", pour.epoch},
-            {"seq", pour.seq},
-            {"guest_id", pour.guest_id},
-            {"amount_cents", pour.amount_cents},
-            {"resent", pour.resent}};
-    };
+Json gap_report_json(const settle::Gap& gap) {
     return {
-        {"id", report.gap.id},
-        {"cause", report.gap.cause},
-        {"lost_from", report.gap.lost_from},
-        {"lost_until", report.gap.lost_until},
-        {"missing_rows", report.gap.missing_rows},
-        {"outstanding_rows", report.gap.outstanding_rows},
-        {"pour_count", report.pours.total},
-        {"pours", json_array_of(report.pours.first, pour_json)}};
+        {"id", gap.id},
+        {"cause", gap.cause},
+        {"lost_from", gap.lost_from},
+        {"lost_until", gap.lost_until},
+        {"missing_rows", gap.missing_rows},
+        {"outstanding_rows", gap.outstanding_rows}};
 }
 
 /// Says what the report doesn't cover.

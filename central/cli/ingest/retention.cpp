@@ -19,7 +19,7 @@
 #include "central/ingest/retention/archive.hpp"
 #include "central/ingest/retention/erase.hpp"
 #include "central/ingest/retention/period.hpp"
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"

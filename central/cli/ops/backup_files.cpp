@@ -231,7 +231,7 @@ void restore(const Context& context, const BackupFileOptions& options) {
             manifest.id,
             name,
             has_gap ? "A gap was recorded in it: what people entered since the backup is lost. "
-                      "`tapline-central status` says what you must enter again.\n"
+                      "`tapline-central gap` says what you must enter again.\n"
                     : ""
         )
     );

@@ -14,7 +14,7 @@
 #include "central/db/access/current_schema.hpp"
 #include "central/db/level/schema_level.hpp"
 #include "central/db/settling_rules/choose.hpp"
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "central/ops/change/kinds/phases.hpp"
 #include "central/ops/change/notices/notice.hpp"
 #include "central/ops/change/pause.hpp"

@@ -171,6 +171,7 @@ void add_alerts_commands(Command& app, Context& context);
 void add_doctor_command(Command& app, Context& context);
 void add_settings_commands(Command& app, Context& context);
 void add_status_command(Command& app, Context& context);
+void add_gap_commands(Command& app, Context& context);
 void add_kegs_commands(Command& app, Context& context);
 void add_pours_commands(Command& app, Context& context);
 void add_retention_commands(Command& app, Context& context);

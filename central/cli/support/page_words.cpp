@@ -1,6 +1,6 @@
 #include "central/cli/support/page_words.hpp"
 
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "central/web/data/read.hpp"
 #include "common/strings.hpp"
 #include "common/system/terminal.hpp"

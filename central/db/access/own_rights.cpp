@@ -38,7 +38,7 @@ constexpr Right gateway_rights[] = {
     {"tapline.journal_minimum", "SELECT"},
     {"tapline.receipt", "SELECT, INSERT"},
     {"tapline.quarantine", "SELECT, INSERT"},
-    {"tapline.quarantine_decision", "SELECT (journal_id, epoch, seq, row_hash, outcome)"},
+    {"tapline.quarantine_decision", "SELECT (journal_id, epoch, seq, row_hash, raw, outcome)"},
     {"tapline.release", "SELECT"},
     {"tapline.sample", "SELECT, INSERT, UPDATE (raw, taken_at)"},
     {"tapline.tap_keg_history", "SELECT"},
@@ -74,6 +74,8 @@ constexpr Right gateway_rights[] = {
     {"tapline.controller_tap", "DELETE"},
     {"tapline.value_problem", "SELECT, INSERT, UPDATE"},
     {"tapline.keg", "SELECT"},
+    {"tapline.lapse", "SELECT, INSERT"},
+    {"tapline.restore_watch", "SELECT, INSERT, UPDATE"},
 };
 
 /// What the page reads, and what the verbs behind its forms write. It can't create an account, or
@@ -99,7 +101,7 @@ constexpr Right page_rights[] = {
     {"tapline.correction, tapline.flag_seen, tapline.write_off", "SELECT, INSERT"},
     {"tapline.flag_watermark", "SELECT, UPDATE"},
     {"tapline.quarantine", "UPDATE (first_charge)"},
-    {"tapline.gap", "SELECT, UPDATE (seen_by, seen_at)"},
+    {"tapline.gap, tapline.lapse, tapline.restore_watch", "SELECT"},
     {"tapline.gap_journal, tapline.accepted_pour", "SELECT"},
     {"tapline.period, tapline.archive_file", "SELECT"},
     {"tapline.bar, tapline.user_revision, tapline.user_journal_minimum", "SELECT"},

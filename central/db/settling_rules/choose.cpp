@@ -319,6 +319,7 @@ const Rules* adapt_to_database(
         }
     }
     add_columns(rules, columns);
+    read_recorded_histories(session, rules);
     rules.read_values = values_read_by(rules);
     if (!rules.rounds_price.empty()) {
         const pg::Result answer = ask_once(session, rules, rules.rounds_price);
@@ -328,7 +329,8 @@ const Rules* adapt_to_database(
         rules.price_is_rounded = answer[0].boolean(0);
     }
     std::string variant = fmt::format(
-        "{};{};{};{};{}",
+        "{};{};{};{};{};{}",
+        rules.facts.name,
         rules.copy_added.name,
         joined(rules.missing_columns),
         rules.price_is_rounded,

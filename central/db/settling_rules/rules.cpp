@@ -35,7 +35,7 @@ struct Section {
     bool for_operators = false;
 };
 
-constexpr std::array<Section, 47> sections{{
+constexpr std::array<Section, 48> sections{{
     {"fits", &Rules::fits},
     {"facts", &Rules::facts, 4},
     {"spellings", &Rules::spellings, 1},
@@ -82,6 +82,7 @@ constexpr std::array<Section, 47> sections{{
     {"tell amendment", &Rules::tell_amendment, 2, 2, true, true},
     {"undo correct", &Rules::undo_correct, 1, 1, true, true},
     {"held cards", &Rules::held_cards, 1, 1, true, true},
+    {"handovers", &Rules::handovers, 0, 0, true, true},
     {"guest cards", &Rules::guest_cards, 1, 1, true, true},
 }};
 
@@ -161,6 +162,8 @@ Rules read_header(std::string_view head, std::string_view file, const std::vecto
             obsolete.insert(obsolete.end(), names.begin(), names.end());
         } else if (line.starts_with("-- Added Column:")) {
             added_lines.emplace_back(value_of(line, "-- Added Column:"));
+        } else if (const auto dated = value_of(line, "-- Needs No History:"); !dated.empty()) {
+            rules.needs_no_history = split_list(dated);
         } else if (line.starts_with("-- Stops Charging:")) {
             stops_charging = true;
         } else if (title.empty()) {
@@ -183,13 +186,6 @@ Rules read_header(std::string_view head, std::string_view file, const std::vecto
     return rules;
 }
 
-/// Sessions prepare a statement once per name, so the name changes with the SQL. `section` must
-/// be a literal.
-SqlStatement make_statement(std::string_view section, std::string sql) {
-    auto name = fmt::format("{} {:016x}", section, std::hash<std::string>{}(sql));
-    return {std::move(name), std::move(sql), {}, section};
-}
-
 /// Returns the section that it has set.
 const SqlStatement* read_section(Rules& rules, std::string_view text, std::string_view file) {
     const auto end = std::min(text.find('\n'), text.size());
@@ -202,6 +198,7 @@ const SqlStatement* read_section(Rules& rules, std::string_view text, std::strin
     section = make_statement(known->name, sql::strip_terminator(text.substr(end)));
     if (&section == &rules.facts) {
         rules.facts_has_mark = false;
+        rules.written_facts = section.sql;
     }
     for (const std::string& line : split_at(section.sql, '\n')) {
         const auto use = value_of(trimmed(line), "-- Uses:");
@@ -274,6 +271,11 @@ Rules read_one(const RulesFile& file, const std::vector<Rules>& known) {
 }
 
 }  // namespace
+
+SqlStatement make_statement(std::string_view section, std::string sql) {
+    auto name = fmt::format("{} {:016x}", section, std::hash<std::string>{}(sql));
+    return {std::move(name), std::move(sql), {}, section};
+}
 
 std::vector<Rules> read_rules(std::span<const RulesFile> files, const std::vector<Rules>& known) {
     std::vector<Rules> all = known;

@@ -54,6 +54,10 @@ struct Rules {
     SqlStatement fits;  ///< a question whose answer is true where these rules fit; beside `needs`
     SqlStatement mark;  ///< another text after each ALTER of the tables; `facts` ends with it
     bool facts_has_mark = false;
+    std::string written_facts;  ///< that section, as its file has it
+    /// The line `Needs No History`: of cards, kegs and prices, those that the rules date
+    /// themselves.
+    std::vector<std::string> needs_no_history;
     bool stops_charging = false;  ///< the line `Stops Charging`: leaving out `charge` is intended
 
     SqlStatement facts;        ///< of a pour: its card, payer, tap, keg, price and visit
@@ -112,10 +116,13 @@ struct Rules {
     SqlStatement tell_amendment;  ///< tells the till of a corrected pour
     SqlStatement undo_correct;    ///< reverses what `correct` booked for a pour
     SqlStatement held_cards;      ///< those that a guest can pay with today
+    SqlStatement handovers;       ///< for `gap`: new cards and visits
     SqlStatement guest_cards;     ///< for `erase`: the cards of a guest's visits
 
     // These describe one database and role, and are set by `inspect_schema` (choose.hpp).
     bool price_is_rounded = false;
+    std::vector<std::string>
+        unread_histories;  ///< the subjects that lack one (history_sources.hpp)
     /// "pours.kind": NOT NULL columns that `book` leaves out, so only pending rows can be filled.
     std::vector<std::string> unfilled_columns;
     std::vector<std::string> missing_columns;                     ///< that a column rule names
@@ -127,6 +134,10 @@ struct Rules {
     /// Without the section `charge`, pours are only recorded, and cost nothing.
     [[nodiscard]] bool charges() const noexcept { return !charge.empty(); }
 };
+
+/// Sessions prepare a statement once per name, so the name changes with the SQL. `section` must
+/// be a literal.
+[[nodiscard]] SqlStatement make_statement(std::string_view section, std::string sql);
 
 /// The privilege and columns of "SELECT (a, b)". A whole table has one empty column name.
 struct ParsedRight {

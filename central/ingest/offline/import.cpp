@@ -24,7 +24,7 @@
 #include "central/ingest/settle/core/settle_row.hpp"
 #include "central/ingest/settle/core/statements.hpp"
 #include "central/ingest/settle/core/stored_hash.hpp"
-#include "central/ingest/settle/recovery/other_epochs.hpp"
+#include "central/ingest/settle/recovery/twins.hpp"
 #include "central/ingest/settle/settler.hpp"
 #include "common/error.hpp"
 

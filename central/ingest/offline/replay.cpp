@@ -147,6 +147,7 @@ std::vector<Replayed> replay_samples(pg::Session& copy) {
             settle::GroupOptions options{std::chrono::milliseconds(5'000)};
             // Samples have no trusted time, and one that waited wouldn't exercise the rules.
             options.guess_uncertain = true;
+            options.tells_outage = false;
             take(replayed, settle::settle_one_by_one(copy, *prepared, options));
         }
         if (replayed.refused.empty()) {

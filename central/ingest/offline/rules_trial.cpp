@@ -207,7 +207,7 @@ void compare(
     std::int64_t cents = 0;
     std::int64_t volume_ml = 0;
     for (std::size_t i = 0; i < rows.size(); ++i) {
-        const auto& charge = std::get<Charge>(*rows[i].decision);
+        const auto& charge = std::get<Charge>(rows[i].outcome.decision);
         cents += charge.amount_cents;
         volume_ml += charge.volume_ml;
         if (!after[i].existing) {
@@ -223,10 +223,10 @@ void compare(
                 "`book` or `facts` mixes up columns: " +
                 describe_mismatch(rows[i].pour->value(), *after[i].existing)
             );
-        } else if (after[i].existing->pour_id != rows[i].pour_id) {
+        } else if (after[i].existing->pour_id != rows[i].outcome.pour_id) {
             trial.faults.push_back(fmt::format(
                 "`book` returns the key {} for the pour, but `facts` returns {}",
-                rows[i].pour_id,
+                rows[i].outcome.pour_id,
                 after[i].existing->pour_id
             ));
         }
@@ -257,8 +257,8 @@ void compare(
             "two pours of {} ml cost {}. Their keys are {} and {}. The balance is now {}{}",
             volume_ml / 2,
             money_text(cents),
-            rows[0].pour_id,
-            rows[1].pour_id,
+            rows[0].outcome.pour_id,
+            rows[1].outcome.pour_id,
             money_text(now.holder->balance_cents),
             rules.draw.empty()
                 ? ""
@@ -341,13 +341,13 @@ void show_row(pg::Session& session, const bar::Rules& rules, const CleanPour& po
 }
 
 std::string fault_of_pours(const reconcile::Books& books, const SettleRow& row) {
-    const auto& charge = std::get<Charge>(*row.decision);
+    const auto& charge = std::get<Charge>(row.outcome.decision);
     const pg::Result found = books.query(
         "WITH {bar} SELECT p.tap_id IS NOT DISTINCT FROM $2::int"
         " AND p.guest_id IS NOT DISTINCT FROM $3::{key}"
         " AND coalesce(p.keg_id, $4::{key}) = $4::{key} AND p.volume_ml = $5::int"
         " AND p.amount * 100 = $6::bigint FROM bar_pours p WHERE p.pour_id = $1::{key}",
-        row.pour_id,
+        row.outcome.pour_id,
         row.pour->value().tap_id,
         charge.guest_id,
         charge.keg_id,
@@ -460,11 +460,11 @@ void note_missing_indexes(pg::Session& session, const bar::Rules& rules, Trial& 
 
 bool all_charged(const std::vector<SettleRow>& rows, Trial& trial) {
     for (const SettleRow& row : rows) {
-        if (const auto* rejection = std::get_if<Rejection>(&*row.decision)) {
+        if (const auto* rejection = std::get_if<Rejection>(&row.outcome.decision)) {
             trial.faults.push_back(fmt::format("{}: {}", rejection->code, rejection->detail));
             return false;
         }
-        if (!std::holds_alternative<Charge>(*row.decision)) {
+        if (!std::holds_alternative<Charge>(row.outcome.decision)) {
             trial.faults.emplace_back(
                 "`book` inserts a pour but doesn't return it, so nobody would be charged: "
                 "RETURNING must give the pour's id first, and then its key"
@@ -493,7 +493,8 @@ void settle_twice(
     std::vector<SettleRow> rows(all.begin(), all.end() - 1);
     const bar::Rules& rules_used = *bar::choose_rules(session).rules;
     const std::int64_t there = inserted(session, rules_used);
-    settle::settle_rows(session, rows, {});
+    // A rehearsal runs in a restored copy, whose gap must not hold the test pours back.
+    settle::settle_rows(session, rows, {.guess_uncertain = true});
     if (!all_charged(rows, trial)) {
         return;
     }

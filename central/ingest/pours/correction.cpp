@@ -17,7 +17,7 @@
 #include "central/ingest/pours/names.hpp"
 #include "central/ingest/pours/search.hpp"
 #include "central/ingest/settle/booking/charge.hpp"
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "central/ingest/settle/core/hold_guard.hpp"
 #include "common/error.hpp"
 #include "common/pour.hpp"

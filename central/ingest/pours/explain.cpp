@@ -7,13 +7,13 @@
 #include "central/ingest/pours/search.hpp"
 #include "central/ingest/settle/core/assignment.hpp"
 #include "central/ingest/settle/core/flags.hpp"
-#include "central/ingest/settle/recovery/resend.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 
 namespace tapline::pours {
 
 namespace {
 
-using UnreliablePeriods = std::vector<settle::UnreliablePeriod>;
+using UnreliablePeriods = std::vector<settle::GapPeriod>;
 
 // The audit log names no guest, so that `erase` needn't change it.
 constexpr std::string_view refund_sql = R"sql(
@@ -112,13 +112,14 @@ bool is_from_history(std::optional<settle::Basis> basis) {
            basis == authorisation;
 }
 
-/// The flag isn't enough, because a pour lacks it if it was charged before the gap was known.
+/// Whether it was charged before the gap of its time was noticed, or by 0.5.0 despite that gap.
 bool may_lack_history(const Explanation& explanation, const UnreliablePeriods& periods) {
     const SettledPour& pour = explanation.pour;
     const auto from_us = explanation.latest_us ? explanation.earliest_us : pour.time_us;
     const std::int64_t until_us = explanation.latest_us.value_or(pour.time_us);
-    const auto is_lost = [&](const settle::UnreliablePeriod& period) {
-        return from_us.value_or(INT64_MIN) <= period.restored_us && until_us >= period.from_us;
+    const auto is_lost = [&](const settle::GapPeriod& period) {
+        return from_us.value_or(INT64_MIN) <= period.restored_us && until_us >= period.from_us &&
+               explanation.settled_us < period.until_us.value_or(INT64_MAX);
     };
     return (pour.flags & settle::flag_history_lost) != 0 || std::ranges::any_of(periods, is_lost);
 }
@@ -126,7 +127,7 @@ bool may_lack_history(const Explanation& explanation, const UnreliablePeriods& p
 /// A gap between the pour and an end may have lost the true end. The recorded one is then often
 /// just the time at which somebody entered the change again.
 void drop_unreliable_ends(Tenure& tenure, std::int64_t pour_us, const UnreliablePeriods& periods) {
-    for (const settle::UnreliablePeriod& period : periods) {
+    for (const settle::GapPeriod& period : periods) {
         for (std::optional<std::int64_t>* const end_us : {&tenure.since_us, &tenure.until_us}) {
             if (*end_us && std::max(**end_us, pour_us) >= period.from_us &&
                 std::min(**end_us, pour_us) <= period.until_us.value_or(INT64_MAX)) {
@@ -174,7 +175,7 @@ Explanation explain(const Store& store, const std::string& id) {
     }
     result.corrections = pg::decode_all<PastCorrection>(read(past_corrections_sql));
     result.seen = pg::decode_all<SeenMark>(read(seen_marks_sql));
-    const UnreliablePeriods periods = settle::read_unreliable_periods(store.session());
+    const UnreliablePeriods periods = settle::read_gap_periods(store.session());
     add_shown_basis(result, may_lack_history(result, periods));
     add_tenures(store, result);
     drop_unreliable_ends(result.card_tenure, result.pour.time_us, periods);

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "common/natural_order.hpp"
 #include "common/strings.hpp"
 

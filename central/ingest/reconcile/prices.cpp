@@ -6,7 +6,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/pours/names.hpp"
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 
 namespace tapline::reconcile {
 

@@ -51,19 +51,6 @@ AccountSummary check_accounts(const Books& books, Subject subject, const ReportR
     return summary;
 }
 
-std::vector<GapReport> read_unseen_gaps(pg::Session& session, std::int64_t limit) {
-    // The verdict must not depend on how many pours are listed.
-    constexpr std::int64_t max_examined = 100'000;
-    std::vector<GapReport> reports;
-    for (const settle::Gap& gap : settle::list_gaps(session, settle::GapFilter::unseen)) {
-        reports.push_back({gap, settle::list_gap_pours(session, gap.id, max_examined)});
-        auto& listed = reports.back().pours.first;
-        reports.back().has_unproven_resends = std::ranges::any_of(listed, &settle::GapPour::resent);
-        listed.resize(std::min(listed.size(), static_cast<std::size_t>(limit)));
-    }
-    return reports;
-}
-
 }  // namespace
 
 bool Report::balanced() const {
@@ -72,7 +59,6 @@ bool Report::balanced() const {
     return std::ranges::none_of(accounts, differs) &&
            (!journals || std::ranges::none_of(*journals, has_faults)) &&
            (!late_pours || late_pours->unaccepted == 0) &&
-           (!gaps || std::ranges::none_of(*gaps, &GapReport::has_unproven_resends)) &&
            (!taps || std::ranges::all_of(*taps, &TapDay::balanced));
 }
 
@@ -115,7 +101,7 @@ Report build_report(const Books& books, const ReportRequest& request) {
     }
     if (everything) {
         report.unseen_flags = pours::count_unseen(books.session());
-        report.gaps = read_unseen_gaps(books.session(), request.limit);
+        report.gaps = settle::list_gaps(books.session(), settle::GapFilter::unseen);
     }
     return report;
 }

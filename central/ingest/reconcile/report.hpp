@@ -41,13 +41,6 @@ struct AccountSummary {
     std::int64_t erased = 0;              ///< guests that the bar still has; they aren't checked
 };
 
-/// A gap that nobody has marked as seen, with the charges that may be wrong because of it.
-struct GapReport {
-    settle::Gap gap;
-    settle::GapPours pours;
-    bool has_unproven_resends = false;  ///< pours were charged again without evidence
-};
-
 /// A part that wasn't checked is absent.
 struct Report {
     std::vector<AccountSummary> accounts;
@@ -55,7 +48,7 @@ struct Report {
     std::optional<LatePours> late_pours;
     std::optional<std::vector<TapDay>> taps;
     std::optional<pours::UnseenFlags> unseen_flags;
-    std::optional<std::vector<GapReport>> gaps;
+    std::optional<std::vector<settle::Gap>> gaps;
     std::optional<std::string> closed_through;
 
     [[nodiscard]] bool balanced() const;

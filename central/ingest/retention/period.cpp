@@ -118,8 +118,8 @@ void require_reviewed(pg::Session& session, const std::string& ends_at) {
         throw Error(
             ErrorKind::refused,
             "unseen_gap",
-            fmt::format("the period can't be closed: gap {} isn't marked as seen", *gap),
-            fmt::format("enter the lost data, then run `tapline-central pours seen --gap {}`", *gap)
+            fmt::format("the period can't be closed: gap {} is open", *gap),
+            "enter the lost data, then run `tapline-central gap close`"
         );
     }
     const std::string sql =

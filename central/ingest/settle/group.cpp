@@ -9,9 +9,11 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/settle/book.hpp"
 #include "central/ingest/settle/booking/added_values.hpp"
 #include "central/ingest/settle/core/ladder.hpp"
 #include "central/ingest/settle/core/problems.hpp"
+#include "central/ingest/settle/outage.hpp"
 #include "central/ingest/settle/parts.hpp"
 #include "central/ingest/settle/recovery/ack_evidence.hpp"
 #include "central/ingest/settle/recovery/resend.hpp"
@@ -106,7 +108,7 @@ wire::Ack acknowledge(
 ) {
     wire::Ack ack = ack_of(session, part);
     for (const SettleRow& row : settled) {
-        const auto* rejection = std::get_if<Rejection>(&*row.decision);
+        const auto* rejection = std::get_if<Rejection>(&row.outcome.decision);
         // For the tap's program a test is over, like any pour that got through.
         if (rejection != nullptr && rejection->code != test_pour_code) {
             ack.quarantined.push_back(
@@ -140,7 +142,7 @@ std::int64_t take_rows(
     deciding.guess_uncertain = options.guess_uncertain;
     queue_rows(session, rows, deciding, &context.chosen, options.hooks);
     const auto charged = std::count_if(rows.begin(), rows.end(), [](const SettleRow& row) {
-        return std::holds_alternative<Charge>(*row.decision);
+        return std::holds_alternative<Charge>(row.outcome.decision);
     });
     return charged + quarantine_rejected(session, rows, context);
 }
@@ -184,7 +186,10 @@ std::int64_t settle_alone(
             throw;
         }
         refuse_new_schema(session, context.chosen.rules);
-        rows[0].decision = rejection_for(error, *context.chosen.rules, rows[0]);
+        if (options.tells_outage) {
+            refuse_outage(session, row, error);
+        }
+        rows[0].outcome.decision = rejection_for(error, *context.chosen.rules, rows[0]);
     }
     return quarantine_rejected(session, rows, context);
 }

@@ -21,6 +21,7 @@ struct GroupOptions {
     std::atomic<std::int64_t>* taken = nullptr;  ///< as in SettleOptions
     bool guess_uncertain = false;
     RowHooks* hooks = nullptr;
+    bool tells_outage = true;  ///< as in outage.hpp; otherwise each refused pour waits
 };
 
 /// Settles all batches or none: outcomes in the batches' order, valid because COMMIT has returned.

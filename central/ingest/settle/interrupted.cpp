@@ -8,7 +8,7 @@
 
 #include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
-#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/book.hpp"
 #include "common/spdlog.hpp"
 #include "common/system/clock.hpp"
 #include "common/wire/wire.hpp"
@@ -118,19 +118,6 @@ std::int64_t decided_volume_ml(
                                    : std::max(given_ml.value_or(0), decision.waived().volume_ml);
 }
 
-void wait_for_remainder(SettleRow& row, const EarlierDecision& earlier, const std::string& how) {
-    row.earlier_decision = earlier;
-    row.decision = Rejection{
-        std::string(interrupted_volume_differs_code),
-        fmt::format(
-            "the tap measured {} ml; when {} seemed interrupted, {} ml were {}",
-            row.pour->value().volume_ml,
-            earlier.has_same_id ? "it" : "this pour or another of the guest's",
-            earlier.volume_ml,
-            how
-        )};
-}
-
 /// Several centrals must give the pour the same place.
 Seq seq_of(const RowHash& hash) {
     Seq seq = 0;
@@ -197,7 +184,7 @@ void quarantine_interrupted(
     CleanPour reported;
     reported.tap_id = flow.tap_id;
     reported.volume_ml = flow.volume_ml;
-    row.decision = interruption_of(reported);
+    row.outcome.decision = interruption_of(reported);
     if (keep_rows(session, {row}) > 0) {
         spdlog::warn(
             "settle: a pour of {} ml on tap {} was interrupted", flow.volume_ml, flow.tap_id
@@ -253,7 +240,7 @@ pg::Pending queue_earlier_decisions(pg::Session& session, const std::vector<Sett
                : pg::enqueue(session, find_earlier_decisions, ids, journals, last_reported_seq);
 }
 
-void apply_earlier_decisions(
+void add_earlier_decisions(
     pg::Session& session,
     const pg::Pending& decisions,
     std::vector<SettleRow>& rows,
@@ -263,7 +250,7 @@ void apply_earlier_decisions(
     for (const StoredDecision& stored : pg::decode_all<StoredDecision>(decisions.get())) {
         for (std::size_t i = 0; i < rows.size(); ++i) {
             const auto* pour = rows[i].clean_pour();
-            if (pour == nullptr || rows[i].decision || facts[i].existing) {
+            if (pour == nullptr || rows[i].found.earlier_decision || facts[i].existing) {
                 continue;
             }
             const bool has_same_id = pour->client_tx_id == stored.client_tx_id;
@@ -272,30 +259,9 @@ void apply_earlier_decisions(
             }
             const std::int64_t volume_ml = decided_volume_ml(session, stored, options);
             const bool was_amended = stored.waived_id == 0 && volume_ml != stored.charged_ml;
-            if ((has_same_id && pour->volume_ml <= volume_ml) ||
-                (was_amended && pour->volume_ml == volume_ml)) {
-                rows[i].decision = Duplicate{};
-            } else {
-                wait_for_remainder(
-                    rows[i],
-                    {volume_ml, has_same_id},
-                    stored.waived_id != 0 ? "waived"
-                                          : fmt::format("charged (pour {})", stored.pour_id)
-                );
-            }
+            rows[i].found.earlier_decision = {
+                volume_ml, has_same_id, false, was_amended, stored.pour_id};
         }
-    }
-}
-
-void decide_after_charge(SettleRow& row, const ExistingPour& charged) {
-    const auto* pour = row.clean_pour();
-    // As a conflict, it could be charged again in full.
-    if (pour == nullptr || pour->volume_ml == charged.volume_ml) {
-        row.decision = Duplicate{charged.pour_id};
-    } else {
-        wait_for_remainder(
-            row, {charged.volume_ml, true, true}, fmt::format("charged (pour {})", charged.pour_id)
-        );
     }
 }
 

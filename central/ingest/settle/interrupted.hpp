@@ -45,16 +45,13 @@ void quarantine_interrupted(
     pg::Session& session, const std::vector<SettleRow>& rows
 );
 
-/// Makes duplicates of the rows that a waiver has covered, and lets the others wait.
-void apply_earlier_decisions(
+/// Gives each row the first of these decisions that may be for it.
+void add_earlier_decisions(
     pg::Session& session,
     const pg::Pending& decisions,
     std::vector<SettleRow>& rows,
     const std::vector<Facts>& facts,
     const DecideOptions& options
 );
-
-/// Decides on the tap's row of a pour that was charged as interrupted.
-void decide_after_charge(SettleRow& row, const ExistingPour& charged);
 
 }  // namespace tapline::settle

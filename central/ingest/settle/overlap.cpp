@@ -10,6 +10,7 @@
 #include "central/ingest/settle/booking/claims.hpp"
 #include "central/ingest/settle/booking/visit_starts.hpp"
 #include "central/ingest/settle/core/facts.hpp"
+#include "central/ingest/settle/decide.hpp"
 #include "common/error.hpp"
 #include "common/refusal_row.hpp"
 
@@ -36,7 +37,7 @@ FROM pg_class c WHERE c.oid = 'pours'::regclass
 }
 
 bool may_be_charged(const SettleRow& row, const Facts& facts) {
-    return !row.decision && row.pour->has_value() && !facts.existing && !facts.obstacle &&
+    return !row.found.is_known && row.pour->has_value() && !facts.existing && !facts.obstacle &&
            facts.card_uid && facts.holder && facts.keg;
 }
 
@@ -192,7 +193,7 @@ void Overlap::book_early(
         Decision decision = decide(pour, row.best_time(), facts, running, options);
         if (std::holds_alternative<Charge>(decision) && !is_refusal_row(pour) &&
             !depends_on_open_pour(row, facts, open)) {
-            row.decision = std::move(decision);
+            row.outcome.decision = std::move(decision);
             ordinary.push_back(&row);
         }
     }
@@ -202,22 +203,23 @@ void Overlap::book_early(
     booked_.reserve(ordinary.size());
     for (SettleRow* row : ordinary) {
         const auto index = static_cast<std::size_t>(row - rows.data());
-        booked_.emplace_back(index, std::get<Charge>(std::move(*row->decision)));
-        row->decision.reset();
+        booked_.emplace_back(index, std::exchange(row->outcome, {}));
     }
 }
 
-void Overlap::after_decisions(const std::vector<SettleRow>& rows) {
-    for (const auto& [index, early] : booked_) {
-        const SettleRow& row = rows[index];
-        const auto* charge = std::get_if<Charge>(&*row.decision);
-        if (charge == nullptr || row.authorised || row.claims_booking ||
-            booked_columns(*charge) != booked_columns(early)) {
+void Overlap::after_decisions(std::vector<SettleRow>& rows) {
+    for (auto& [index, early] : booked_) {
+        SettleRow& row = rows[index];
+        const auto* charge = std::get_if<Charge>(&row.outcome.decision);
+        if (charge == nullptr || row.outcome.authorised || row.outcome.claims_booking ||
+            booked_columns(*charge) != booked_columns(std::get<Charge>(early.decision))) {
             throw_overlap_conflict("a pour's visit or account changed after its row was inserted");
         }
+        row.outcome.pour_id = std::move(early.pour_id);
+        row.outcome.booked = true;
     }
     for (const SettleRow& row : rows) {
-        if (const auto* charge = std::get_if<Charge>(&*row.decision)) {
+        if (const auto* charge = std::get_if<Charge>(&row.outcome.decision)) {
             ticket_.will_change(charge->guest_id, charge->keg_id);
         }
     }

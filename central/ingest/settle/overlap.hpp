@@ -31,7 +31,7 @@ class Overlap final : public RowHooks {
         FoundFacts& found,
         const DecideOptions& options
     ) override;
-    void after_decisions(const std::vector<SettleRow>& rows) override;
+    void after_decisions(std::vector<SettleRow>& rows) override;
 
   private:
     void book_early(
@@ -42,7 +42,7 @@ class Overlap final : public RowHooks {
     );
 
     Ticket& ticket_;
-    std::vector<std::pair<std::size_t, Charge>> booked_;  ///< with the index of each row
+    std::vector<std::pair<std::size_t, RowOutcome>> booked_;  ///< with the index of each row
 };
 
 }  // namespace tapline::settle

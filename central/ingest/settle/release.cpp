@@ -94,19 +94,20 @@ void release_visits(
     Releases releases;
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const RowReview& row = review.rows[i];
-        if (rows[i].is_interrupted() && std::holds_alternative<Rejection>(*rows[i].decision) &&
+        if (rows[i].is_interrupted() &&
+            std::holds_alternative<Rejection>(rows[i].outcome.decision) &&
             !options.ends_interruption) {
             return;
         }
         // Whoever settled or booked a pour has also ended its authorisation.
-        const bool ended = std::holds_alternative<Duplicate>(*rows[i].decision) ||
-                           rows[i].prior_booking || row.match.authorisation_booked;
+        const bool ended = std::holds_alternative<Duplicate>(rows[i].outcome.decision) ||
+                           rows[i].outcome.prior_booking || row.match.authorisation_booked;
         if (row.session && !ended) {
             last[{row.session->visit_id, row.session->tap_id}] = &row;
-        } else if (row.session && rows[i].reopened_us) {
+        } else if (row.session && rows[i].found.reopened_us) {
             // Staff booked it under a later authorisation, so nothing fills its own row.
             releases.add(
-                row.session->visit_id, row.session->tap_id, std::nullopt, rows[i].reopened_us
+                row.session->visit_id, row.session->tap_id, std::nullopt, rows[i].found.reopened_us
             );
         }
     }

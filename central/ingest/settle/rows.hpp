@@ -2,7 +2,6 @@
 // settling and the quarantine's verbs go through here, so that there is one way to charge.
 #pragma once
 
-#include <cstdint>
 #include <vector>
 
 #include "central/ingest/settle/core/settle_row.hpp"
@@ -24,7 +23,7 @@ class RowHooks {
         const DecideOptions& options
     ) = 0;
     /// Each row has its decision, and nobody is charged yet.
-    virtual void after_decisions(const std::vector<SettleRow>& rows) = 0;
+    virtual void after_decisions(std::vector<SettleRow>& rows) = 0;
 };
 
 /// Set-based: the number of statements doesn't grow with ordinary rows. Throws what the session
@@ -40,8 +39,5 @@ void queue_rows(
     const bar::Chosen* chosen,
     RowHooks* hooks
 );
-
-/// Puts the rejected ones of `rows` into quarantine, once each. Gives how many weren't there yet.
-[[nodiscard]] std::int64_t keep_rows(pg::Session& session, const std::vector<SettleRow>& rows);
 
 }  // namespace tapline::settle

@@ -5,7 +5,7 @@
 
 #include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/session.hpp"
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "central/ingest/settle/core/settle_row.hpp"
 
 namespace tapline::settle {

@@ -47,6 +47,7 @@ constexpr auto kind_table = std::to_array<Kind>({
      "An earlier SD card or journal of {0} may have pours that a restore has lost."},
     {"no_rules", "rules", "No pour can be settled: {0}"},
     {"history_trigger", "rules", "A trigger that records tapline.{0} is disabled or missing."},
+    {"no_history", "rules", "Nothing records tapline.{0}."},
     {"value_misfit", "rules", "Values of {0} don't fit its column: {1}"},
     {"value_without_rule",
      "rules",

@@ -53,6 +53,10 @@ void add_central_problems(const State& state, std::vector<Problem>& problems) {
         problems.push_back({"no_rules", "", {}, state.no_rules});
     }
     for (const bar::HistoryLapse& lapse : state.stopped_histories) {
+        if (lapse.is_absent) {
+            problems.push_back({"no_history", lapse.subject, {}, lapse.table});
+            continue;
+        }
         problems.push_back({"history_trigger", lapse.subject, {}, lapse.table});
         problems.back().command = "psql \"$DATABASE_URL\" -c " + in_shell_quotes(lapse.repair_sql);
     }

@@ -11,7 +11,7 @@
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/sql/effects.hpp"
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/plan/settings.hpp"
 #include "central/ops/rollback/carry.hpp"
@@ -166,6 +166,14 @@ void carry_histories(
         }
         std::ignore = pg::add_new_rows(failed, copy, pg::shared_table(failed, copy, name), since);
         pg::pass_sequences(copy, name);
+    }
+    // `gap close` moves a change back in time, which gives it another primary key.
+    for (const char* name : {"tapline.tap_keg_history", "tapline.price_history"}) {
+        copy.run(fmt::format(
+            "DELETE FROM {0} WHERE (change_id, changed_at) IN (SELECT change_id, max(changed_at) "
+            "FROM {0} GROUP BY change_id HAVING count(*) > 1)",
+            name
+        ));
     }
 }
 

@@ -15,7 +15,7 @@
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/sql/effects.hpp"
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/rollback/carry_settings.hpp"
 #include "common/counted.hpp"

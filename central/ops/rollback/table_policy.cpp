@@ -78,6 +78,8 @@ constexpr TablePolicy all_table_policies[] = {
     {"tapline.former_controller", OnRestore::replace},
     {"tapline.central", OnRestore::replace},
     {"tapline.history_watch", OnRestore::replace},
+    {"tapline.lapse", OnRestore::replace},
+    {"tapline.restore_watch", OnRestore::clear},
     {"tapline.check_result", OnRestore::replace},
     {"tapline.value_problem", OnRestore::replace},
     {"tapline.alert", OnRestore::replace},

@@ -1,6 +1,7 @@
 #include "central/ops/setup/rules_check.hpp"
 
 #include <algorithm>
+#include <iterator>
 
 #include <fmt/format.h>
 
@@ -9,6 +10,7 @@
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/history_triggers.hpp"
 #include "central/db/settling_rules/settings.hpp"
 #include "central/ops/setup/sample_rows.hpp"
 #include "central/schema/revision/ledger.hpp"
@@ -184,6 +186,41 @@ offline::Trial run_trial(
 
 }  // namespace
 
+HistoryReport record_history(pg::Session& session) {
+    bar::forget_rules();
+    HistoryReport report;
+    for (const auto& [subject, column] :
+         bar::add_history_triggers(session, *bar::choose_rules(session).rules)) {
+        report.lines.push_back(
+            column.empty()
+                ? fmt::format(
+                      "tapline can't tell which column has the {}, so late pours wait until the "
+                      "rules "
+                      "have their history (docs/reference/settling.md#history)",
+                      subject == "cards" ? "cards' holders" : subject
+                  )
+                : fmt::format(
+                      "the history of {} is recorded from now on, and late pours are charged by it",
+                      column
+                  )
+        );
+    }
+    bar::forget_rules();
+    const bar::Rules& rules = *bar::choose_rules(session).rules;
+    report.is_complete = std::ranges::none_of(
+        bar::lapses_for_rules(bar::queue_history_lapses(session).get(), rules),
+        &bar::HistoryLapse::is_absent
+    );
+    if (report.lines.empty()) {
+        report.lines.emplace_back(
+            report.is_complete ? "the rules have all the history that they need"
+                               : "the rules read a history that no trigger records "
+                                 "(docs/reference/settling.md#history)"
+        );
+    }
+    return report;
+}
+
 offline::Trial check_rules(pg::Session& session, const RulesCheck& options) {
     // Without tapline's schema, the trial makes its own.
     if (options.store || level::has(session, level::Feature::settling)) {
@@ -208,6 +245,7 @@ offline::Trial check_rules(pg::Session& session, const RulesCheck& options) {
         ));
     }
     if (options.store && trial.faults.empty()) {
+        std::ranges::copy(record_history(session).lines, std::back_inserter(trial.seen));
         transaction.commit();
     }
     return trial;

@@ -22,4 +22,12 @@ struct RulesCheck {
 /// Throws Error{usage, "unknown_rules"}.
 [[nodiscard]] std::string stored_rules_text(pg::Session& session, const std::string& name);
 
+struct HistoryReport {
+    std::vector<std::string> lines;
+    bool is_complete = true;
+};
+
+/// Starts to record the history that the rules in use need, in the caller's transaction.
+[[nodiscard]] HistoryReport record_history(pg::Session& session);
+
 }  // namespace tapline::setup

@@ -131,6 +131,7 @@ AND NOT (NOT i.indisvalid AND c.relname ~ '_cc(new|old)[0-9]*$' AND EXISTS (SELE
         AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())))
 )sql";
 
+// The triggers of `rules history` belong to no revision, and `status` watches them.
 constexpr std::string_view triggers = R"sql(
 SELECT t.tgrelid::bigint AS _rel, 'trigger' AS _sub, t.tgname AS _name,
     (SELECT p.tgrelid::bigint FROM pg_trigger p WHERE p.oid = t.tgparentid) AS _follows,
@@ -142,6 +143,7 @@ SELECT t.tgrelid::bigint AS _rel, 'trigger' AS _sub, t.tgname AS _name,
 FROM pg_trigger t JOIN pg_proc f ON f.oid = t.tgfoid JOIN pg_namespace fs ON fs.oid = f.pronamespace
 LEFT JOIN pg_description d ON d.objoid = t.oid AND d.classoid = 'pg_trigger'::regclass
 WHERE NOT t.tgisinternal AND (t.tableoid, t.oid) NOT IN (TABLE member)
+    AND NOT (fs.nspname = 'tapline' AND starts_with(t.tgname, 'tapline_history_of_'))
 )sql";
 
 constexpr std::string_view rules = R"sql(

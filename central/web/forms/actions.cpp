@@ -61,7 +61,6 @@ constexpr Route routes[] = {
     {"/charge/seen", Role::settle, mark_charge_seen},
     {"/pours/seen", Role::settle, mark_listed_pours_seen},
     {"/keg", Role::settle, change_keg},
-    {"/gap/seen", Role::settle, mark_gap_seen},
     {"/device/clock-seen", Role::settle, mark_clock_seen},
     {"/change/approve", Role::approve, approve_change},
     {"/change/reject", Role::approve, reject_change},

@@ -93,11 +93,6 @@ http::Response mark_listed_pours_seen(Action& action) {
     return redirect_to("/");
 }
 
-http::Response mark_gap_seen(Action& action) {
-    settle::mark_gap_seen(action.session, action.fields.number("id").value_or(0), action.who());
-    return redirect_to("/");
-}
-
 http::Response mark_clock_seen(Action& action) {
     const std::string name = action.fields.text("name");
     actions::mark_clock_seen(action.session, name, action.who());

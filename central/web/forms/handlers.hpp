@@ -15,7 +15,6 @@ namespace tapline::page {
 [[nodiscard]] http::Response mark_charge_seen(Action& action);
 /// Marks one flag, or all flags, of the pours that had been settled when the list was shown.
 [[nodiscard]] http::Response mark_listed_pours_seen(Action& action);
-[[nodiscard]] http::Response mark_gap_seen(Action& action);
 /// The mark is permanent, because a device without a clock has another offset after each boot.
 [[nodiscard]] http::Response mark_clock_seen(Action& action);
 

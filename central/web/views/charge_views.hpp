@@ -38,8 +38,6 @@ struct SearchResult {
 );
 
 /// The gap's times are in the page's zone.
-[[nodiscard]] Page gap_page(
-    const View& view, const settle::Gap& gap, const settle::GapPours& affected, const Labels& labels
-);
+[[nodiscard]] Page gap_page(const View& view, const settle::Gap& gap);
 
 }  // namespace tapline::page

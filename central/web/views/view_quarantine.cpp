@@ -1,7 +1,7 @@
 #include <algorithm>
 
 #include "central/ingest/actions/quarantine_actions.hpp"
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "central/web/views/decision_remarks.hpp"
 #include "central/web/views/view_lost.hpp"
 #include "central/web/views/views.hpp"

@@ -182,6 +182,11 @@ SELECT g.guest_id, g.last_name || ' ' || g.first_name FROM guests g
 -- Uses: cards SELECT (card_uid, guest_id, status)
 SELECT c.card_uid FROM cards c WHERE c.guest_id::text = $1::text AND c.status <> 'lost' ORDER BY 1
 
+-- tapline: handovers
+-- for `gap`, beside tapline.card_guest_history -> each card, when it was entered or got a holder, whether it was new then
+-- Uses: cards SELECT (card_uid, created_at)
+SELECT c.card_uid, c.created_at, true FROM cards c
+
 -- tapline: kegs
 -- -> key, the name of its beer
 -- Uses: kegs SELECT (keg_id, beverage_id)

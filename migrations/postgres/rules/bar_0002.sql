@@ -114,6 +114,13 @@ SELECT g.guest_id, g.is_active, (g.balance * 100)::bigint, (
     LIMIT 1)
 FROM guests g, (SELECT $2::text AS visit, ($3::timestamptz[])[1] AS at) AS i WHERE g.guest_id = $1
 
+-- tapline: handovers
+-- Uses: cards SELECT (card_uid, created_at)
+-- Uses: visits SELECT (card_uid, opened_at)
+SELECT c.card_uid, c.created_at, true FROM cards c
+UNION ALL
+SELECT v.card_uid, v.opened_at, false FROM visits v WHERE v.card_uid IS NOT NULL
+
 -- tapline: visit times
 -- $1 card_uid, $2 since when -> each visit of the card that opened or closed since then: card, when it opened, when it
 -- closed or NULL (microseconds). A card is skipped if it has had one holder since then, whose visit was open throughout.

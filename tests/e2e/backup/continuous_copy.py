@@ -26,6 +26,18 @@ class ContinuousCopy(CopyCase):
         self.stage.finish_taps()
         self.stage.wait_quiet()
 
+    def test_pours_go_on_if_the_copy_was_listening_when_the_server_died(self):
+        self.good("backup", "take")
+        self.top_up()
+        self.wait_for_stream()
+        self.cluster.sigkill()
+        self.stream.wait(60)
+        self.stream.start().wait(60)  # as systemd does
+        shutil.rmtree(self.cluster.data)
+        self.restore("--into", self.cluster.data)
+        self.cluster.start()
+        self.assertEqual(self.sql("SELECT is_brief FROM tapline.gap"), [(True,)])
+
     def test_the_copy_heals_and_brings_back_every_commit(self):
         stage = self.stage
         with self.assertRaisesRegex(psycopg2.OperationalError, "rejects"):
@@ -69,10 +81,11 @@ class ContinuousCopy(CopyCase):
         self.assertIn("its gap 1", self.restore("--into", self.cluster.data))
         self.assertIn("isn't empty", self.restore("--into", self.cluster.data, code=3))
         self.cluster.start()
-        self.assertEqual(self.sql("SELECT lost_from BETWEEN (SELECT max(created_at) FROM transactions) AND %s, cause"
-                                  " FROM tapline.gap", (copied_until,)), [(True, "restore")])
+        self.assertEqual(self.sql("SELECT lost_from BETWEEN (SELECT max(created_at) FROM transactions) AND %s, cause,"
+                                  " is_brief FROM tapline.gap", (copied_until,)), [(True, "restore", False)])
         self.assertEqual(self.cluster.one("SELECT count(*) FROM transactions"), 7)
         self.pour(journal)
+        self.good("gap", "close", "--yes")
         self.assertTrue(stage.compare()["ok"])
         self.start_stream()
         shutil.rmtree(max(self.copy.glob("*/base-*")))

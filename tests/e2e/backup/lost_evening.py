@@ -78,7 +78,7 @@ class LostEvening(PageCase):
         self.assertEqual([name for name, _ in decisions], ["1", *CARDS])
         for name, command in decisions:
             self.type_in(command.replace("KEY", keg).replace("GUEST", name))
-        self.type_in("pours seen --gap 1")
+        self.type_in("gap close --rest unknown --yes")
         self.type_in("backup take")
         self.assertEqual((self.sql(BOOKS), self.commands), (books, 15))
         self.assertEqual(self.good("quarantine", "list"), {"quarantine": [], "lost": []})
@@ -103,7 +103,7 @@ class LostEvening(PageCase):
             self.assertIn(warning, self.stderr)
 
         self.restore_newest()
-        self.type_in("pours seen --gap 1")
+        self.type_in("gap close --rest unknown --yes")
         self.assertIn(warning, self.stderr)
         self.sql("""INSERT INTO tapline.journal (journal_id, controller, fingerprint, reported_at)
                     VALUES (gen_random_uuid(), %s, 'a new Pi', now())""", (device,))
@@ -131,19 +131,6 @@ class LostEvening(PageCase):
     def test_the_page_does_the_same(self):
         books = self.lose_evening()
         keg = self.enter_evening(999)
-        self.type_in("quarantine show 1")
-        self.assertIn("a period that a restore has lost", self.stderr)
-        advice = re.search(r"`resolve (.*?)`", self.stderr)[1]
-        [(guest,)] = self.sql("SELECT guest_id::text FROM cards WHERE card_uid = %s", (CARDS[0],))
-        advice = advice.replace("GUEST", guest).replace("KEG", keg).replace("MONEY", "10")
-        [result] = json.loads(self.type_in(f"quarantine resolve 1 {advice} --reason x --dry-run --json"))["results"]
-        self.assertEqual((result["guest_id"], result["keg_id"], result["balance_change_cents"]),
-                         (guest, keg, -result["volume_ml"]))
-        self.assertNotIn("a restore has lost", self.stderr)
-        for left_out in ("--guest", "--keg", "--price"):
-            partial = re.sub(rf"{left_out} \S+", "", advice)
-            self.type_in(f"quarantine resolve 1 {partial} --reason x --dry-run")
-            self.assertIn("a restore has lost", self.stderr, left_out)
         anna = self.person(self.serve(), "anna", "settle")
         self.assertIn("A lost disk would costeverything", anna.get("/").text("safety"))
         self.assertEqual(len(anna.get("/quarantine").rows("lost")), 11)

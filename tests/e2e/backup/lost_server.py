@@ -68,7 +68,7 @@ class LostServer(ChangeCase):
 
     def settle(self):
         self.pour()
-        self.stage.wait_quiet()
+        self.stage.close_gap()
         verdict = self.stage.compare()
         self.assertTrue(verdict["ok"], verdict)
 

@@ -113,7 +113,8 @@ class Pours(unittest.TestCase):
         self.cluster.rows("INSERT INTO tapline.gap (lost_from) VALUES (now())")
         self.assertIn("overdrawn, 1 pour", self.central("pours seen"))
         self.assertRegex(self.central("pours seen --all", role="page"), r"Marked 1 pour as seen.\nGap 1")
-        self.assertIn("All flags and gaps have been seen", self.central("pours seen --gap 1"))
+        self.central("gap close --rest entered --yes")
+        self.assertIn("All flags and gaps have been seen", self.central("pours seen"))
         self.central("reconcile")
 
     def open_bar(self, more=""):
@@ -139,21 +140,18 @@ class Pours(unittest.TestCase):
                          [(2, "history_missing"), (3, "history_missing")])
         self.assertEqual(self.cluster.one(BALANCES), [96])
 
-    def test_a_pour_that_waited_during_a_gap_is_flagged_and_reviewed_before_a_close(self):
+    def test_a_gap_and_a_guess_are_reviewed_before_a_close(self):
         tap = self.open_bar()
-        tap.pour(card_uid="0BADCAFE", at=self.cluster.one("SELECT now() - interval '1 hour'"))
-        self.cluster.rows("INSERT INTO tapline.gap (lost_from) VALUES (now());"
-                          "INSERT INTO cards (card_uid, guest_id, status)"
-                          " VALUES ('0BADCAFE', md5('Bob')::uuid, 'active')")
-        self.central("quarantine retry --all")
-        self.assertEqual(self.cluster.one(FLAGS), ["history_lost"])
+        tap.pour(at=self.cluster.one("SELECT now() - interval '1 hour'"))
+        self.cluster.rows("INSERT INTO tapline.gap (lost_from) VALUES (now()); UPDATE tapline.receipt SET flags = 32")
 
         end = f"--before {self.cluster.one('SELECT now()').isoformat()}"
         commands = [f"period close {end}", f"archive {end} --output {self.directory}/archive.jsonl"]
-        for code, mark in (("unseen_gap", "--gap 1"), ("unseen_flags", "--flag history_lost,assignment_uncertain")):
+        for code, remedy, more in (("unseen_gap", "gap close", "--yes"),
+                                   ("unseen_flags", "pours seen --flag history_lost,assignment_uncertain", "")):
             self.assertEqual([self.error(f"{command} --reason x", 3) for command in commands], [code] * 2)
-            self.assertIn(f"pours seen {mark}`", self.central(f"{commands[0]} --reason x --json", 3)["error"]["hint"])
-            self.central(f"pours seen {mark}")
+            self.assertIn(f"{remedy}`", self.central(f"{commands[0]} --reason x --json", 3)["error"]["hint"])
+            self.central(f"{remedy} {more}")
         for command in commands:
             self.assertEqual(self.central(f"{command} --dry-run --json")["period"]["receipts"], 1)
             self.assertEqual(self.at_terminal(f"{command} --reason x", b"\n"), 3)

@@ -229,11 +229,8 @@ class Reconcile(unittest.TestCase):
         self.assertEqual((day["rows"], day["receipts"]["volume_ml"], day["balanced"]), (1, 1000, True))
         self.run_sql("INSERT INTO tapline.gap (lost_from, lost_until, noticed_at) SELECT t, t, t"
                      " FROM (SELECT now() - interval '1 hour') AS past (t)")
-        # Only a pour that was resent (4096) without evidence (8192) makes a gap a difference.
-        for flags, listed, code in [(4096, 0, 0), (8192, 1, 0), (4096 + 8192, 1, 1)]:
-            self.run_sql("UPDATE tapline.receipt SET flags = %(flags)s", flags=flags)
-            self.assertEqual(len(self.json_of(code=code)["gaps"][0]["pours"]), listed)
-        self.verb("pours", "seen", "--gap", "1")
+        self.assertEqual([gap["id"] for gap in self.json_of()["gaps"]], [1])
+        self.verb("gap", "close", "--rest", "entered", "--yes")
         self.assertEqual(self.json_of()["gaps"], [])
         self.run_sql("UPDATE pours SET volume_ml = 900")
         for time in (None, "2026-11-20 17:00Z"):

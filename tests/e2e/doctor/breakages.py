@@ -421,7 +421,8 @@ def a_card_is_unknown(bar):
 def the_database_has_lost_pours(bar):
     Sender(bar.central, "other").report_lost_pours(1)
     problem = yield
-    bar.follow(problem)
+    assert problem["remedy"].endswith("tapline-central gap close"), problem
+    bar.run_central("gap", "close", "--rest", "entered", "--yes")
     bar.run_central("devices", "retire", "other", "--reason", "sold", "--yes")
 
 

@@ -111,7 +111,7 @@ class CentralDoctor(unittest.TestCase):
         self.sql("INSERT INTO tapline.gap (lost_from) VALUES (now())")
         self.expect(5, "gap")
         text = run_command("tapline-central", ["doctor", "--config", self.config]).stdout
-        self.assertIn("pours seen --gap 1", text)
+        self.assertIn("gap close", text)
         self.assertNotRegex(text, r"(?m)^(1|this machine)$")
 
     @only_long(SHORT)

@@ -240,7 +240,8 @@ class Forks(unittest.TestCase):
         self.pour_all(journals, 30)
         wait_until(lambda: self.listed("bar-3") == "pending", 90, "the new device waits for an operator")
         stage.verb("devices", "approve", "bar-3")
-        self.agree(120)
+        stage.close_gap(120)
+        self.agree()
         self.assertEqual(self.epochs(), 3)
         # The restored centre starts from what it knows: that the backup was verified it doesn't.
         wait_until(lambda: prunable() == [0, 0, 0], 90, "nothing may be pruned any more")

@@ -83,7 +83,7 @@ class Charges(PageCase):
         self.assertEqual(preview.facts()["Poured at"], anna.get(large).facts()["Poured at"])
         self.assertIsNone(vera.get(large).form(VOID))
         of_vera = {**preview.form(VOID), **vera.get("/").form("/logout")}
-        for action in (VOID, AMEND, WRITE_OFF, "/charge/seen", "/pours/seen", "/gap/seen", "/device/clock-seen"):
+        for action in (VOID, AMEND, WRITE_OFF, "/charge/seen", "/pours/seen", "/device/clock-seen"):
             self.assertEqual(vera.post(action, of_vera).refusal, (403, "role_too_low"))
         self.assertEqual(self.spent(), "90.90")
         for outcome in ("done", "unchanged"):
@@ -221,41 +221,38 @@ class Charges(PageCase):
         Sender(self.stage.central, "b").report_lost_pours(4)
         gap = anna.get("/").link("The database may have lost")
         self.assertIn("4 haven't been sent again yet", anna.get(gap).text())
-        anna.submit(gap, "/gap/seen")
+        self.assertIn("tapline-central gap close", anna.get(gap).text())
+        self.good("gap", "close", "--rest", "entered", "--yes")
         self.assertEqual(problems(), [])
-        self.assertIn("Seen by anna", anna.get(gap).text())
+        self.assertIn("Seen by", anna.get(gap).text())
 
     def test_page_and_terminal_name_the_holder_only_if_the_history_vouches_for_it(self):
         before_gap, in_gap, after_gap, after_mark = (local_time("yesterday", hour) for hour in (10, 13, 15, 17))
-        self.tap.pour(at=in_gap)  # It is charged before the gap is known, and so isn't flagged.
-        self.sql("INSERT INTO tapline.gap (lost_from, lost_until) VALUES (%s, %s)",
-                 (local_time("yesterday", 12), local_time("yesterday", 14)))
-        # The card is entered after its pour, so nothing says who had it then.
-        boris = add_guest(self.stage.cluster, "Boris", "Berg", "BB01")
-        self.tap.pour(at=in_gap, card_uid="BB01")
+        self.tap.pour(at=in_gap)  # It is charged before the gap is known.
         self.tap.pour(at=before_gap)
-        self.tap.pour(at=after_gap)  # The gap isn't marked yet, so this one is flagged.
         self.tap.pour(at=after_gap, card_uid="nobody")
         self.good("quarantine", "resolve", "1", "--card", CARD, "--reason", "misread")
-        self.good("pours", "seen", "--gap", "1")
-        self.sql("UPDATE tapline.gap SET seen_at = %s", (local_time("yesterday", 16),))
+        self.sql("UPDATE tapline.receipt SET settled_at = %s", (after_gap,))
+        self.sql("INSERT INTO tapline.gap (lost_from, lost_until, seen_at) VALUES (%s, %s, %s)",
+                 [local_time("yesterday", hour) for hour in (12, 14, 16)])
+        boris = add_guest(self.stage.cluster, "Boris", "Berg", "BB01")
         self.tap.pour(at=after_mark)
         hand_card_over(self.stage.cluster, boris)
         self.sql("INSERT INTO tapline.tap_keg_history (tap_id, changed_at, new_keg_id)"
                  " SELECT tap_id, %s, keg_id FROM taps", (local_time("yesterday", 9),))
         site = self.serve()
         reasons = same, lost, chosen = "were the same throughout", "Another guest may have held", "A person chose"
-        for number, reason in enumerate((lost, lost, same, lost, chosen, same), start=1):
+        for number, reason in enumerate((lost, same, chosen, same), start=1):
             page = site.get(f"/charge?id=a-{number}").text("explanation")
             terminal = must("tapline-central", ["pours", "show", f"a-{number}"],
                             env={"DATABASE_URL": self.stage.database_url}).stdout
             for text in (page, terminal):
                 self.assertEqual([words for words in reasons if words in text], [reason], text)
                 # A time is shown only if the gap isn't between it and the pour.
-                self.assertEqual("had the card until" in text, number == 6, text)
-                self.assertEqual("on the tap at" in text or "on the tap from" in text, number == 3, text)
+                self.assertEqual("had the card until" in text, number == 4, text)
+                self.assertEqual("on the tap at" in text or "on the tap from" in text, number == 2, text)
             self.assertEqual("held the card and was charged" in page, reason == same, page)
-        self.assertEqual(self.good("pours", "show", "a-2")["basis"], "unchanged", "JSON has the receipt's own value")
+        self.assertEqual(self.good("pours", "show", "a-1")["basis"], "unchanged", "JSON has the receipt's own value")
 
     def test_the_audit_log_has_the_same_entry_for_a_command_as_for_the_page(self):
         for hour in (12, 13):

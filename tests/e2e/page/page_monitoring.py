@@ -58,7 +58,7 @@ class Monitoring(PageCase):
                          f"tapline_gaps_unseen {gaps}", "tapline_clock_offset_seconds_max 7200"):
                 self.assertIn(line, [found for found in lines if found.startswith(line[:12])])
             self.good("pours", "seen", "--all")
-            self.good("pours", "seen", "--gap", "1")
+            self.good("gap", "close", "--rest", "entered", "--yes")
 
     def test_central_exports_every_metric_that_the_board_and_the_rules_use(self):
         furnish(self.stage.cluster, 60, 3000)

@@ -20,7 +20,6 @@ STATE = (
     "SELECT quarantine_id, action, outcome, reason FROM tapline.quarantine_decision",
     "SELECT seq, kind, reason FROM tapline.correction",
     "SELECT seq, flag FROM tapline.flag_seen",
-    "SELECT gap_id, seen_at IS NULL FROM tapline.gap",
     "SELECT name, status, bar FROM tapline.controller",
     "SELECT controller, tap_id FROM tapline.controller_tap",
     "SELECT controller, action FROM tapline.controller_event WHERE who ~ '@'",
@@ -52,7 +51,7 @@ class Bar(PageCase):
                      "price_cents_per_liter": 800}
             self.sql("UPDATE tapline.quarantine SET code = %s, first_charge = %s, resend_flags = 0"
                      " WHERE quarantine_id = %s", (code, json.dumps(first), pour))
-        Sender(self.stage.central, "b").report_lost_pours(4)
+        Sender(self.stage.central, "b")
         wrong = Sender(self.stage.central, "c")
         wrong.send("/v1/hello", hello(wrong.journal, clock={"utc_ms": 4_000_000_000_000, "boot_id": "c"}))
         self.anna = self.person(self.serve(tls=self.make_authority()), "anna", "approve")
@@ -74,8 +73,7 @@ class Bar(PageCase):
             ("pours void a-1", "/charge/void", {"id": self.receipt(1)}),
             ("pours amend a-2 --volume 5", "/charge/amend", {"id": self.receipt(2), "volume": 5}),
             ("pours seen a-4", "/charge/seen", {"id": self.receipt(4)}),
-            ("pours seen --all", "/pours/seen", {"through": 2**57}),
-            ("pours seen --gap 1", "/gap/seen", {"id": 1})]
+            ("pours seen --all", "/pours/seen", {"through": 2**57})]
 
     def on_devices(self, known, waiting):
         return [
@@ -141,7 +139,7 @@ class Parity(unittest.TestCase):
 
     def test_every_action_is_the_same_at_the_terminal_and_on_the_page(self):
         terminal, page = self.play(Bar.at_terminal), self.play(Bar.on_page)
-        self.assertEqual(len({target for state, target in page if state == "allowed"}), 19)
+        self.assertEqual(len({target for state, target in page if state == "allowed"}), 18)
         for (state, target), (refusal, entries, rows) in page.items():
             with self.subTest(state=state, target=target):
                 self.assertEqual(terminal[state, target][:2], (refusal, entries))

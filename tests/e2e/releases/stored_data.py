@@ -382,7 +382,7 @@ class StoredGap(StoredBar):
         self.assertEqual((lost["kind"], lost["cards"], lost["amount"]), ("guest", ["c0ffee00"], "150.00"))
         self.cluster.rows(ENTER_GUEST)
         self.central("quarantine", "resolve", *lost["ids"], "--all", "--guest", "Lovelace", "--reason", "entered again")
-        self.central("pours", "seen", "--gap", "1")
+        self.central("gap", "close", "--rest", "entered", "--yes")
         self.assertEqual(self.gaps(self.central("status", codes=range(6))), [])
         charges = [(pour["volume_ml"], pour["amount_cents"]) for pour in self.central("pours", "list")["pours"]]
         self.assertCountEqual(charges, [(ml, 50 * ml) for ml in range(100, 600, 100)])

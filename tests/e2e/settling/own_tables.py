@@ -151,6 +151,37 @@ class OwnTables(unittest.TestCase):
         self.assertIn("the schema matches", self.shell("tapline-central recognise"))
         self.assertIn("no differences", self.shell("tapline-central check"))
 
+    def test_a_late_pour_waits_until_the_printed_command_records_the_history(self):
+        self.connect_by_the_page()
+        self.cluster.rows("DROP TRIGGER tapline_history_of_kegs ON dispensers;"
+                          "DROP TRIGGER tapline_history_of_prices ON dispensers;"
+                          "DELETE FROM tapline.history_watch;"
+                          "INSERT INTO barrels (beer, left_ml) VALUES ('Stout', 50000), ('Bock', 50000)")
+        central = Central(self.directory, self.url).start().wait_ready()
+        self.addCleanup(central.stop)
+        tap, sales = Sender(central, "a"), "SELECT barrel_no, paid::float FROM sales ORDER BY sale_no"
+        for _ in range(2):
+            tap.pour(card_uid="8c5efc0c", volume_ml=1000, at=self.cluster.one("SELECT now() - interval '1 minute'"))
+        self.assertEqual(self.cluster.rows("SELECT DISTINCT code FROM tapline.quarantine"), [("history_lapse",)])
+        self.shell("tapline-central quarantine resolve 1 --keg 3 --price 7 --reason known")
+        self.assertIn("tapline-central rules history", self.shell("tapline-central status --all", None))
+        self.assertIn("dispensers.barrel_no", self.shell("tapline-central rules history"))
+        self.assertIn("all the history", self.shell("tapline-central rules history"))
+        self.assertNotIn("rules history", self.shell("tapline-central status --all", None))
+        self.shell("tapline-central quarantine retry --all", 5)
+        self.assertIn("Still waiting: 1 pour", self.shell("tapline-central gap close --yes"))
+        self.assertIn("gap close --history", self.shell("tapline-central gap"))
+        self.shell("tapline-central gap close --history --yes")
+        self.assertEqual(self.cluster.rows(sales), [(3, 7), (1, 4.5)])
+
+        central.stop()
+        poured_at = self.cluster.one("SELECT clock_timestamp() FROM pg_sleep(2)")
+        self.cluster.rows("SELECT pg_sleep(6); UPDATE dispensers SET barrel_no = 2, price_per_liter = 20")
+        central.start().wait_ready()
+        tap.pour(card_uid="8c5efc0c", volume_ml=1000, at=poured_at)
+        self.assertEqual(self.cluster.rows(sales)[2:], [(1, 4.5)])
+        self.assertIn("no differences", self.shell("tapline-central check"))
+
     def test_a_null_balance_or_keg_keeps_its_own_pours_waiting_and_no_others(self):
         self.connect_by_the_page()
         self.cluster.rows("ALTER TABLE prepaid_cards ALTER credit DROP NOT NULL;"

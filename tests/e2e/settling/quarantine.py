@@ -70,7 +70,8 @@ class Quarantine(unittest.TestCase):
         self.central("check")
 
         self.pour(1)
-        self.assertIn("changes of cards weren't recorded", self.central("quarantine", "show", "1"))
+        self.assertIn("isn't known: guest [", " ".join(self.central("quarantine", "show", "1").split()))
+        self.assertIn("The history of cards is complete only since", self.central("gap"))
         self.resolve(1, "--guest", self.guests[0])
         self.assertEqual(self.charges(), [(self.guests[0], "112.50")])
 

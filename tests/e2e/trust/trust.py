@@ -306,6 +306,7 @@ class Trust(unittest.TestCase):
         stage.verb("devices", "approve", "bar-1")
         agent.stop()
         agent.start()
+        stage.close_gap()
         self.agree()
 
     def test_a_pour_for_somebody_elses_tap_waits_until_the_list_says_otherwise(self):

@@ -162,9 +162,10 @@ TEST_CASE("A late pour waits if a change of its card may not have been recorded"
         }
     }
     f.deliver(10);
-    CHECK(f.bar.quarantined_code() == "assignment_uncertain");
+    CHECK(f.bar.quarantined_code() == "history_lapse");
     CHECK(settle::retry_quarantined(f.session, 1, {"tester", "again"}).outcome == "waiting");
-    CHECK(f.resolve({.keg_id = keg_id(1)}) == "assignment_uncertain");
+    CHECK(settle::candidates_of(f.session, 1).empty());
+    CHECK(f.resolve({.keg_id = keg_id(1)}) == "history_lapse");
     CHECK(f.resolve({guest_id(1)}) == "settled");
     CHECK(f.charges() == "1 1 4.50 by_operator 1024");
 }
@@ -347,149 +348,14 @@ TEST_CASE("Each visit of the card is a candidate", "[assignment]") {
     CHECK(f.bar.text("SELECT visit_id FROM pours") == visit_id(1));
 }
 
-TEST_CASE("A pending row dates an undated pour", "[assignment]") {
+TEST_CASE("No authorisation dates a pour, because it may be a later pour's", "[assignment]") {
     AssignmentFixture f("0016");
     f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0), AssignmentFixture::at(100));
     f.backend.visit(2, 2, "8c5efc0c", AssignmentFixture::at(200));
     f.backend.authorise(2, 1, AssignmentFixture::at(210), "0.0045");
-    f.swap_keg(300);
     f.deliver(10);
-    CHECK(f.charges() == "2 1 4.50 authorisation");
-    CHECK(f.backend.left_open() == 0);
-}
-
-TEST_CASE("An authorisation after the backend's booking dates no earlier pour", "[assignment]") {
-    AssignmentFixture f("0016");
-    f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));
-    // The first two pours share a pending row, which the second one uses up.
-    f.backend.authorise(1, 1, AssignmentFixture::at(100), "0.0045");
-    f.backend.sync(1, AssignmentFixture::at(120), "pour-2", 1'000);
-    f.swap_keg(200);
-    f.backend.authorise(1, 1, AssignmentFixture::at(300), "0.0140");
-    if (GENERATE(false, true)) {
-        f.backend.authorise(1, 1, AssignmentFixture::at(320), "0.0140");
-    }
-    SECTION("in one batch") {
-        const auto open_before = f.backend.left_open();
-        f.record(10);
-        f.deliver(20);
-        CHECK(settle::candidates_of(f.session, 1).size() == 2);
-        CHECK(f.charges() == fmt::format("1 1 4.50 booking {}", settle::flag_booked_by_backend));
-        CHECK(f.backend.left_open() == open_before);
-    }
-    SECTION("in two batches, where only the tap's amount tells") {
-        f.deliver(10, std::int64_t{450});
-        f.deliver(20);
-        CHECK(
-            f.charges() ==
-            fmt::format("1 1 4.50 tap_price, 1 1 4.50 booking {}", settle::flag_booked_by_backend)
-        );
-    }
-    CHECK(
-        f.bar.text("SELECT count(*) FROM tapline.receipt WHERE earliest_at > '2026-11-20 18:02Z'"
-        ) == "0"
-    );
-}
-
-TEST_CASE("A card's next guest doesn't pay for the rest of a backlog", "[assignment]") {
-    AssignmentFixture f("0016");
-    f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));
-    f.backend.authorise(1, 1, AssignmentFixture::at(100), "0.0045");
-    // This pour uses up the pending row. If it arrives late, the next one may have shared that row.
-    f.boots = {{"boot", 1, true, {}}};
-    f.deliver(101);
-    f.boots.clear();
-    f.session.query(
-        "UPDATE visits SET status = 'closed', operational_status = 'closed_ok', closed_at = $1",
-        AssignmentFixture::at(200)
-    );
-    f.backend.visit(2, 2, "8c5efc0c", AssignmentFixture::at(210));
-    f.backend.authorise(2, 1, AssignmentFixture::at(300), "0.0045");
-    f.deliver(120);
-    REQUIRE(f.charges() == "1 1 4.50 unchanged");
     CHECK(f.bar.quarantined_code() == "assignment_uncertain");
     CHECK(settle::candidates_of(f.session, 1).size() == 2);
-}
-
-TEST_CASE("A pour whose pending row was used up doesn't take a later keg", "[assignment]") {
-    AssignmentFixture f("0016");
-    f.bar.keg(3, 50'000, 450);
-    f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));
-    f.backend.authorise(1, 1, AssignmentFixture::at(100), "0.0045");
-    const auto swap_and_authorise = [&f] {
-        f.change(fmt::format("UPDATE taps SET keg_id = '{}'", keg_id(3)), 200);
-        f.backend.authorise(1, 1, AssignmentFixture::at(300), "0.0045");
-        f.backend.authorise(1, 1, AssignmentFixture::at(320), "0.0045");
-    };
-    SECTION("by a pour of an earlier batch") {
-        f.deliver(10);
-        swap_and_authorise();
-        f.deliver(20, std::int64_t{450});
-    }
-    SECTION("by the backend, for an earlier pour of the batch") {
-        f.backend.sync(1, AssignmentFixture::at(120), "pour-1", 1'000);
-        swap_and_authorise();
-        f.record(10);
-        f.deliver(20, std::int64_t{450});
-    }
-    SECTION("by the backend, for a pour of a later batch") {
-        f.backend.sync(1, AssignmentFixture::at(120), "pour-2", 1'000);
-        swap_and_authorise();
-        f.record(10, std::int64_t{450});
-        f.record(20);
-        f.journal.hello(f.session);
-        f.send_through(1);
-        f.send_through(2);
-    }
-    INFO(f.charges());
-    REQUIRE(f.bar.text("SELECT count(*) FROM tapline.receipt") == "1");
-    CHECK(f.bar.quarantined_code() == "assignment_uncertain");
-    CHECK(settle::candidates_of(f.session, 1).size() == 2);
-}
-
-TEST_CASE("A pour in quarantine may have used up the next one's pending row", "[assignment]") {
-    AssignmentFixture f("0016");
-    f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));
-    f.swap_keg(200);
-    f.deliver(10);
-    f.backend.authorise(1, 1, AssignmentFixture::at(300), "0.0140");
-    f.deliver(20);
-    CHECK(f.bar.text("SELECT count(*) FROM tapline.quarantine") == "2");
-}
-
-TEST_CASE("No authorisation dates a pour whose own may be lost in a gap", "[assignment]") {
-    AssignmentFixture f("0016");
-    f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));
-    f.backend.authorise(1, 1, AssignmentFixture::at(100), "0.0045");
-    f.swap_keg(200);
-    const bool has_gap = GENERATE(false, true);
-    if (has_gap) {
-        f.session.query(
-            "INSERT INTO tapline.gap (lost_from) VALUES ($1)", AssignmentFixture::at(250)
-        );
-    }
-    f.deliver(10);
-    CHECK(f.charges() == (has_gap ? "" : "1 1 4.50 authorisation"));
-    if (has_gap) {
-        CHECK(f.bar.quarantined_code() == "assignment_uncertain");
-    }
-}
-
-TEST_CASE("A charge before a pour's interval doesn't keep it from being dated", "[assignment]") {
-    AssignmentFixture f("0016");
-    f.backend.visit(1, 1, "8c5efc0c", AssignmentFixture::at(0));
-    f.boots = {{"boot", 1, true, {}}};
-    f.deliver(101);
-    f.session.query("UPDATE tapline.receipt SET settled_at = $1", AssignmentFixture::at(106));
-    // The agent saw no further row until second 600.
-    constexpr std::int64_t start_ms = AssignmentFixture::start_ms;
-    f.boots = {{"boot", 1, true, {}, {}, wire::ObservedRows{1, {}, start_ms, start_ms + 600'000}}};
-    f.swap_keg(800);
-    f.backend.authorise(1, 1, AssignmentFixture::at(900), "0.0140");
-    f.record(120);
-    f.journal.hello(f.session);
-    f.send_through(2);
-    CHECK(f.charges() == "1 1 4.50 unchanged, 1 2 14.00 authorisation");
 }
 
 TEST_CASE("Too many changes make a pour wait, but not those of other beers", "[assignment]") {

@@ -10,7 +10,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 
 namespace tapline::test {
 

@@ -81,7 +81,11 @@ TEST_CASE_METHOD(CopiedImage, "A copy resends acknowledged rows that central has
     CHECK(cursor_of(copy) == 0);
     image.acked = 0;
     CHECK(ack(test::send(settler, "tap-2", batch_of(copy))).acked_through == 4);
-    CHECK(pours() == 6);
+    CHECK(
+        pours() +
+            bar.number("SELECT count(*) FROM tapline.quarantine WHERE code = 'history_lapse'") ==
+        6
+    );
 }
 
 TEST_CASE_METHOD(CopiedImage, "Equal hardware gets a new id only with another sign of a copy") {

@@ -6,8 +6,8 @@
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/search.hpp"
 #include "central/ingest/reconcile/late_pours.hpp"
+#include "central/ingest/settle/book.hpp"
 #include "central/ingest/settle/recovery/carry.hpp"
-#include "central/ingest/settle/rows.hpp"
 #include "tests/pg/ingest/outage_fixture.hpp"
 #include "tests/support/within.hpp"
 
@@ -290,7 +290,7 @@ TEST_CASE("A refused pour that an import has stored as unpaid can be resolved", 
     row.hash = &sent.rows.front().hash;
     row.pour = &sent.rows.front().pour;
     row.time = &sent.rows.front().time;
-    row.decision = Rejection{"legacy_unpaid", "the backend refused this pour"};
+    row.outcome.decision = Rejection{"legacy_unpaid", "the backend refused this pour"};
     REQUIRE(settle::keep_rows(f.session, {row}) == 1);
     CHECK(settle::find_quarantined(f.session, 1).code == "legacy_unpaid");
     f.resolve_all();

@@ -11,7 +11,7 @@
 #include "central/ingest/reconcile/days.hpp"
 #include "central/ingest/reconcile/journals.hpp"
 #include "central/ingest/reconcile/read_accounts.hpp"
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "common/error.hpp"
 #include "tests/pg/ingest/bar.hpp"
 #include "tests/support/pg_cluster.hpp"

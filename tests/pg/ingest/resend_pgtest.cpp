@@ -1,4 +1,4 @@
-// After a restore, a pour is charged as it was the first time, waits, or is shown.
+// After a restore, a pour is charged as it was the first time, as people have answered, or waits.
 #include <chrono>
 #include <optional>
 #include <string>
@@ -15,7 +15,7 @@
 #include "central/ingest/settle/quarantine/lost_entries.hpp"
 #include "central/ingest/settle/quarantine/quarantine.hpp"
 #include "central/ingest/settle/quarantine/quarantine_estimate.hpp"
-#include "central/ingest/settle/recovery/gaps.hpp"
+#include "central/ingest/settle/recovery/gap_close.hpp"
 #include "common/error.hpp"
 #include "common/system/clock.hpp"
 #include "tests/pg/ingest/bar.hpp"
@@ -40,6 +40,7 @@ struct RestoreFixture {
 
     RestoreFixture() {
         furnish(bar);
+        session.run("UPDATE cards SET created_at = '2026-01-01'");
         journal.hello(session);
         other.hello(session);
         session.run("UPDATE tapline.journal SET reported_at = now() - interval '3 hours'");
@@ -122,6 +123,47 @@ struct RestoreFixture {
         return settle::list_gaps(session, settle::GapFilter::unseen);
     }
 
+    /// Each change happened between these numbers of minutes ago.
+    std::vector<settle::Lapse> close_gap(
+        const std::vector<std::pair<int, int>>& spans = {}, std::vector<settle::Lapse> unknown = {}
+    ) {
+        const auto& rules = *tapline::bar::choose_rules(session).rules;
+        const auto review = settle::review_gap(session, rules);
+        settle::GapAnswers answers{{}, std::move(unknown), "anna"};
+        constexpr std::int64_t minute_us = 60'000'000;
+        const std::int64_t now_us = review.period.until_us;
+        for (const auto& [from, until] : spans) {
+            answers.times.emplace_back(settle::Interval{
+                now_us - (from * minute_us), now_us - (until * minute_us)});
+        }
+        REQUIRE(answers.times.size() <= review.changes.size());
+        answers.times.resize(review.changes.size());
+        for (const auto& lost : settle::list_lost_entries(session)) {
+            answers.lost_keys.insert(lost.key);
+        }
+        pg::Transaction transaction(session);
+        auto found = settle::close_gap(session, rules, review, answers);
+        transaction.commit();
+        return found;
+    }
+
+    void open_gap() {
+        settle::record_restore(session, bar.text("SELECT now() - interval '2 hours'"));
+    }
+
+    /// Delivers a new pour of the other tap. Returns its guest, keg and amount, or why it waits.
+    std::string fate(int minutes_ago, const char* card = "8c5efc0c") {
+        const wire::Batch batch = add_pour(other, minutes_ago, card);
+        const wire::Ack answer = ack(deliver(batch));
+        return !answer.quarantined.empty()
+                   ? answer.quarantined[0].code
+                   : bar.text(fmt::format(
+                         "SELECT concat_ws(' ', right(guest_id::text, 1), right(keg_id::text, 1), "
+                         "amount_charged) FROM pours WHERE client_tx_id = 'tap-2-{}'",
+                         batch.last_seq
+                     ));
+    }
+
     std::int64_t waiting_id() { return bar.number("SELECT quarantine_id FROM tapline.quarantine"); }
 
     settle::MoveResult retry() { return settle::retry_quarantined(session, waiting_id(), anna); }
@@ -148,7 +190,6 @@ TEST_CASE_METHOD(RestoreFixture, "A pour keeps its charge through two restores",
         check_first_charge();
         CHECK(flags(journal) == "{resent}");
         REQUIRE(gaps().size() == 1);
-        CHECK(settle::list_gap_pours(session, gaps()[0].id, 10).total == 0);
     }
 }
 
@@ -232,7 +273,7 @@ TEST_CASE_METHOD(RestoreFixture, "A resent pour waits for its visit or the mark"
     if (reopened) {
         later.visit(3, 2, "8c5efc0c", "now");
     } else {
-        settle::mark_gap_seen(session, gaps().at(0).id, "anna");
+        close_gap();
     }
     CHECK(retry().outcome == "settled");
     CHECK(bar.balance_cents(2) == 9'550);
@@ -261,7 +302,7 @@ TEST_CASE_METHOD(RestoreFixture, "A resolved pour gets evidence with its release
     check_first_charge();
 }
 
-TEST_CASE_METHOD(RestoreFixture, "A resent pour without valid evidence is listed", "[resend]") {
+TEST_CASE_METHOD(RestoreFixture, "A resent pour without valid evidence waits", "[resend]") {
     wire::Batch batch = pour_after_backup();
     restore();
     say_hello(journal, 1);
@@ -273,72 +314,240 @@ TEST_CASE_METHOD(RestoreFixture, "A resent pour without valid evidence is listed
         session.run("UPDATE tapline.evidence_key SET secret = sha256(secret)");
     }
     batch = acknowledged(batch);
-    CHECK(flags(journal) == "{resent,history_lost}");
+    CHECK(bar.quarantined_code() == "history_lapse");
     CHECK(gaps().at(0).missing_rows == 1);
     CHECK(gaps().at(0).outstanding_rows == 0);
-    CHECK(settle::list_gap_pours(session, gaps().at(0).id, 0).total == 1);
-    restore();
-    static_cast<void>(deliver(batch));
-    CHECK(flags(journal) == "{resent,history_lost}");
-}
-
-TEST_CASE_METHOD(RestoreFixture, "A pour that runs during a gap's mark isn't flagged", "[resend]") {
-    const auto [duration_ms, restored, expected] =
-        GENERATE(table<std::int64_t, std::string, std::string>(
-            {{50'000, "1 hour", "{}"},
-             {5'000, "1 hour", "{history_lost}"},
-             {50'000, "20 seconds", "{history_lost}"}}
-        ));
-    // The gap was marked 15 s ago, and the pour began 35 s before that.
-    session.query(
-        "INSERT INTO tapline.gap (lost_from, lost_until, seen_at) "
-        "VALUES (now() - interval '2 hours', now() - $1::interval, now() - interval '15 seconds')",
-        restored
-    );
-    RawPour row = pour(1, "running", 100);
-    const auto ended = system_clock().now_utc() - std::chrono::milliseconds(50'000 - duration_ms);
-    set(row, "recorded_at", Text{format_utc(ended)});
-    set(row, "duration_ms", duration_ms);
-    set(row, "card_uid", Text{"8c5efc0c"});
-    set(row, "price_cents", std::monostate{});
-    journal.add(std::move(row));
-    static_cast<void>(deliver(journal.batch(1, 1)));
-    CHECK(flags(journal) == expected);
-}
-
-TEST_CASE_METHOD(RestoreFixture, "Pours are flagged from a gap's start to its mark", "[resend]") {
-    settle::record_restore(session, bar.text("SELECT now() - interval '2 hours'"));
-    static_cast<void>(deliver(add_pour(journal, 150)));
-    static_cast<void>(deliver(add_pour(journal, 90)));
-    const std::int64_t id = gaps().at(0).id;
-    CHECK(settle::mark_gap_seen(session, id, "anna"));
-    CHECK_FALSE(settle::mark_gap_seen(session, id, "boris"));
-    CHECK_THROWS_AS(settle::mark_gap_seen(session, id + 1, "anna"), Error);
-    session.run("UPDATE tapline.gap SET seen_at = now() - interval '30 minutes'");
-    static_cast<void>(deliver(add_pour(journal, 45)));
-    static_cast<void>(deliver(add_pour(journal, 15)));
-    CHECK(flags(journal, 1) == "{}");
-    CHECK(flags(journal, 2) == "{history_lost}");
-    CHECK(flags(journal, 3) == "{history_lost}");
-    CHECK(flags(journal, 4) == "{}");
-    CHECK(gaps().empty());
-    const auto listed = settle::list_gap_pours(session, id, 1);
-    CHECK(listed.total == 2);
-    CHECK(listed.first.size() == 1);
+    CHECK(retry().code == "history_lapse");
+    CHECK_THROWS_AS(settle::write_off_quarantined(session, waiting_id(), anna), Error);
+    session.query("UPDATE cards SET guest_id = $1::uuid", guest_id(2));
+    session.query("UPDATE taps SET keg_id = $1::uuid", keg_id(2));
+    close_gap({{90, 90}, {80, 70}});
+    CHECK(retry().outcome == "settled");
+    check_first_charge();
+    CHECK(flags(journal) == "{resent}");
 }
 
 TEST_CASE_METHOD(
-    RestoreFixture, "A pour that came before the gap was known is listed", "[resend]"
+    RestoreFixture, "A closed gap charges by its answers, except within their spans", "[resend]"
 ) {
-    pour_after_backup();
-    restore();
-    static_cast<void>(deliver(add_pour(other, 50)));
+    add_guest_and_keg();
+    const std::string revision = GENERATE("0001", "0002", "0016");
+    if (revision != "0001") {
+        raise_bar(session, revision);
+        LaterBar(session).visit(1, 1, "8c5efc0c", "2026-01-01");
+    }
+    open_gap();
+    CHECK(fate(150) == "history_lapse");
+    CHECK(fate(0) == "history_lapse");
+    if (revision != "0001") {
+        session.run("UPDATE visits SET status = 'closed', closed_at = now()");
+        LaterBar(session).visit(2, 2, "8c5efc0c", "now");
+    }
+    if (revision != "0016") {
+        session.query("UPDATE cards SET guest_id = $1::uuid", guest_id(2));
+    }
+    session.run("UPDATE taps SET keg_id = NULL");
+    session.query("UPDATE taps SET keg_id = $1::uuid", keg_id(2));
+    session.run("UPDATE beverages SET sell_price_per_liter = 20 WHERE sell_price_per_liter = 14");
+    CHECK(close_gap({{100, 90}, {70, 60}, {40, 30}}).empty());
     CHECK(gaps().empty());
-    CHECK(problem(deliver(add_pour(journal, 1))).code == "gap");
-    const auto listed = settle::list_gap_pours(session, gaps().at(0).id, 10).first;
-    REQUIRE(listed.size() == 1);
-    CHECK(listed[0].journal_id == other.id());
-    CHECK_FALSE(listed[0].flagged);
+    CHECK(fate(150) == "1 1 4.50");
+    CHECK(fate(110) == "1 1 4.50");
+    CHECK(fate(95) == "history_lapse");
+    CHECK(fate(80) == "2 1 4.50");
+    CHECK(fate(65) == "history_lapse");
+    CHECK(fate(50) == "2 2 14.00");
+    CHECK(fate(35) == "history_lapse");
+    CHECK(fate(20) == "2 2 20.00");
+}
+
+TEST_CASE_METHOD(
+    RestoreFixture, "A card that a gap lost has no holder before its handover", "[resend]"
+) {
+    add_guest_and_keg();
+    open_gap();
+    bar.card("ffffffff", 2);
+    close_gap({{60, 60}}, {{"cards", "8C5EFC0C"}});
+    CHECK(fate(150) == "1 1 4.50");
+    CHECK(fate(150, "ffffffff") == "history_lapse");
+    CHECK(fate(90, "ffffffff") == "history_lapse");
+    CHECK(fate(30, "ffffffff") == "2 1 4.50");
+    CHECK(fate(20) == "history_lapse");
+}
+
+TEST_CASE_METHOD(RestoreFixture, "Answers that contradict each other change nothing", "[resend]") {
+    add_guest_and_keg();
+    open_gap();
+    session.query("UPDATE taps SET keg_id = $1::uuid", keg_id(2));
+    session.query("UPDATE taps SET keg_id = $1::uuid", keg_id(1));
+    CHECK_THROWS_AS(close_gap({{30, 30}, {60, 60}}), Error);
+    CHECK_THROWS_AS(close_gap({{200, 200}}), Error);
+    REQUIRE(gaps().size() == 1);
+    close_gap({{60, 60}, {30, 30}});
+    CHECK(fate(45) == "1 2 14.00");
+    CHECK(fate(15) == "1 1 4.50");
+}
+
+TEST_CASE_METHOD(
+    RestoreFixture, "A resent pour reveals a change that nobody entered again", "[resend]"
+) {
+    const bool loses_entries = GENERATE(false, true);
+    if (!loses_entries) {
+        add_guest_and_keg();
+    }
+    take_backup();
+    if (loses_entries) {
+        add_guest_and_keg();
+    }
+    hand_over();
+    const wire::Batch batch = acknowledged(add_pour(journal, 60));
+    restore();
+    if (GENERATE(false, true)) {
+        static_cast<void>(deliver(batch));
+        CHECK(close_gap().size() == 2);
+    } else {
+        open_gap();
+        close_gap();
+        static_cast<void>(deliver(batch));
+    }
+    CHECK(fate(50) == "history_lapse");
+}
+
+TEST_CASE_METHOD(
+    RestoreFixture, "Only a guest who was entered again stands for a lost one", "[resend]"
+) {
+    const bool is_new = GENERATE(false, true);
+    if (!is_new) {
+        bar.guest(3, 10'000);
+    }
+    session.run("UPDATE tapline.balance_change SET began_at = '2026-01-01'");
+    take_backup();
+    bar.guest(2, 10'000);
+    session.query("UPDATE cards SET guest_id = $1::uuid", guest_id(2));
+    session.run("DELETE FROM tapline.card_guest_history");
+    const wire::Batch batch = acknowledged(add_pour(journal, 60));
+    restore();
+    static_cast<void>(deliver(batch));
+    if (is_new) {
+        bar.guest(3, 10'000);
+    }
+    session.query("UPDATE cards SET guest_id = $1::uuid", guest_id(3));
+    CHECK(close_gap({{90, 90}}).empty() == is_new);
+    static_cast<void>(retry());
+    CHECK(bar.balance_cents(3) == (is_new ? 9'550 : 10'000));
+}
+
+TEST_CASE_METHOD(
+    RestoreFixture, "A change that is entered after the review keeps a gap open", "[resend]"
+) {
+    add_guest_and_keg();
+    open_gap();
+    const auto& rules = *tapline::bar::choose_rules(session).rules;
+    const auto review = settle::review_gap(session, rules);
+    session.query("UPDATE cards SET guest_id = $1::uuid", guest_id(2));
+    const pg::Transaction transaction(session);
+    CHECK_THROWS_WITH(
+        settle::close_gap(session, rules, review, {}), Catch::Contains("a change was entered")
+    );
+}
+
+TEST_CASE_METHOD(RestoreFixture, "A dump that another tool has restored opens a gap", "[resend]") {
+    settle::watch_for_restore(session);
+    session.run("VACUUM FULL FREEZE tapline.restore_watch");
+    CHECK(fate(10) == "1 1 4.50");
+    SECTION("into a new database") {
+        take_backup();
+        restore();
+    }
+    SECTION("into the same one") {
+        session.run("UPDATE tapline.restore_watch SET only_row = true");
+    }
+    CHECK(fate(5) == "history_lapse");
+    settle::watch_for_restore(session);
+    settle::watch_for_restore(session);
+    REQUIRE(gaps().size() == 1);
+    close_gap();
+    CHECK(fate(0) == "1 1 4.50");
+}
+
+TEST_CASE_METHOD(
+    RestoreFixture, "A brief gap holds only its minute, until a resent pour shows more", "[resend]"
+) {
+    take_backup();
+    const wire::Batch batch = acknowledged(add_pour(journal, 60));
+    restore();
+    session.run(
+        "INSERT INTO tapline.gap (lost_from, is_brief) VALUES (now() - interval '120.5 minutes', "
+        "true)"
+    );
+    CHECK(fate(120) == "history_lapse");
+    CHECK(fate(110) == "1 1 4.50");
+    static_cast<void>(deliver(batch));
+    settle::watch_for_restore(session);
+    CHECK(fate(0) == "history_lapse");
+}
+
+TEST_CASE_METHOD(
+    RestoreFixture, "A pour keeps its decision whichever journal brings it again", "[resend]"
+) {
+    add_guest_and_keg();
+    static_cast<void>(deliver(add_pour(journal, 60, "ffffffff")));
+    const int way = GENERATE(0, 1, 2);
+    if (way == 1) {
+        settle::write_off_quarantined(session, waiting_id(), anna);
+    } else if (way == 2) {
+        settle::Override instead;
+        instead.card_uid = "8c5efc0c";
+        instead.volume_ml = 500;
+        test::resolve_quarantined(session, waiting_id(), instead, anna);
+    }
+    bar.card("ffffffff", 2);
+    const std::int64_t left_ml = bar.keg_volume_ml(1);
+    RawPour again = journal.rows().at(0);
+    set(again, "short_id", Text{"OTHER"});
+    other.add(again);
+    CHECK(ack(deliver(other.batch(1, 1))).quarantined.empty());
+    again.seq = 2;
+    set(again, "volume_ml", std::int64_t{999});
+    other.add(again);
+    CHECK(ack(deliver(other.batch(2, 2))).quarantined.at(0).code == "conflict");
+    CHECK(bar.balance_cents(2) == 10'000);
+    CHECK(bar.keg_volume_ml(1) == left_ml);
+}
+
+TEST_CASE_METHOD(
+    RestoreFixture, "An error is the pour's fault unless every pour gets it", "[resend]"
+) {
+    for (const std::int64_t number : {2, 3}) {
+        const std::string card = fmt::format("c{}", number);
+        bar.card(card, 1);
+        session.query(
+            "INSERT INTO tapline.sample (revision, slot, raw) VALUES ('j0001', $1::int, "
+            "convert_to($2, 'UTF8'))",
+            number,
+            wire::encode_row(add_pour(other, 5, card.c_str()).rows.at(0))
+        );
+    }
+    const std::string condition =
+        GENERATE("NEW.volume_ml < 150", "NEW.card_uid = '8c5efc0c'", "true");
+    session.run(fmt::format(
+        "CREATE FUNCTION public.refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE "
+        "EXCEPTION 'no' USING ERRCODE = '45000'; END $$;"
+        "CREATE TRIGGER refuse BEFORE INSERT ON pours FOR EACH ROW WHEN ({}) EXECUTE FUNCTION "
+        "public.refuse()",
+        condition
+    ));
+    RawPour small = pour(1, "small", 40);
+    set(small, "card_uid", Text{"8c5efc0c"});
+    journal.add(std::move(small));
+    const wire::Batch batch = journal.all();
+    if (condition == "true") {
+        CHECK_THROWS_WITH(deliver(batch, true), Catch::Contains("refuse every pour"));
+        CHECK(bar.number("SELECT count(*) FROM tapline.quarantine") == 0);
+    } else {
+        CHECK(ack(deliver(batch, true)).quarantined.at(0).code == "settle_error/45000");
+    }
+    CHECK(bar.balance_cents(1) == 10'000);
 }
 
 TEST_CASE_METHOD(RestoreFixture, "Devices that report the same loss share one gap", "[resend]") {
@@ -348,7 +557,7 @@ TEST_CASE_METHOD(RestoreFixture, "Devices that report the same loss share one ga
     const settle::Gap first = gaps().at(0);
     const bool marked = GENERATE(false, true);
     if (marked) {
-        settle::mark_gap_seen(session, first.id, "anna");
+        close_gap();
     }
     say_hello(journal, 1);
     say_hello(other, 1);

@@ -28,6 +28,8 @@ SENT_WITHIN_S = 30
 SENT_AFTER_APPROVAL_S = 120  # A Pi that waits for approval asks about once a minute.
 RECORDS_WITHIN_S = 90
 CUT_SHOWN_WITHIN_S = 120
+WAITING_IN_LAPSE = """SELECT quarantine_id, client_tx_id FROM tapline.quarantine
+WHERE code = 'history_lapse' AND state = 'waiting'"""
 
 
 @dataclass
@@ -511,32 +513,22 @@ class Life:
 
     def fill_gap(self) -> None:
         server = self.server
-        gap = re.search(r"pours seen --gap \d+", server.run("tapline-central status").text)
-        assert gap, "the loss isn't announced"
+        assert "gap close" in server.run("tapline-central status").text, "the loss isn't announced"
         self.model.enter_again()
         self.retire_again()
         self.pour_everywhere(1)
         self.wait_for_pis()
-        self.operator.run("tapline-central quarantine retry --all")
+        self.server.must("tapline-central gap close --unknown all --yes")
         self.operator.follow(server.run("tapline-central quarantine list").text)
-        self.review_charges()
-        for command in (gap[0], "quarantine retry --all", "pours seen --flag history_lost"):
-            self.operator.run(f"tapline-central {command}")
 
     def review_charges(self) -> None:
-        """Staff correct only the charges that the runbook shows them, so any other wrong one fails the model."""
+        """Staff know the pours that wait in a gap."""
         if not (self.was_restored and self.model.charges):
             return
-        for row in self.model.stored_pours():
-            pour_id = str(row["client_tx_id"])
+        for number, pour_id in self.server.cluster.rows(WAITING_IN_LAPSE):
             pour = self.model.pours[pour_id]
-            if row["volume_ml"] == 0 or pour.is_charged_as(row):
-                continue
-            flags = "history_lost resent" if pour.is_amended else "history_lost"
-            if pour_id in self.server.must(f"tapline-central pours list --id {pour_id} --flag {flags} --json"):
-                self.server.must(f"tapline-central pours amend {pour_id} --guest {key(1, pour.guest)} --keg {pour.keg}"
-                                 f" --amount {pour.volume_ml * pour.cents_per_ml / 100:.2f} --reason gap")
-                pour.is_amended = True
+            self.server.must(f"tapline-central quarantine resolve {number} --guest {key(1, pour.guest)}"
+                             f" --keg {pour.keg} --price {pour.cents_per_ml * 10} --reason gap")
 
     def repeat_refunds(self) -> None:
         for pour_id in sorted(self.to_be_refunded & self.settled()):

@@ -24,7 +24,6 @@ class Pour:
     volume_ml: int
     values: dict[str, object]
     is_refunded: bool = False
-    is_amended: bool = False
     may_be_lost: bool = False  # its only card was taken away, and then a backup without it was restored
 
     @property

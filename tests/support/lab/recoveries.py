@@ -23,7 +23,8 @@ class Recoveries(ReferenceBar):
         status = self.status()
         self.problems_before_deploying = {problem["kind"] for problem in status["problems"]}
         self.assertLessEqual(self.problems_before_deploying,
-                             {"gap", "flagged", "lost_deployment", "continuous_copy", "finding", "recovery_key_here"})
+                             {"gap", "quarantine", "flagged", "lost_deployment", "continuous_copy", "finding",
+                              "recovery_key_here"})
         if self.restored_backup():
             [(newest,)] = self.rows("SELECT max(backup_id) FROM tapline.backup WHERE copied_at IS NOT NULL")
             self.assertGreaterEqual(newest, self.restored_backup())

@@ -211,11 +211,12 @@ class ReferenceBar(unittest.TestCase):
         self.transcript, self.recovery_began, self.lost_top_ups = "", time.monotonic(), 0
 
     def wait_for_trade(self) -> None:
-        """Returns once each tap has settled a pour that is newer than everything before."""
+        """Returns once each tap has delivered a pour that is newer than everything before."""
         newest = [len(tap.pours) + 1 for tap in self.taps]
         wait_until(lambda: all(len(tap.pours) > n for tap, n in zip(self.taps, newest)), 60, "the taps pour")
         ids = [tap.pours[n]["client_tx_id"] for tap, n in zip(self.taps, newest)]
-        settled = f"SELECT FROM {self.pours_table()} WHERE client_tx_id IN {tuple(ids)}"
+        settled = (f"SELECT FROM {self.pours_table()} WHERE client_tx_id IN {tuple(ids)} UNION ALL SELECT"
+                   f" FROM tapline.quarantine WHERE code = 'history_lapse' AND client_tx_id IN {tuple(ids)}")
         wait_until(lambda: len(self.rows(settled)) == len(ids), 360, "their pours settle", 0.2)
 
     def rows(self, statement: str) -> list[tuple[Any, ...]]:
@@ -239,9 +240,8 @@ class ReferenceBar(unittest.TestCase):
             self.lost_top_ups = self.till.enter_again()
             self.till.start()
 
-    def mark_gap(self, step: Step) -> None:
-        advised = re.findall(r"--gap \d+", self.transcript)[-1]
-        self.take_step(Step(step.title, [command.replace("--gap 1", advised) for command in step.commands], step.shown))
+    def close_gap(self, step: Step) -> None:
+        self.take_step(step, answers=[("What else may have changed", "")] if self.charges else [])
 
     def finish_with_all_well(self, step: Step) -> None:
         """The page allows the checks some minutes."""
@@ -261,7 +261,7 @@ class ReferenceBar(unittest.TestCase):
 
     def recovery_steps(self) -> dict[str, Callable[[Step], object]]:
         """For follow(), in each runbook that fills a gap."""
-        return {"Look": self.look_and_enter_again, "Mark": self.mark_gap, "Take a backup": self.finish_with_all_well}
+        return {"Look": self.look_and_enter_again, "Close": self.close_gap, "Take a backup": self.finish_with_all_well}
 
     def read_page_as_staff(self, path: str) -> str:
         url = "https://127.0.0.1:8444"

@@ -228,6 +228,11 @@ class Stage:
             0.1,
         )
 
+    def close_gap(self, timeout_s=90):
+        """For a restore that has lost only pours: the taps send them, and the operator confirms the rest."""
+        self.wait_quiet(timeout_s)
+        self.verb("gap", "close", "--rest", "entered", "--yes")
+
     def unsettled_text(self):
         """The database is removed when the test ends, so this has to say which rows differ."""
         settled = self.settled()

@@ -126,16 +126,19 @@ void settle_added_values(
     ValuesByPour values;
     std::vector<PourValues> booked;
     for (const SettleRow& row : rows) {
-        const auto* duplicate = std::get_if<Duplicate>(&*row.decision);
-        const bool is_booked = std::holds_alternative<Charge>(*row.decision) || row.claims_booking;
+        const auto* duplicate = std::get_if<Duplicate>(&row.outcome.decision);
+        const bool is_booked =
+            std::holds_alternative<Charge>(row.outcome.decision) || row.outcome.claims_booking;
         if (is_booked && !row.added_values().empty()) {
-            booked.push_back({row.pour->value().client_tx_id, row.pour_id, row.added_values()});
+            booked.push_back(
+                {row.pour->value().client_tx_id, row.outcome.pour_id, row.added_values()}
+            );
         }
         if (row.raw->more.empty()) {
             continue;
         }
         if (is_booked) {
-            collect_values(values[row.pour_id], row.raw->more);
+            collect_values(values[row.outcome.pour_id], row.raw->more);
         } else if (duplicate != nullptr && !duplicate->pour_id.empty()) {
             // The bar may have edited its row since, so a duplicate isn't copied into it.
             collect_values(values[duplicate->pour_id], row.raw->more);

@@ -26,9 +26,9 @@ WHERE NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.pour_id = i.pour_id OFFS
 constexpr int booked_pours_columns = 10;
 
 std::map<std::string, PriorBooking> read_booked_rows(
-    pg::Session& session, const bar::Rules& rules, const std::vector<const SettleRow*>& rows
+    pg::Session& session, const bar::Rules& rules, const std::vector<BookedRow>& rows
 ) {
-    const std::string pour_ids = pg::array_literal(rows, &SettleRow::pour_id);
+    const std::string pour_ids = pg::array_literal(rows, &BookedRow::pour_id);
     std::map<std::string, PriorBooking> bookings;
     for (const auto row : bar::ask(session, rules.booked_pours, booked_pours_columns, pour_ids)) {
         PriorBooking booking;
@@ -63,11 +63,12 @@ void limit_pending_times(std::vector<SettleRow>& rows) {
             continue;
         }
         const CardAtTap key{*row.journal_id, pour->card_uid, pour->tap_id};
-        if (row.prior_booking || row.reopened_us) {
-            used_us[key] = row.prior_booking ? row.prior_booking->authorised_us : *row.reopened_us;
+        if (row.found.prior_booking || row.found.reopened_us) {
+            used_us[key] = row.found.prior_booking ? row.found.prior_booking->authorised_us
+                                                   : *row.found.reopened_us;
         }
         if (const auto used = used_us.find(key); used != used_us.end()) {
-            row.latest_pending_us = used->second + clock_margin_us;
+            row.found.latest_pending_us = used->second + clock_margin_us;
         }
     }
 }
@@ -80,7 +81,7 @@ bool is_same_pour(const SettleRow& row, const ExistingPour& existing) {
 }  // namespace
 
 std::map<std::string, PriorBooking> read_prior_bookings(
-    pg::Session& session, const bar::Rules& rules, const std::vector<const SettleRow*>& rows
+    pg::Session& session, const bar::Rules& rules, const std::vector<BookedRow>& rows
 ) {
     if (rows.empty() || rules.booked_pours.empty()) {
         return {};
@@ -88,12 +89,12 @@ std::map<std::string, PriorBooking> read_prior_bookings(
     auto stored = read_booked_rows(session, rules, rows);
     const RetentionLimits limits = read_retention_limits(session);
     pg::ArrayBuilder pour_ids, times;
-    for (const SettleRow* row : rows) {
-        const auto booking = stored.find(row->pour_id);
+    for (const auto& [pour_id, row] : rows) {
+        const auto booking = stored.find(pour_id);
         const std::string& card_uid = row->pour->value().card_uid;
         if (booking != stored.end() &&
             !is_closed_or_erased(session, limits, card_uid, booking->second.booked_us)) {
-            pour_ids.text(row->pour_id);
+            pour_ids.text(pour_id);
             times.timestamp_us(booking->second.booked_us);
         }
     }
@@ -114,23 +115,22 @@ void find_prior_bookings(
     std::vector<Facts>& facts,
     const DecideOptions& options
 ) {
-    std::vector<const SettleRow*> known;
+    std::vector<BookedRow> known;
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const auto& existing = facts[i].existing;
-        if (existing && !rows[i].decision && !facts[i].foreign_tap &&
+        if (existing && !rows[i].found.is_known && !facts[i].foreign_tap &&
             is_same_pour(rows[i], *existing)) {
-            rows[i].pour_id = existing->pour_id;
-            known.push_back(&rows[i]);
+            known.push_back({existing->pour_id, &rows[i]});
         }
     }
     auto bookings = read_prior_bookings(session, rules, known);
     pg::ArrayBuilder refused;
-    for (const SettleRow* candidate : known) {
+    for (const auto& [pour_id, candidate] : known) {
         const auto i = static_cast<std::size_t>(candidate - rows.data());
         // If an id stands twice among the rows, the second one stays a duplicate.
-        auto booking = bookings.extract(std::exchange(rows[i].pour_id, ""));
+        auto booking = bookings.extract(pour_id);
         if (booking && !booking.mapped().refused) {
-            rows[i].prior_booking = std::move(booking.mapped());
+            rows[i].found.prior_booking = std::move(booking.mapped());
         } else if (booking && !rules.reopen_refused.empty()) {
             facts[i].existing.reset();
             // An old unpaid pour waits for an operator, and keeps its row meanwhile.
@@ -138,7 +138,7 @@ void find_prior_bookings(
             const bool is_new = legacy_status.value_or("new") == "new" && !rows[i].hold_back;
             if (is_new || options.operator_decided) {
                 refused.text(booking.key());
-                rows[i].reopened_us = booking.mapped().authorised_us;
+                rows[i].found.reopened_us = booking.mapped().authorised_us;
             }
         }
     }

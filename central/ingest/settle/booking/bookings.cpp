@@ -77,9 +77,9 @@ void claim_bookings(
     pg::ArrayBuilder pour_ids, ids, cards;
     std::int64_t claims = 0;
     for (std::size_t i = 0; i < rows.size(); ++i) {
-        if (rows[i].claims_booking) {
+        if (rows[i].outcome.claims_booking) {
             const auto& pour = rows[i].pour->value();
-            pour_ids.text(rows[i].pour_id);
+            pour_ids.text(rows[i].outcome.pour_id);
             ids.text(pour.client_tx_id);
             cards.text(facts[i].card_uid.value_or(pour.card_uid));
             ++claims;

@@ -35,7 +35,7 @@ const CleanPour& pour_of(const SettleRow& row) {
 }
 
 const Charge& charge_of(const SettleRow& row) {
-    return std::get<Charge>(*row.decision);
+    return std::get<Charge>(row.outcome.decision);
 }
 
 /// Two instances insert in one order, so they wait for each other's ids instead of deadlocking.
@@ -53,7 +53,7 @@ void assign_pour_ids(const Charged& fresh) {
     const SystemClock clock;
     auto pour_ids = new_pour_ids(fresh.size(), clock.now_utc().time_since_epoch().count());
     for (std::size_t i = 0; i < fresh.size(); ++i) {
-        fresh[i]->pour_id = std::move(pour_ids[i]);
+        fresh[i]->outcome.pour_id = std::move(pour_ids[i]);
     }
 }
 
@@ -72,7 +72,7 @@ pg::Pending write_pours(
     for (const auto* row : charged) {
         const auto& pour = pour_of(*row);
         const auto& charge = charge_of(*row);
-        pour_ids.text(row->pour_id);
+        pour_ids.text(row->outcome.pour_id);
         ids.text(pour.client_tx_id);
         charge.guest_id.empty() ? guests.null() : guests.text(charge.guest_id);
         cards.text(charge.card_uid);
@@ -124,7 +124,7 @@ Charged take_their_keys(const pg::Result& inserted, const Charged& charged) {
         if (key.empty()) {
             left_out.push_back(row);
         } else {
-            row->pour_id = key.mapped();
+            row->outcome.pour_id = key.mapped();
         }
     }
     return left_out;
@@ -150,7 +150,7 @@ Charged insert_pours(pg::Session& session, const bar::Rules& rules, const Charge
         done.insert(row.text(0));
     }
     for (auto* row : charged) {
-        if (!done.contains(row->pour_id)) {
+        if (!done.contains(row->outcome.pour_id)) {
             left_out.push_back(row);
         }
     }
@@ -195,18 +195,18 @@ Charged compare_left_out(pg::Session& session, const bar::Rules& rules, const Ch
             absent.push_back(row);
             continue;
         }
-        row->decision = compare_existing(pour_of(*row), found->second);
-        row->pour_id = found->second.pour_id;
+        row->outcome.decision = compare_existing(pour_of(*row), found->second);
+        row->outcome.pour_id = found->second.pour_id;
     }
     return absent;
 }
 
 /// The backend may have booked a pour after its facts were read. The next try finds that booking.
 void refuse_new_bookings(pg::Session& session, const bar::Rules& rules, const Charged& displaced) {
-    std::vector<const SettleRow*> duplicates;
+    std::vector<BookedRow> duplicates;
     for (const SettleRow* row : displaced) {
-        if (std::holds_alternative<Duplicate>(*row->decision)) {
-            duplicates.push_back(row);
+        if (std::holds_alternative<Duplicate>(row->outcome.decision)) {
+            duplicates.push_back({row->outcome.pour_id, row});
         }
     }
     if (!read_prior_bookings(session, rules, duplicates).empty()) {
@@ -258,7 +258,7 @@ void insert_or_compare(pg::Session& session, const bar::Rules& rules, const Char
 }
 
 bool is_before_opening(const SettleRow* row) {
-    return row->prior_booking && row->prior_booking->before_opening;
+    return row->outcome.prior_booking && row->outcome.prior_booking->before_opening;
 }
 
 /// Either all of the rows are from before the opening, or none.
@@ -271,7 +271,7 @@ void insert_receipts(pg::Session& session, const Charged& charged) {
     pg::ArrayBuilder earliest, latest, bases;
     for (const auto* row : charged) {
         const auto& charge = charge_of(*row);
-        pour_ids.text(row->pour_id);
+        pour_ids.text(row->outcome.pour_id);
         journals.plain(*row->journal_id);
         epochs.integer(row->epoch);
         seqs.integer(row->raw->seq);
@@ -318,7 +318,7 @@ void insert_receipts(pg::Session& session, const Charged& charged) {
 void tell_bar(pg::Session& session, const bar::SqlStatement& tell, const Charged& charged) {
     pg::ArrayBuilder paid, tails;
     for (const auto* row : charged) {
-        paid.text(row->pour_id);
+        paid.text(row->outcome.pour_id);
         tails.integer(pour_of(*row).tail_volume_ml);
     }
     // PostgreSQL takes no parameter that a text doesn't name.
@@ -335,10 +335,8 @@ void backdate_late_pours(pg::Session& session, const bar::Rules& rules, const Ch
     }
     pg::ArrayBuilder pour_ids, times;
     for (const auto* row : charged) {
-        pour_ids.text(row->pour_id);
-        times.timestamp_us(
-            row->authorised_us ? row->authorised_us : row->best_time().assignment_us()
-        );
+        pour_ids.text(row->outcome.pour_id);
+        times.timestamp_us(row->best_time().assignment_us());
     }
     pg::enqueue(session, rules.backdate, pour_ids, times);
 }
@@ -348,7 +346,7 @@ void reject_empty_sessions(pg::Session& session, const bar::Rules& rules, Charge
     pg::ArrayBuilder pour_ids;
     for (const auto* row : charged) {
         if (charge_of(*row).volume_ml == 0 && charge_of(*row).amount_cents == 0) {
-            pour_ids.text(row->pour_id);
+            pour_ids.text(row->outcome.pour_id);
         }
     }
     if (pour_ids.empty() || rules.reject_empty.empty()) {
@@ -358,7 +356,9 @@ void reject_empty_sessions(pg::Session& session, const bar::Rules& rules, Charge
     for (const auto row : bar::ask(session, rules.reject_empty, 1, pour_ids)) {
         rejected.emplace(row.text(0));
     }
-    std::erase_if(charged, [&](const SettleRow* row) { return rejected.contains(row->pour_id); });
+    std::erase_if(charged, [&](const SettleRow* row) {
+        return rejected.contains(row->outcome.pour_id);
+    });
 }
 
 std::map<std::string, Draw> draws_of(const Charged& charged) {
@@ -465,7 +465,7 @@ bool book_rows(pg::Session& session, const bar::Rules& rules, std::vector<Settle
     sort_by_id(rows);
     assign_pour_ids(rows);
     for (SettleRow* row : rows) {
-        row->booked = true;
+        row->outcome.booked = true;
     }
     return rows.empty() || insert_pours(session, rules, rows).empty();
 }
@@ -473,7 +473,7 @@ bool book_rows(pg::Session& session, const bar::Rules& rules, std::vector<Settle
 void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<SettleRow>& rows) {
     Charged charged;
     for (auto& row : rows) {
-        if (std::holds_alternative<Charge>(*row.decision)) {
+        if (std::holds_alternative<Charge>(row.outcome.decision)) {
             charged.push_back(&row);
         }
     }
@@ -483,20 +483,20 @@ void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<Sett
     sort_by_id(charged);
     Charged authorised, fresh;
     for (auto* row : charged) {
-        if (row->prior_booking) {
+        if (row->outcome.prior_booking) {
             continue;
         }
-        if (row->claims_booking) {
-            correct_booking(session, rules, row->pour_id, charge_of(*row));
-        } else if (!row->booked) {
-            (row->authorised ? authorised : fresh).push_back(row);
+        if (row->outcome.claims_booking) {
+            correct_booking(session, rules, row->outcome.pour_id, charge_of(*row));
+        } else if (!row->outcome.booked) {
+            (row->outcome.authorised ? authorised : fresh).push_back(row);
         }
     }
     assign_pour_ids(fresh);
     fill_pours(session, rules, authorised);
     insert_or_compare(session, rules, fresh);
     std::erase_if(charged, [](const SettleRow* row) {
-        return !std::holds_alternative<Charge>(*row->decision);
+        return !std::holds_alternative<Charge>(row->outcome.decision);
     });
     stop_after_queue(session, "settle.inserted");
     Charged before_opening;
@@ -505,14 +505,16 @@ void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<Sett
     insert_receipts(session, before_opening);
     insert_receipts(session, charged);
     refuse_new_bookings(session, rules, fresh);
-    std::erase_if(charged, [](const SettleRow* row) { return row->prior_booking.has_value(); });
+    std::erase_if(charged, [](const SettleRow* row) {
+        return row->outcome.prior_booking.has_value();
+    });
     if (charged.empty()) {
         return;
     }
     queue_draws(session, rules, draws_of(charged));
     queue_charges(session, rules, sums_cents(charged));
     // A corrected booking keeps its date, and correct_booking() has told the till.
-    std::erase_if(charged, [](const SettleRow* row) { return row->claims_booking; });
+    std::erase_if(charged, [](const SettleRow* row) { return row->outcome.claims_booking; });
     backdate_late_pours(session, rules, charged);
     reject_empty_sessions(session, rules, charged);
     if (!rules.tell.empty() && !charged.empty()) {

@@ -12,7 +12,7 @@
 #include "central/db/pg/pipeline.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 #include "central/ingest/settle/core/tap_session.hpp"
 
 namespace tapline::settle {

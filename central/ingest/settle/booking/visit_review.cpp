@@ -23,7 +23,8 @@ WHERE journal_id = $1::uuid ORDER BY epoch DESC, seq DESC LIMIT 1
 std::optional<TapSession> tap_session_of(
     const SettleRow& row, const Facts& facts, const DecideOptions& options
 ) {
-    if (row.decision || !facts.tap_status || (facts.foreign_tap && !options.operator_decided)) {
+    if (row.found.is_known || !facts.tap_status ||
+        (facts.foreign_tap && !options.operator_decided)) {
         return std::nullopt;
     }
     const auto* clean = row.clean_pour();
@@ -229,7 +230,7 @@ class VisitReviewer {
         for (const std::size_t i : own) {
             RowReview& row = review.rows[row_of_[i]];
             row.match.authorisation_booked |=
-                authorisation.first_us > rows_[row_of_[i]].latest_pending_us;
+                authorisation.first_us > rows_[row_of_[i]].found.latest_pending_us;
             // Only its pending row can bring a lock to a person's notice if the Pi stays dead.
             const bool is_interrupted = rows_[row_of_[i]].is_interrupted();
             row.keep_lock =

@@ -34,7 +34,7 @@ struct VisitReview {
     std::vector<std::pair<std::size_t, ReportedFlow>> interrupted;
 };
 
-/// Call it before anything is written. Rows that already have a decision are left out.
+/// Call it before anything is written. Rows that are known are left out.
 [[nodiscard]] VisitReview review_visits(
     pg::Session& session,
     const FoundFacts& found,

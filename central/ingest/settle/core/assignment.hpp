@@ -13,7 +13,7 @@ enum class Basis {
     unchanged,       ///< payer, keg and price were the same throughout the pour's interval
     only_candidate,  ///< for the rest of the interval the card had no holder or the tap no keg
     tap_price,       ///< the amount that the tap recorded fits only this candidate
-    authorisation,   ///< the bar's authorisation of the pour fits only this candidate
+    authorisation,   ///< only in receipts of 0.5.0 and earlier
     guessed,         ///< there were several candidates, and the settings ask for a guess
     by_operator,
     first_charge,  ///< the pour was resent with evidence of its first charge

@@ -21,7 +21,7 @@ inline constexpr Flags flag_legacy = 512;             ///< was in the journal at
 inline constexpr Flags flag_resolved = 1024;          ///< an operator decided
 inline constexpr Flags flag_price_from_journal = 2048;  ///< price_cents was charged
 inline constexpr Flags flag_resent = 4096;  ///< sent again because the database had lost it
-/// Charged by cards, kegs and prices whose changes a gap may have lost (gaps.hpp).
+/// Only in receipts of 0.5.0 and earlier, which charged by history that a gap had lost.
 inline constexpr Flags flag_history_lost = 8192;
 /// With flag_legacy, the tap's old sync loop had sent it there.
 inline constexpr Flags flag_booked_by_backend = 16384;

@@ -6,29 +6,23 @@
 namespace tapline::settle {
 
 Fault classify(std::string_view sqlstate) noexcept {
-    static constexpr std::array<std::string_view, 11> row_classes{
-        "0A", "21", "22", "23", "2F", "38", "39", "42", "44", "54", "P0"};
-    static constexpr std::array<std::string_view, 6> session_classes{
-        "08", "25", "28", "3D", "53", "58"};
-    if (sqlstate.empty()) {
+    // 26, 34 and XX are about our own statements and the server's health.
+    static constexpr std::array<std::string_view, 11> session_states{
+        "08", "25", "26", "28", "34", "3D", "53", "57P", "58", "F0", "XX"};
+    static constexpr std::array<std::string_view, 5> wait_states{
+        "40", "55006", "55P03", "57", "72"};
+    const auto matches = [sqlstate](std::string_view start) { return sqlstate.starts_with(start); };
+    if (sqlstate.empty() || std::ranges::any_of(session_states, matches)) {
         return Fault::session;
     }
-    const auto state_class = sqlstate.substr(0, 2);
-    if (std::ranges::contains(row_classes, state_class)) {
-        return Fault::row;
-    }
-    // 57P01–57P05: the server is going away. 57014, a cancelled statement, only waits.
-    const bool going_away = sqlstate.substr(0, 3) == "57P";
-    if (going_away || std::ranges::contains(session_classes, state_class)) {
-        return Fault::session;
-    }
-    return Fault::wait;
+    return std::ranges::any_of(wait_states, matches) ? Fault::wait : Fault::row;
 }
 
 Fault classify(const Error& error) noexcept {
     // ON CONFLICT without its unique index, which somebody has dropped.
     if (error.sqlstate() == "42P10" || error.code() == "unknown_schema" ||
-        error.code() == "missing_grants" || error.code() == "bad_rules") {
+        error.code() == "missing_grants" || error.code() == "bad_rules" ||
+        error.code() == "every_pour_fails") {
         return Fault::schema;
     }
     if (error.code() == "insufficient_privilege" || error.code() == "statement_unfit") {

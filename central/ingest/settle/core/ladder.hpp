@@ -15,9 +15,8 @@ enum class Fault {
     schema,   ///< no settling rules fit the bar's tables: all come again, the session stays
 };
 
-/// sqlstate: PostgreSQL, Appendix A. Classes 21, 22, 23, 0A, 2F, 38, 39, 42, 44 and P0 are a row's;
-/// 08, 25, 28, 3D, 53, 57P, 58 and an empty one are the session's; the rest waits alone, so that a
-/// code nobody thought of can't stop the whole fleet.
+/// An SQLSTATE (PostgreSQL, Appendix A) that isn't known to pass by itself is the row's fault, so
+/// that a code of the bar's own can't stop a tap. outage.hpp tells whether every pour gets it.
 [[nodiscard]] Fault classify(std::string_view sqlstate) noexcept;
 [[nodiscard]] Fault classify(const Error& error) noexcept;
 

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 
 namespace tapline::settle {
 

@@ -87,38 +87,6 @@ inline constexpr pg::Statement find_shapes{
     " WHERE c.status = 'retired' OR b.place IS NULL OR b.place < m.place"
     " OR NOT $3::int BETWEEN w.min_version AND w.max_version"};
 
-// $1 pour_id -> the rows that these pours were settled from. Keys of the bar have whatever type it
-// gives them: a parameter takes that of the column beside it.
-inline constexpr pg::Statement find_receipt_rows{
-    "settle_origins",
-    "SELECT r.pour_id, r.journal_id, r.row_hash, r.epoch FROM tapline.receipt r"
-    " WHERE r.pour_id = ANY ($1)"};
-
-// $1 journal_id: two epochs of one journal are settled one after the other, so that each sees what
-// became of a row in the other
-inline constexpr pg::Statement lock_journals{
-    "settle_lockjour",
-    "SELECT pg_advisory_xact_lock(hashtextextended(j.id, 8386107590299353090)) FROM ("
-    " SELECT DISTINCT i.id::text AS id FROM unnest($1::uuid[]) AS i(id) ORDER BY 1 OFFSET 0) j"};
-
-// $1 journal_id, $2 seq, $3 row_hash -> ord, pour that this very row was settled as in whatever
-// epoch, code and detail of the quarantine that it waits in, whether an operator has settled it
-inline constexpr pg::Statement find_settled_before{
-    "settle_before",
-    "SELECT i.ord, r.pour_id, q.code, q.detail, d.journal_id IS NOT NULL"
-    " FROM unnest($1::uuid[], $2::bigint[], $3::bytea[])"
-    " WITH ORDINALITY AS i(journal_id, seq, row_hash, ord)"
-    " LEFT JOIN LATERAL (SELECT t.pour_id FROM tapline.cursor c"
-    "  JOIN tapline.receipt t ON t.journal_id = c.journal_id AND t.epoch = c.epoch"
-    "  AND t.seq = i.seq AND t.row_hash = i.row_hash"
-    "  WHERE c.journal_id = i.journal_id LIMIT 1) r ON true"
-    " LEFT JOIN tapline.quarantine q"
-    "  ON q.journal_id = i.journal_id AND q.row_hash = i.row_hash"
-    " LEFT JOIN LATERAL (SELECT e.journal_id FROM tapline.quarantine_decision e"
-    "  WHERE e.journal_id = i.journal_id AND e.row_hash = i.row_hash"
-    "  AND e.outcome IN ('settled', 'duplicate') LIMIT 1) d ON true"
-    " WHERE r.pour_id IS NOT NULL OR q.code IS NOT NULL OR d.journal_id IS NOT NULL"};
-
 // $1 pour_id … $18 basis. Inside coalesce a parameter takes the type of the bar's keys. In FROM,
 // unnest would first copy each array into a tuple store.
 inline constexpr pg::Statement insert_receipts{"settle_receipts", R"sql(
@@ -155,11 +123,6 @@ FROM unnest($1::uuid[], $2::bigint[], $3::bigint[], $4::bytea[], $5::text[], $6:
 WHERE NOT EXISTS (SELECT FROM tapline.quarantine_decision d
     WHERE d.journal_id = i.journal_id AND d.row_hash = i.row_hash AND d.outcome IN ('settled', 'duplicate'))
 ON CONFLICT (journal_id, row_hash) DO NOTHING
-)sql"};
-
-// $1 pour_id -> the card (NULL: unchanged) and volume that these pours had before any correction
-inline constexpr pg::Statement find_uncorrected{"settle_uncorrected", R"sql(
-SELECT c.pour_id, c.card_uid, c.old_volume_ml FROM tapline.correction c WHERE c.pour_id = ANY ($1::text[]) AND c.number = 1
 )sql"};
 
 // $1 journal_id, $2 epoch, $3 cursor, $4 hash, $5 revision

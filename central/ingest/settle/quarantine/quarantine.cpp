@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "central/ingest/settle/assign_rows.hpp"
 #include "central/ingest/settle/booking/added_values.hpp"
 #include "central/ingest/settle/core/closed_period.hpp"
 #include "central/ingest/settle/core/journal_shapes.hpp"
@@ -16,7 +17,6 @@
 #include "central/ingest/settle/quarantine/salvaged_twin.hpp"
 #include "central/ingest/settle/recovery/resend.hpp"
 #include "central/ingest/settle/rows.hpp"
-#include "central/ingest/settle/times/assign_rows.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
@@ -121,10 +121,10 @@ SettlingAttempt settle_item(
     // To the operator, a booking that stands is a pour that was paid already.
     const SettleRow& row = rows[0];
     return {
-        row.prior_booking ? Duplicate{row.pour_id} : *row.decision,
-        row.pour_id,
-        row.matched_booking,
-        row.earlier_decision};
+        row.outcome.prior_booking ? Duplicate{row.outcome.pour_id} : row.outcome.decision,
+        row.outcome.pour_id,
+        row.found.hand_booking,
+        row.outcome.earlier_decision};
 }
 
 /// What was decided when the pour seemed interrupted stands, so only the rest is charged.
@@ -288,15 +288,6 @@ std::vector<Candidate> candidates_of(
         return {};  // what is left of the history may name the wrong guest or price
     }
     return find_candidates(session, row, options);
-}
-
-bool is_poured_in_gap(pg::Session& session, std::int64_t id) {
-    const auto item = find_waiting_row(session, id);
-    if (!item) {
-        return false;
-    }
-    const auto pour = repaired_pour(*item, {});
-    return may_be_from_gap(session, settle_row_of(*item, pour, item->time));
 }
 
 Preview retry_locked_row(

@@ -82,17 +82,14 @@ struct Override {
 };
 
 /// The charges that a waiting pour could get, oldest first; several if it is in doubt. Empty if it
-/// can't be charged as it is, or no longer waits. Only reads, also inside a transaction.
+/// can't be charged as it is, lies in a lapse, or no longer waits. Only reads, also inside a
+/// transaction.
 [[nodiscard]] std::vector<Candidate> candidates_of(
     pg::Session& session,
     std::int64_t id,
     const OperatorWord& word = {},
     const Override& instead = {}
 );
-
-/// Whether the pour waits, and a restore may have lost the card holders, kegs and prices of its
-/// time.
-[[nodiscard]] bool is_poured_in_gap(pg::Session& session, std::int64_t id);
 
 /// A booking by hand that may be for a waiting pour.
 struct MatchedBooking {

@@ -43,16 +43,20 @@ CheckedPour pour_without_card(
     return repaired_pour(item, instead);
 }
 
-std::vector<Keg> possible_kegs(
-    pg::Session& session, const WaitingRow& item, const CleanPour& pour
-) {
-    const bar::Rules& rules = *bar::choose_rules(session).rules;
+PourScope scope_of(const WaitingRow& item, const CleanPour& pour) {
     const PourTime& time = item.time;
     const Interval interval =
         time.latest_us ? Interval{time.earliest_us.value_or(no_lower_bound), *time.latest_us}
                        : Interval{time.poured_us, time.poured_us};
-    const PourScope scope{pour.card_uid, pour.tap_id, interval};
-    std::vector<Probe> probes{{pour.card_uid, pour.tap_id, interval.until_us}};
+    return {pour.card_uid, pour.tap_id, interval};
+}
+
+std::vector<Keg> possible_kegs(
+    pg::Session& session, const WaitingRow& item, const CleanPour& pour
+) {
+    const bar::Rules& rules = *bar::choose_rules(session).rules;
+    const PourScope scope = scope_of(item, pour);
+    std::vector<Probe> probes{{pour.card_uid, pour.tap_id, scope.interval.until_us}};
     std::vector<Facts> answers;
     bar::with_settings(session, [&] {
         for (const std::int64_t at_us :

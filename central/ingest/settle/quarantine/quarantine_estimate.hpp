@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "central/ingest/settle/quarantine/quarantine_row.hpp"
+#include "central/ingest/settle/times/timeline.hpp"
 
 namespace tapline::settle {
 
@@ -16,6 +17,8 @@ namespace tapline::settle {
     std::optional<std::int64_t> tap_id,
     std::optional<std::int64_t> volume_ml
 );
+
+[[nodiscard]] PourScope scope_of(const WaitingRow& item, const CleanPour& pour);
 
 /// Returns the priced kegs that were on the pour's tap during its interval, with repetitions.
 [[nodiscard]] std::vector<Keg> possible_kegs(

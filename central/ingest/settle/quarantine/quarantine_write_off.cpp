@@ -14,6 +14,7 @@
 #include "central/ingest/settle/quarantine/quarantine_estimate.hpp"
 #include "central/ingest/settle/quarantine/quarantine_row.hpp"
 #include "central/ingest/settle/quarantine/salvaged_twin.hpp"
+#include "central/ingest/settle/times/lapse_query.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/salvage_note.hpp"
@@ -58,12 +59,19 @@ bool may_be_deducted(
 }
 
 /// Returns "" if the tap had no keg.
-std::string keg_to_write_off(pg::Session& session, const WaitingRow& item, const CleanPour& pour) {
+std::string keg_to_write_off(
+    pg::Session& session, const bar::Rules& rules, const WaitingRow& item, const CleanPour& pour
+) {
     const auto archived_us = read_retention_limits(session).archived_through_us;
     const auto earliest_us =
         item.time.latest_us ? item.time.earliest_us : item.time.assignment_us();
     if (archived_us && earliest_us <= archived_us) {
         throw_keg_uncertain(item, "the history of its time has been archived");
+    }
+    const PourScope scope = scope_of(item, pour);
+    const auto lapses = LapseQuery(session, rules, scope.interval.from_us, true).get();
+    if (lapsed_parts(lapses, scope, {}).keg) {
+        throw_keg_uncertain(item, "the history of its time has a lapse");
     }
     std::set<std::string> keys;
     for (const Keg& keg : possible_kegs(session, item, pour)) {
@@ -131,7 +139,7 @@ MoveResult deduct_written_off(
     if (item.code == "tap_not_yours" && !options.tap_id && options.keg_id.empty()) {
         throw_keg_uncertain(item, "its device may have reported the wrong tap number");
     }
-    result.keg_id = options.keg_id.empty() ? keg_to_write_off(session, item, *pour)
+    result.keg_id = options.keg_id.empty() ? keg_to_write_off(session, rules, item, *pour)
                                            : lock_named_keg(session, rules, options.keg_id);
     if (!result.keg_id.empty()) {
         draw_kegs(session, rules, {{result.keg_id, Draw{result.volume_ml, item.time.poured_us}}});

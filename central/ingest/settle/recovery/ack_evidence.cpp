@@ -88,7 +88,7 @@ std::vector<wire::ChargeEvidence> sign_batch(
 ) {
     const std::size_t first = batch.rows.size() - settled.size();
     const auto from_other_epoch = [](const SettleRow& row) {
-        return row.many_epochs && std::holds_alternative<Duplicate>(*row.decision);
+        return row.many_epochs && std::holds_alternative<Duplicate>(row.outcome.decision);
     };
     std::map<RowHash, FirstCharge> earlier;
     if (first > 0 || std::ranges::any_of(settled, from_other_epoch)) {
@@ -99,7 +99,7 @@ std::vector<wire::ChargeEvidence> sign_batch(
     for (std::size_t i = 0; i < batch.rows.size(); ++i) {
         const RowHash& hash = batch.rows[i].hash;
         const auto* charge =
-            i < first ? nullptr : std::get_if<Charge>(&*settled[i - first].decision);
+            i < first ? nullptr : std::get_if<Charge>(&settled[i - first].outcome.decision);
         std::string bytes;
         if (charge != nullptr) {
             bytes = signer.sign(batch.batch.journal_id, hash, to_first_charge(*charge));

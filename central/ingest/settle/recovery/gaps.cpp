@@ -8,9 +8,7 @@
 #include "central/db/compat/fleet_terms.hpp"
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/row_copy.hpp"
-#include "central/ingest/settle/core/flags.hpp"
-#include "central/ingest/settle/core/hold_guard.hpp"
-#include "common/error.hpp"
+#include "central/ingest/settle/times/lapse_query.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
@@ -28,7 +26,7 @@ constexpr std::string_view list_gaps_sql = R"sql(
 SELECT g.gap_id, g.cause,
     to_char(g.lost_from AT TIME ZONE 'UTC', f.iso), to_char(g.lost_until AT TIME ZONE 'UTC', f.iso),
     to_char(g.noticed_at AT TIME ZONE 'UTC', f.iso), g.seen_by, to_char(g.seen_at AT TIME ZONE 'UTC', f.iso),
-    n.journals, least(coalesce(n.missing, 0), 1e18)::bigint, least(coalesce(n.outstanding, 0), 1e18)::bigint
+    n.journals, least(coalesce(n.missing, 0), 1e18)::bigint, least(coalesce(n.outstanding, 0), 1e18)::bigint, g.is_brief
 FROM tapline.gap g
 CROSS JOIN (SELECT 'YYYY-MM-DD"T"HH24:MI:SS"Z"' AS iso) f
 CROSS JOIN LATERAL (
@@ -40,22 +38,10 @@ WHERE g.cause IN ('restore', 'device') AND (g.seen_at IS NULL OR $1::boolean)
 ORDER BY g.gap_id DESC LIMIT $2::bigint
 )sql";
 
-constexpr std::string_view mark_gap_sql = R"sql(
-UPDATE tapline.gap SET seen_by = $2::text, seen_at = clock_timestamp() WHERE gap_id = $1::bigint AND seen_at IS NULL
-)sql";
-
-// $1 gap, $2 limit, $3 flag_resent, $4 flag_history_lost, $5 flag_resolved. The margin covers
-// transactions that had looked for gaps just before this one was recorded.
-constexpr std::string_view gap_pours_sql = R"sql(
-SELECT count(*) OVER (), r.journal_id, r.epoch, r.seq, r.pour_id, r.guest_id, (r.amount * 100)::bigint,
-    r.flags & $3::int <> 0, r.flags & $4::int <> 0
-FROM tapline.gap g
-JOIN tapline.receipt r ON r.settled_at >= (SELECT lost_from FROM tapline.gap WHERE gap_id = $1::bigint)
-WHERE g.gap_id = $1::bigint AND CASE WHEN r.flags & $4::int <> 0
-    THEN (r.earliest_at > g.seen_at) IS NOT TRUE
-    ELSE r.flags & ($3::int | $5::int) = 0 AND coalesce(r.latest_at, r.settled_at) >= g.lost_from
-        AND r.settled_at <= least(g.lost_until + interval '1 minute', g.seen_at) END
-ORDER BY r.settled_at, r.journal_id, r.seq LIMIT $2::bigint
+constexpr std::string_view gap_periods_sql = R"sql(
+SELECT (extract(epoch FROM g.lost_from) * 1000000)::bigint, (extract(epoch FROM g.seen_at) * 1000000)::bigint,
+    (extract(epoch FROM g.lost_until) * 1000000)::bigint
+FROM tapline.gap g WHERE g.cause IN ('restore', 'device')
 )sql";
 
 // An import moves a journal's cursor, although the device stays silent. A journal that had a
@@ -103,7 +89,8 @@ WHERE ($3::bigint > coalesce(k.own, 0) OR $4::bigint > k.highest) AND NOT EXISTS
 constexpr std::string_view extend_gap_sql = R"sql(
 UPDATE tapline.gap
 SET lost_until = CASE WHEN $2::boolean OR $1::timestamptz >= lost_until THEN clock_timestamp() ELSE lost_until END,
-    lost_from = CASE WHEN cause = 'device' AND $1::timestamptz > noticed_at - interval '1 hour'
+    is_brief = is_brief AND ($2::boolean OR $1::timestamptz >= lost_until) IS NOT TRUE,
+    lost_from = CASE WHEN cause = 'device' AND NOT is_brief AND $1::timestamptz > noticed_at - interval '1 hour'
         THEN least(lost_from, $1::timestamptz) ELSE lost_from END
 WHERE gap_id = (SELECT max(gap_id) FROM tapline.gap WHERE seen_at IS NULL)
 RETURNING gap_id
@@ -121,6 +108,35 @@ INSERT INTO tapline.gap (cause, lost_from)
 VALUES ($2::text, least(now(), coalesce($1::timestamptz, (SELECT max(begun_at) FROM tapline.backup),
     (SELECT min(first_seen) FROM tapline.controller))))
 RETURNING gap_id
+)sql";
+
+// $1 a gap that a device has just revealed. A promoted standby has every commit until the last that
+// it replayed, and nothing was lost once it took over. Its WAL writer started then; a role that
+// can't see that has the next receipt, or this moment.
+constexpr std::string_view note_promotion_sql = R"sql(
+UPDATE tapline.gap g SET is_brief = true, lost_from = r.replayed_at
+FROM pg_last_xact_replay_timestamp() AS r (replayed_at)
+WHERE g.gap_id = $1::bigint AND g.lost_from <= r.replayed_at AND r.replayed_at + interval '1 minute' > least(g.lost_until,
+    (SELECT min(a.backend_start) FROM pg_stat_activity a WHERE a.backend_type = 'walwriter'),
+    (SELECT min(t.settled_at) FROM tapline.receipt t WHERE t.settled_at > r.replayed_at))
+)sql";
+
+// {0} is unrecorded_restore_sql. A gap stops being brief if a resent pour shows that more was lost.
+constexpr std::string_view watch_for_restore_sql = R"sql(
+WITH restored AS ({0}),
+extended AS (
+    UPDATE tapline.gap g SET is_brief = false,
+        lost_until = CASE WHEN g.lost_until < (SELECT seen_at FROM restored) THEN clock_timestamp() ELSE g.lost_until END
+    WHERE g.seen_at IS NULL AND (EXISTS (TABLE restored) OR g.is_brief AND EXISTS (
+        SELECT FROM tapline.gap_journal j JOIN tapline.receipt r USING (journal_id, epoch)
+        WHERE j.gap_id = g.gap_id AND r.seq > j.after_seq AND r.seq <= j.through_seq AND r.earliest_at > g.lost_from + interval '1 minute'))),
+opened AS (
+    INSERT INTO tapline.gap (lost_from) SELECT seen_at FROM restored WHERE NOT EXISTS (SELECT FROM tapline.gap WHERE seen_at IS NULL))
+INSERT INTO tapline.restore_watch (stored_by, seen_at)
+SELECT pg_current_xact_id()::xid::text || ' ' || d.oid, clock_timestamp() FROM pg_database d
+WHERE d.datname = current_database()
+    AND (EXISTS (TABLE restored) OR NOT EXISTS (SELECT FROM tapline.restore_watch WHERE seen_at > now() - interval '1 minute'))
+ON CONFLICT (only_row) DO UPDATE SET stored_by = excluded.stored_by, seen_at = excluded.seen_at
 )sql";
 
 constexpr std::string_view insert_missing_rows_sql = R"sql(
@@ -179,24 +195,6 @@ std::string describe_gap(const Gap& gap) {
     );
 }
 
-bool mark_gap_seen(pg::Session& session, std::int64_t id, const std::string& who) {
-    pg::Transaction transaction(session);
-    begin_writing(session);
-    if (session.query(mark_gap_sql, id, who).affected() > 0) {
-        transaction.commit();
-        return true;
-    }
-    if (session.query("SELECT 1 FROM tapline.gap WHERE gap_id = $1::bigint", id).empty()) {
-        throw Error(
-            ErrorKind::usage,
-            "unknown_gap",
-            fmt::format("there is no gap {}", id),
-            "`tapline-central reconcile` lists the gaps"
-        );
-    }
-    return false;
-}
-
 std::vector<UnheardJournal> list_unheard_journals(pg::Session& session) {
     return pg::decode_all<UnheardJournal>(session.run(compat::fleet_sql(unheard_journals_sql)));
 }
@@ -224,20 +222,6 @@ std::string describe_unheard_devices(
     );
 }
 
-GapPours list_gap_pours(pg::Session& session, std::int64_t id, std::int64_t limit) {
-    GapPours pours;
-    // The total comes with the rows, so one is read even if none is wanted.
-    const std::int64_t rows = std::max<std::int64_t>(limit, 1);
-    for (const pg::Row row :
-         session.query(gap_pours_sql, id, rows, flag_resent, flag_history_lost, flag_resolved)) {
-        pg::decode_into(row, pours.total, pours.first.emplace_back());
-    }
-    if (limit <= 0) {
-        pours.first.clear();
-    }
-    return pours;
-}
-
 void notice_gap(pg::Session& session, const AckClaim& claim) {
     const pg::Result found = session.exec(
         find_missing_rows, claim.journal_id, claim.epoch, claim.acked_through, claim.acked_before
@@ -253,6 +237,7 @@ void notice_gap(pg::Session& session, const AckClaim& claim) {
     }
     if (gap.empty()) {
         gap = session.query(insert_gap_sql, missing.last_contact, "device");
+        session.query(note_promotion_sql, gap[0].integer(0));
     }
     session.query(
         insert_missing_rows_sql,
@@ -279,6 +264,17 @@ void record_restore(pg::Session& restored, const std::string& backup_taken_at) {
         restored.query(insert_gap_sql, backup_taken_at, "restore");
     }
     transaction.commit();
+}
+
+void watch_for_restore(pg::Session& session) {
+    pg::Transaction transaction(session);
+    session.run(lock_gaps_sql);
+    session.run(fmt::format(watch_for_restore_sql, unrecorded_restore_sql));
+    transaction.commit();
+}
+
+std::vector<GapPeriod> read_gap_periods(pg::Session& session) {
+    return pg::decode_all<GapPeriod>(session.run(gap_periods_sql));
 }
 
 void expect_resends(pg::Session& failed, pg::Session& restored, bool charge_again) {

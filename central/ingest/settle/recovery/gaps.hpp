@@ -27,6 +27,7 @@ struct Gap {
     std::int64_t journals = 0;          ///< that have reported missing rows so far
     std::int64_t missing_rows = 0;      ///< acknowledged rows that the database lacked
     std::int64_t outstanding_rows = 0;  ///< those of them that haven't been resent yet
+    bool is_brief = false;              ///< under a minute was lost, so later pours go on
 };
 
 enum class GapFilter { unseen, all };
@@ -38,10 +39,14 @@ enum class GapFilter { unseen, all };
 /// Says in two sentences when the gap was and what may be missing.
 [[nodiscard]] std::string describe_gap(const Gap& gap);
 
-/// Records that `who` has entered the lost data again, so later pours are no longer flagged.
-/// Returns false if the gap was marked already. Throws Error{usage, "unknown_gap"} and
-/// Error{refused, "hold"}. Call it outside a transaction.
-bool mark_gap_seen(pg::Session& session, std::int64_t id, const std::string& who);
+/// In microseconds since 1970, from the start of a gap until it was closed.
+struct GapPeriod {
+    std::int64_t from_us = 0;
+    std::optional<std::int64_t> until_us;
+    std::int64_t restored_us = 0;  ///< from then on, the database has recorded everything again
+};
+
+[[nodiscard]] std::vector<GapPeriod> read_gap_periods(pg::Session& session);
 
 /// A journal in service that has been silent since a gap.
 struct UnheardJournal {
@@ -59,27 +64,6 @@ struct UnheardJournal {
     pg::Session& session, const std::string& device = {}, const std::string& journal_id = {}
 );
 
-/// A charge that may be wrong because of a gap.
-struct GapPour {
-    std::string journal_id;
-    std::int64_t epoch = 0;
-    Seq seq = 0;
-    std::string pour_id;
-    std::string guest_id;
-    std::int64_t amount_cents = 0;
-    bool resent = false;
-    bool flagged = false;  ///< false if it was settled before central knew of the gap
-};
-
-struct GapPours {
-    std::int64_t total = 0;
-    std::vector<GapPour> first;  ///< at most `limit`, in the order of settling
-};
-
-/// Returns the receipts with flag_history_lost since the gap began, and those that would have that
-/// flag if the gap had been known when they were settled.
-[[nodiscard]] GapPours list_gap_pours(pg::Session& session, std::int64_t id, std::int64_t limit);
-
 /// What a hello or a batch says about earlier acks.
 struct AckClaim {
     std::string journal_id;
@@ -94,6 +78,10 @@ void notice_gap(pg::Session& session, const AckClaim& claim);
 
 /// Records a gap from `backup_taken_at` (ISO 8601) until now, in a transaction of its own.
 void record_restore(pg::Session& restored, const std::string& backup_taken_at);
+
+/// Records a gap if another tool has restored this database from a dump, and leaves the mark that
+/// reveals the next such restore. Call it outside a transaction.
+void watch_for_restore(pg::Session& session);
 
 /// Tells the restored database of a rollback which rows devices will resend, so that they open no
 /// gap. With `charge_again`, their evidence is ignored. It also copies the gaps of `failed`. Call

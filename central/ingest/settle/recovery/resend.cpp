@@ -20,30 +20,19 @@ namespace {
 constexpr Flags inherited_warnings = flag_inactive_card | flag_inactive_guest | flag_price_differs |
                                      flag_booking_differs | flag_booked_during_hold;
 
-/// A longer duration is a tap's mistake, and must not hide a pour of the gap.
-constexpr std::int64_t max_running_pour_ms = 60'000;
-
 /// The rest of these say how the first charge was decided. All other flags are worked out again.
 constexpr Flags inherited_flags = inherited_warnings | flag_assignment_uncertain |
                                   flag_history_lost | flag_resolved | flag_price_from_journal;
 
 // $1 journals. Returns one row with the key even if there is no gap.
 constexpr pg::Statement find_key_and_gaps{"resend_gaps", R"sql(
-SELECT (SELECT k.secret FROM tapline.evidence_key k), g.gap_id,
-    coalesce((extract(epoch FROM g.lost_from) * 1000000)::bigint, 0), (extract(epoch FROM g.seen_at) * 1000000)::bigint,
-    coalesce((extract(epoch FROM g.lost_until) * 1000000)::bigint, 0),
-    j.journal_id, (g.cause IN ('rollback', 'charge_again')) IS TRUE, (g.cause = 'charge_again') IS TRUE,
+SELECT (SELECT k.secret FROM tapline.evidence_key k), j.journal_id,
+    (g.cause IN ('rollback', 'charge_again')) IS TRUE, (g.cause = 'charge_again') IS TRUE,
     coalesce(j.epoch, 0), coalesce(j.after_seq, 0), coalesce(j.through_seq, 0)
 FROM (SELECT) one
-LEFT JOIN tapline.gap g ON true
-LEFT JOIN tapline.gap_journal j ON j.gap_id = g.gap_id AND j.journal_id = ANY ($1::uuid[])
-ORDER BY g.gap_id DESC
-)sql"};
-
-constexpr pg::Statement find_unreliable_periods{"resend_periods", R"sql(
-SELECT (extract(epoch FROM g.lost_from) * 1000000)::bigint, (extract(epoch FROM g.seen_at) * 1000000)::bigint,
-    (extract(epoch FROM g.lost_until) * 1000000)::bigint
-FROM tapline.gap g WHERE g.cause IN ('restore', 'device')
+LEFT JOIN tapline.gap_journal j ON j.journal_id = ANY ($1::uuid[])
+LEFT JOIN tapline.gap g ON g.gap_id = j.gap_id
+ORDER BY j.gap_id DESC
 )sql"};
 
 // The epoch leaves out rows that have been waiting since an earlier epoch, and so were never lost.
@@ -55,26 +44,19 @@ WHERE q.journal_id = i.journal_id AND q.row_hash = i.row_hash AND q.epoch = i.ep
 
 struct WaitingResend {
     bool has_first_charge = false;
-    bool waits_for_visit = false;
+    bool has_lost_visit = false;  ///< and no gap is open, so nobody will open it again
     bool has_replaced_guest = false;
     FirstCharge first;  ///< its flags are those for the new receipt, and are always set
 };
 
 constexpr pg::Statement find_waiting_resend{"resend_recall", R"sql(
-SELECT q.first_charge IS NOT NULL, q.code = 'unknown_visit', q.first_charge ->> 'lost_guest_id' IS NOT NULL, c.guest_id, c.keg_id, c.visit_id,
+SELECT q.first_charge IS NOT NULL, q.code = 'unknown_visit' AND NOT EXISTS (SELECT FROM tapline.gap WHERE seen_at IS NULL),
+    q.first_charge ->> 'lost_guest_id' IS NOT NULL, c.guest_id, c.keg_id, c.visit_id,
     coalesce(c.volume_ml, 0), coalesce(c.amount_cents, 0), coalesce(c.price_cents_per_liter, 0), q.resend_flags
 FROM tapline.quarantine q
 LEFT JOIN LATERAL jsonb_to_record(q.first_charge)
     AS c(guest_id text, keg_id text, visit_id text, volume_ml bigint, amount_cents bigint, price_cents_per_liter bigint) ON true
 WHERE q.journal_id = $1::uuid AND q.row_hash = $2::bytea AND q.resend_flags IS NOT NULL
-)sql"};
-
-// Whether the row waited during a gap, which may have lost a decision on it. A row with a first
-// charge may itself have revealed the gap, and is then dated just before its end.
-constexpr pg::Statement find_wait_during_gap{"resend_waited", R"sql(
-SELECT EXISTS (SELECT FROM tapline.quarantine q, tapline.gap g
-    WHERE q.journal_id = $1::uuid AND q.row_hash = $2::bytea AND g.cause IN ('restore', 'device')
-    AND q.created_at <= CASE WHEN q.first_charge IS NULL THEN g.lost_until ELSE g.lost_from END)
 )sql"};
 
 std::string first_charge_json(const FirstCharge& first) {
@@ -85,24 +67,6 @@ std::string first_charge_json(const FirstCharge& first) {
         {"volume_ml", first.volume_ml},
         {"amount_cents", first.amount_cents},
         {"price_cents_per_liter", first.price_cents_per_liter}});
-}
-
-bool may_fall_within(const SettleRow& row, const std::vector<UnreliablePeriod>& periods) {
-    const PourTime& time = *row.time;
-    const auto* pour = row.clean_pour();
-    const std::int64_t length_ms = pour != nullptr ? pour->duration_ms.value_or(0) : 0;
-    const auto earliest_us = time.latest_us ? time.earliest_us : time.assignment_us();
-    const auto latest_us = time.latest_us ? time.latest_us : time.assignment_us();
-    return std::ranges::any_of(periods, [&](const UnreliablePeriod& period) {
-        // Whoever marks the gap vouches for the data of that moment, and so for a pour that may
-        // still be running then.
-        if (period.until_us && earliest_us > period.restored_us && latest_us &&
-            (*period.until_us - *latest_us) / 1'000 <= std::min(length_ms, max_running_pour_ms)) {
-            return false;
-        }
-        return latest_us.value_or(INT64_MAX) >= period.from_us &&
-               earliest_us.value_or(INT64_MIN) <= period.until_us.value_or(INT64_MAX);
-    });
 }
 
 std::string_view evidence_for_seq(const wire::Batch& batch, Seq seq) {
@@ -156,10 +120,6 @@ void prescribe_first_charge(
 
 }  // namespace
 
-std::vector<UnreliablePeriod> read_unreliable_periods(pg::Session& session) {
-    return pg::decode_all<UnreliablePeriod>(session.exec(find_unreliable_periods));
-}
-
 pg::Pending queue_key_and_gaps(pg::Session& session, const std::vector<const Prepared*>& batches) {
     pg::ArrayBuilder journals;
     for (const Prepared* batch : batches) {
@@ -170,16 +130,10 @@ pg::Pending queue_key_and_gaps(pg::Session& session, const std::vector<const Pre
 
 Resends::Resends(const pg::Result& key_and_gaps) {
     pg::Bytes secret;
-    std::optional<std::int64_t> previous_gap;
     for (const pg::Row row : key_and_gaps) {
-        std::optional<std::int64_t> gap;
-        UnreliablePeriod period;
         std::string journal_id;
         MissingRange range;
-        pg::decode_into(row, secret, gap, period, journal_id, range);
-        if (std::exchange(previous_gap, gap) != gap && !range.by_rollback) {
-            periods_.push_back(period);
-        }
+        pg::decode_into(row, secret, journal_id, range);
         if (!journal_id.empty()) {
             ranges_.emplace(std::move(journal_id), range);
         }
@@ -215,19 +169,13 @@ void Resends::prepare_row(SettleRow& row, const wire::Batch& batch) {
         row.extra_flags |= first->flags & inherited_flags;
         prescribe_first_charge(row, *first, false, {});
         first_charges_[row.raw] = std::move(*first);
-        return;
-    }
-    // A rollback has already told the operator what its resent pours will cost.
-    const bool expected = range != nullptr && range->by_rollback;
-    if ((row.was_acknowledged && !expected) || may_fall_within(row, periods_)) {
-        row.extra_flags |= flag_history_lost;
     }
 }
 
 void Resends::remember_waiting(pg::Session& session, const std::vector<SettleRow>& rows) const {
     pg::ArrayBuilder journals, epochs, hashes, flags, charges;
     for (const SettleRow& row : rows) {
-        if (!row.was_acknowledged || !std::holds_alternative<Rejection>(*row.decision)) {
+        if (!row.was_acknowledged || !std::holds_alternative<Rejection>(row.outcome.decision)) {
             continue;
         }
         journals.plain(*row.journal_id);
@@ -243,31 +191,19 @@ void Resends::remember_waiting(pg::Session& session, const std::vector<SettleRow
     }
 }
 
-bool may_be_from_gap(pg::Session& session, const SettleRow& row) {
-    return may_fall_within(row, read_unreliable_periods(session));
-}
-
 void recall_resend(
     pg::Session& session, SettleRow& row, bool operator_decided, RecalledParts parts
 ) {
     const auto stored = session.exec(find_waiting_resend, *row.journal_id, bytea_of(*row.hash));
     auto resend = stored.empty() ? WaitingResend{} : pg::decode<WaitingResend>(stored[0]);
-    const auto periods = read_unreliable_periods(session);
-    const auto is_open = [](const UnreliablePeriod& period) { return !period.until_us; };
-    // Nobody reopens the visit of a guest who has left, so marking the gap ends the wait for it.
-    if (resend.waits_for_visit && !operator_decided && std::ranges::none_of(periods, is_open)) {
+    if (resend.has_lost_visit && !operator_decided) {
         resend.first.visit_id.clear();
     }
-    Flags flags = resend.first.flags;
+    // 0.5.0 stored history_lost for a row that had no first charge.
+    const Flags flags = resend.first.flags & (resend.has_first_charge ? ~Flags{0} : flag_resent);
     if (resend.has_first_charge) {
         prescribe_first_charge(row, resend.first, operator_decided, parts);
         row.cleared_flags &= resend.has_replaced_guest ? ~flag_inactive_guest : ~Flags{0};
-    } else {
-        flags |= may_fall_within(row, periods) ? flag_history_lost : 0;
-    }
-    if (!periods.empty() && !operator_decided &&
-        session.exec(find_wait_during_gap, *row.journal_id, bytea_of(*row.hash))[0].boolean(0)) {
-        flags |= flag_history_lost;
     }
     // An operator who resolves a pour sees its charge, but not what the first one was flagged for.
     row.extra_flags |= operator_decided ? flags & (flag_resent | inherited_warnings) : flags;

@@ -1,5 +1,5 @@
 // Decides how a gap (gaps.hpp) affects a row. A resent row with valid evidence is charged as it was
-// the first time, or waits. Any other row that the gap may have misled is flagged.
+// the first time, or waits. Any other row is judged by the history (lapses.hpp).
 #pragma once
 
 #include <cstdint>
@@ -20,15 +20,6 @@ namespace tapline::settle {
 
 /// An operator had charged this resent pour with another volume than the tap recorded.
 inline constexpr std::string_view first_volume_differs_code = "first_volume_differs";
-
-/// Cards, kegs and prices may be out of date from the start of a gap until it is marked as seen.
-struct UnreliablePeriod {
-    std::int64_t from_us = 0;
-    std::optional<std::int64_t> until_us;
-    std::int64_t restored_us = 0;  ///< from then on, the database has recorded everything again
-};
-
-[[nodiscard]] std::vector<UnreliablePeriod> read_unreliable_periods(pg::Session& session);
 
 [[nodiscard]] pg::Pending queue_key_and_gaps(
     pg::Session& session, const std::vector<const Prepared*>& batches
@@ -62,13 +53,9 @@ class Resends {
     [[nodiscard]] const MissingRange* range_of(const SettleRow& row) const;
 
     std::optional<EvidenceSigner> signer_;
-    std::vector<UnreliablePeriod> periods_;
     std::multimap<std::string, MissingRange> ranges_;  ///< by journal, the newest gap first
     std::map<const RawPour*, FirstCharge> first_charges_;
 };
-
-/// Whether cards, kegs and prices may be out of date for the row's time.
-[[nodiscard]] bool may_be_from_gap(pg::Session& session, const SettleRow& row);
 
 /// The parts of a first charge that still apply. An operator who names another card or tap means
 /// another guest or keg.

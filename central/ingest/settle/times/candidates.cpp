@@ -51,42 +51,6 @@ bool CandidateSet::fits_tap_price(const Stretch& stretch) const {
             tap_amount_fits(pour_, price_of(*keg)));
 }
 
-bool CandidateSet::replace(std::vector<Stretch> remaining, Basis basis) {
-    if (std::ranges::none_of(remaining, can_be_charged)) {
-        return false;
-    }
-    if (is_in_doubt()) {
-        basis_ = basis;
-    }
-    stretches_ = std::move(remaining);
-    return true;
-}
-
-bool CandidateSet::narrow_by(const AuthorisedTime& authorised) {
-    // A later holder's pour may have lost its pending row, while an abandoned one is still there.
-    if (best(std::nullopt).facts.visit_id != authorised.visit_id) {
-        return false;
-    }
-    auto remaining = stretches_;
-    std::erase_if(remaining, [&authorised](const Stretch& stretch) {
-        return !stretch.interval.overlaps(authorised.interval) ||
-               (!stretch.is_unexamined && stretch.facts.visit_id != authorised.visit_id);
-    });
-    // If the tap was told the price of another time, the authorisation is a later pour's.
-    const auto fits = [this](const Stretch& stretch) { return fits_tap_price(stretch); };
-    const bool is_contradicted =
-        std::ranges::none_of(remaining, fits) && std::ranges::any_of(stretches_, fits);
-    if (is_contradicted || !replace(remaining, Basis::authorisation)) {
-        return false;
-    }
-    std::erase_if(remaining, [&](const Stretch& stretch) {
-        return !hides_candidates(stretch) &&
-               price_of(*stretch.facts.keg) != authorised.price_cents_per_liter;
-    });
-    replace(std::move(remaining), Basis::authorisation);
-    return true;
-}
-
 void CandidateSet::narrow_by_tap_price() {
     if (!tap_knew_price(pour_) || !is_in_doubt()) {
         return;
@@ -96,7 +60,8 @@ void CandidateSet::narrow_by_tap_price() {
         return !hides_candidates(stretch) && !fits_tap_price(stretch);
     });
     if (!std::ranges::all_of(remaining, hides_candidates)) {
-        replace(std::move(remaining), Basis::tap_price);
+        stretches_ = std::move(remaining);
+        basis_ = Basis::tap_price;
     }
 }
 

@@ -11,13 +11,6 @@
 
 namespace tapline::settle {
 
-/// The bar authorised the pour for this visit, at some moment of the interval.
-struct AuthorisedTime {
-    std::string visit_id;
-    Interval interval;
-    std::optional<std::int64_t> price_cents_per_liter;  ///< if it was authorised only once
-};
-
 struct Pricing {
     bool is_rounded = false;  ///< as by rounded_price()
     std::optional<std::int64_t>
@@ -29,8 +22,7 @@ class CandidateSet {
     /// `stretches` isn't empty. The pour must outlive the set.
     CandidateSet(const CleanPour& pour, Pricing pricing, std::vector<Stretch> stretches);
 
-    /// Evidence that fits no candidate is ignored. Returns whether it fits.
-    bool narrow_by(const AuthorisedTime& authorised);
+    /// An amount that fits no candidate is ignored.
     void narrow_by_tap_price();
 
     /// Distinct by guest, keg and amount; the earliest first.
@@ -50,7 +42,6 @@ class CandidateSet {
   private:
     [[nodiscard]] std::int64_t price_of(const Keg& keg) const;
     [[nodiscard]] bool fits_tap_price(const Stretch& stretch) const;
-    bool replace(std::vector<Stretch> remaining, Basis basis);
 
     const CleanPour& pour_;
     Pricing pricing_;

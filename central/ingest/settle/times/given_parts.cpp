@@ -162,14 +162,19 @@ class GivenParts {
         if (given_.basis != Basis::by_operator) {
             return std::nullopt;
         }
+        // `draw` refuses a key that no keg has.
+        if (given_.price_cents_per_liter) {
+            return Keg{given_.keg_id, "in_use", INT32_MAX, 0};
+        }
         throw Error(
             ErrorKind::usage,
             "no_keg_section",
             fmt::format(
-                "the settling rules {} have no section `keg`, so no other keg can be named",
+                "the settling rules {} have no section `keg`, so the price of another keg isn't "
+                "known",
                 rules_.name
             ),
-            "leave --keg out, or add the section: `tapline-central rules show bar_0001`"
+            "give --price too, with the price per litre"
         );
     }
 

@@ -13,7 +13,8 @@ namespace tapline::settle {
 
 /// Keeps the stretches that agree with `row.given`. A part that none of them has is looked up and
 /// put into all of them. Returns why the pour must wait if that part doesn't exist. Throws
-/// Error{usage, "no_keg_section"} if an operator names a keg that the rules can't look up.
+/// Error{usage, "no_keg_section"} if an operator names a keg that the rules can't look up, and no
+/// price.
 [[nodiscard]] std::optional<Rejection> apply_given_parts(
     pg::Session& session,
     const bar::Rules& rules,

@@ -19,14 +19,6 @@ namespace tapline::settle {
 /// Only the newest entries are read; a pour that may be older than those waits.
 inline constexpr int max_history_entries = 20'000;
 
-/// Where and when a pour may have started.
-struct PourScope {
-    std::string card_uid;  ///< as the bar's table spells it
-    std::int64_t tap_id = 0;
-    Interval interval;
-    std::int64_t latest_pending_us = INT64_MAX;  ///< as in SettleRow
-};
-
 class History {
   public:
     /// Runs one statement, and a second one if the bar has visits. `pours` isn't empty. What

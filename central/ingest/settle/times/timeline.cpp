@@ -15,10 +15,7 @@ constexpr std::size_t max_stretches = 4 * max_changes_per_pour;
 /// Returns `facts` as they would be without `change`; `before` are those just before it.
 Facts without_change(Facts facts, const HistoryChange& change, const Facts& before) {
     if (change.kind == ChangeKind::payer) {
-        facts.holder = before.holder;
-        facts.visit_id = before.visit_id;
-        facts.card_status = before.card_status;
-        return facts;
+        return with_payer_of(std::move(facts), before);
     }
     const bool same_keg = facts.keg && before.keg && facts.keg->keg_id == before.keg->keg_id;
     if (change.kind == ChangeKind::keg || same_keg) {
@@ -52,6 +49,13 @@ void add_stretches_before_commit(
 }
 
 }  // namespace
+
+Facts with_payer_of(Facts facts, const Facts& other) {
+    facts.holder = other.holder;
+    facts.visit_id = other.visit_id;
+    facts.card_status = other.card_status;
+    return facts;
+}
 
 Timeline::Timeline(
     Interval interval,

@@ -6,9 +6,10 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 #include <vector>
 
-#include "central/ingest/settle/core/decide.hpp"
+#include "central/ingest/settle/core/decision.hpp"
 
 namespace tapline::settle {
 
@@ -25,6 +26,16 @@ struct Interval {
         return from_us <= other.until_us && other.from_us <= until_us;
     }
 };
+
+/// Where and when a pour may have started.
+struct PourScope {
+    std::string card_uid;  ///< as the bar's table spells it
+    std::int64_t tap_id = 0;
+    Interval interval;
+    bool is_live = false;  ///< it has ended just now, so today's holder, keg and price are its own
+};
+
+[[nodiscard]] Facts with_payer_of(Facts facts, const Facts& other);
 
 enum class ChangeKind { payer, keg, price };
 

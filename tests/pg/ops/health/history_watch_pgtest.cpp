@@ -89,6 +89,12 @@ TEST_CASE("A bar with its own tables misses only a trigger that it had and that 
     CHECK(f.repair().empty());
 }
 
+TEST_CASE("A trigger whose column was renamed records nothing, and is reported") {
+    HistoryWatchFixture f;
+    f.session.run("ALTER TABLE public.beverages RENAME sell_price_per_liter TO price");
+    CHECK_THAT(f.repair(), Catch::Contains("reads the column sell_price_per_liter, which is gone"));
+}
+
 TEST_CASE("A running migration neither raises nor ends the problem of a disabled trigger") {
     HistoryWatchFixture f;
     f.session.run("ALTER TABLE public.cards DISABLE TRIGGER USER");

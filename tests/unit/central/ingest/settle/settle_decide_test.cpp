@@ -4,8 +4,8 @@
 #include <catch2/catch.hpp>
 
 #include "central/ingest/settle/booking/pour_ids.hpp"
-#include "central/ingest/settle/core/decide.hpp"
 #include "central/ingest/settle/core/prepare.hpp"
+#include "central/ingest/settle/decide.hpp"
 #include "common/hex.hpp"
 
 namespace tapline::settle {
@@ -55,6 +55,110 @@ Flags flags_at(const CleanPour& pour, std::int64_t time_us) {
 }
 
 }  // namespace
+
+namespace {
+
+/// One valid row, and what gathering would have found about it.
+struct GatheredRow {
+    CheckedPour pour = clean();
+    PourTime time = exact_at(nov_20_us);
+    RawPour raw{1, {}};
+    SettleRow row{.epoch = 1, .raw = &raw, .pour = &pour, .time = &time};
+    Facts known = facts();
+
+    RowOutcome outcome(const DecideOptions& options = {}) {
+        const bar::Rules rules;
+        VisitReview review;
+        review.rows.resize(1);
+        row.found.is_known = recognise_pour(row, known).has_value();
+        return decide_rows({row}, {&rules, {known}}, review, options).at(0);
+    }
+
+    std::string result(const DecideOptions& options = {}) {
+        const Decision decision = outcome(options).decision;
+        const auto* rejection = std::get_if<Rejection>(&decision);
+        return rejection != nullptr                       ? rejection->code
+               : std::holds_alternative<Charge>(decision) ? "charge"
+                                                          : "duplicate";
+    }
+
+    std::string result_in(LapsedParts lapsed, const DecideOptions& options = {}) {
+        const CandidateSet only(*pour, {}, {{{nov_20_us, nov_20_us}, facts()}});
+        known = assign_pour(row, only, lapsed, options).facts;
+        return result(options);
+    }
+};
+
+}  // namespace
+
+TEST_CASE("a pour waits until each part that a lapse hides is named") {
+    const int lapsed = GENERATE(range(0, 8));
+    const int named = GENERATE(range(0, 8));
+    GatheredRow one;
+    one.row.given.guest_id = (named & 1) != 0 ? "guest" : "";
+    one.row.given.keg_id = (named & 2) != 0 ? "keg" : "";
+    one.row.given.price_cents_per_liter = (named & 4) != 0 ? std::optional(450) : std::nullopt;
+    const LapsedParts parts{(lapsed & 1) != 0, (lapsed & 2) != 0, (lapsed & 4) != 0};
+    const bool is_known = (lapsed & ~named) == 0;
+    CHECK(
+        one.result_in(parts, {.operator_decided = true}) == (is_known ? "charge" : "history_lapse")
+    );
+    CHECK(one.result_in(parts, {.guess_uncertain = true}) == "charge");
+    CHECK((one.known.basis == Basis::guessed) == !is_known);
+    one.pour->volume_ml = 0;
+    CHECK(one.result_in(parts) == "charge");
+}
+
+TEST_CASE("a lapse hides only its own card, tap or price, and spares what it says it spares") {
+    const std::vector<Stretch> stretches{{{10, 20}, facts()}};
+    const auto hidden = [&](const Lapse& lapse, bool is_live = false) {
+        const LapsedParts parts =
+            lapsed_parts({lapse}, {"8c5efc0c", 1, {10, 20}, is_live}, stretches);
+        return std::string(parts.payer ? "guest" : "") + (parts.keg ? "keg" : "") +
+               (parts.price ? "price" : "");
+    };
+    CHECK(hidden({"cards", "8C:5E:FC:0C", {20, 30}}) == "guest");
+    CHECK(hidden({"cards", "", {21, 30}}).empty());
+    CHECK(hidden({"cards", "other", {0, 30}}).empty());
+    CHECK(hidden({"kegs", "1", {0, 10}}) == "keg");
+    CHECK(hidden({"kegs", "11", {0, 30}}).empty());
+    CHECK(hidden({"prices", "450", {0, 30}}) == "price");
+    CHECK(hidden({"prices", "451", {0, 30}}).empty());
+    CHECK(hidden({"prices", "", {0, 30}}, true) == "price");
+    CHECK(hidden({"prices", "", {0, 30}, std::nullopt, false, true}, true).empty());
+}
+
+TEST_CASE("a pour keeps the latest decision on its id, unless the twin that waits is the worse one"
+) {
+    GatheredRow one;
+    const auto with_twin = [&one](bool waits, const char* code, bool same_values) {
+        one.row.found.twins = {{7, waits, {code, ""}, "", false, false, same_values}};
+        return one.result();
+    };
+    CHECK(with_twin(false, "unknown_card", true) == "duplicate");
+    CHECK(with_twin(true, "unknown_card", true) == "duplicate");
+    CHECK(with_twin(false, "unknown_card", false) == "conflict");
+    CHECK(with_twin(true, "salvaged", false) == "charge");
+    CHECK(with_twin(false, "salvaged", true) == "duplicate");
+    CHECK(with_twin(true, "tap_not_yours", true) == "charge");
+    CHECK(one.outcome().replaces_id == 7);
+    CHECK(with_twin(false, "tap_not_yours", true) == "duplicate");
+    one.known.foreign_tap = true;
+    CHECK(with_twin(true, "tap_not_yours", true) == "duplicate");
+}
+
+TEST_CASE("other values under a stored id are a conflict, unless a person changed the stored ones"
+) {
+    GatheredRow one;
+    one.known.existing = {"key", "8c5efc0c", 1, 500};
+    CHECK(one.result() == "conflict");
+    one.row.found.origin = {.is_this_pour = true, .uncorrected = {}};
+    CHECK(one.result() == "duplicate");
+    one.row.found.origin = {.uncorrected = ExistingPour{"key", "8c5efc0c", 1, 1'000}};
+    CHECK(one.result() == "duplicate");
+    one.row.found.origin = {.was_interrupted = true, .uncorrected = {}};
+    CHECK(one.result() == "interrupted_volume_differs");
+}
 
 TEST_CASE("an amount is rounded half up to the cent") {
     CHECK(amount_cents(1, 499) == 0);

@@ -9,16 +9,26 @@ namespace tapline::settle {
 
 TEST_CASE("a SQLSTATE says whether a row, a lock or the session is at fault") {
     for (const std::string state :
-         {"22003", "22P02", "23514", "54000", "23505", "P0001", "42P01", "0A000"}) {
+         {"22003",
+          "22P02",
+          "23514",
+          "54000",
+          "23505",
+          "P0001",
+          "42P01",
+          "0A000",
+          "45000",
+          "U0001",
+          "55000"}) {
         INFO(state);
         CHECK(classify(state) == Fault::row);
     }
-    for (const std::string state : {"55P03", "40001", "40P01", "57014", "XX000"}) {
+    for (const std::string state : {"55P03", "40001", "40P01", "57014"}) {
         INFO(state);
         CHECK(classify(state) == Fault::wait);
     }
     for (const std::string state :
-         {"", "08006", "53100", "53300", "25006", "57P01", "57P03", "58030"}) {
+         {"", "08006", "53100", "53300", "25006", "57P01", "57P03", "58030", "XX000"}) {
         INFO(state);
         CHECK(classify(state) == Fault::session);
     }

@@ -1,12 +1,11 @@
-// One pour and what PostgreSQL knows about its card, tap and id -> charge, duplicate or quarantine.
-// Pure: no clock, no database. Money is integer cents, volume integer millilitres.
+// The facts of a pour, the decisions that can follow from them, and the arithmetic of amounts.
+// Pure. Money is integer cents, volume integer millilitres.
 #pragma once
 
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <variant>
 
 #include "central/ingest/settle/core/assignment.hpp"
@@ -91,12 +90,6 @@ inline constexpr std::string_view interrupted_code = "interrupted";
 inline constexpr std::string_view interrupted_volume_differs_code = "interrupted_volume_differs";
 inline constexpr std::string_view no_pending_row_code = "no_pending_row";
 
-/// What earlier pours of this transaction have charged and drawn.
-struct Running {
-    std::unordered_map<std::string, std::int64_t> charged_cents;  ///< by guest
-    std::unordered_map<std::string, std::int64_t> drawn_ml;       ///< by keg
-};
-
 struct DecideOptions {
     bool price_from_journal = false;
     bool operator_decided = false;       ///< legacy rows may be charged, flag_resolved is set
@@ -110,19 +103,6 @@ struct DecideOptions {
     bool guess_uncertain = false;  ///< settle.uncertain_pours = "guess"
 };
 
-/// Codes: unknown_card, card_without_guest, unknown_tap, tap_without_keg,
-/// tap_not_yours, conflict,
-/// legacy_confirmed_missing, legacy_unpaid, amount_out_of_bounds, balance_out_of_bounds,
-/// keg_out_of_bounds, and test_pour, which nobody has to look at (common/test_pour.hpp). A Charge
-/// has been added to `running`.
-[[nodiscard]] Decision decide(
-    const CleanPour& pour,
-    const PourTime& time,
-    const Facts& facts,
-    Running& running,
-    const DecideOptions& options
-);
-
 /// Duplicate or conflict, for an id that `pours` has. Cards are compared by normalised spelling.
 [[nodiscard]] Decision compare_existing(const CleanPour& pour, const ExistingPour& existing);
 
@@ -132,6 +112,9 @@ struct DecideOptions {
 /// Whether a tap that was told this price could have recorded the pour's price_cents. The bar's
 /// backend tells taps whole cents per ml, rounded up; other taps round only the amount.
 [[nodiscard]] bool tap_amount_fits(const CleanPour& pour, std::int64_t price_cents_per_liter);
+
+/// Whether price_cents is what a tap records if nobody tells it a price.
+[[nodiscard]] bool has_default_price(const CleanPour& pour);
 
 /// Whether price_cents follows from a price that the bar told the tap, not from a fixed setting.
 [[nodiscard]] bool tap_knew_price(const CleanPour& pour);

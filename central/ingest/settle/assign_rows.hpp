@@ -10,7 +10,7 @@
 
 namespace tapline::settle {
 
-/// Updates `found.facts` of the valid rows that have no decision yet. A row that is in doubt gets
+/// Updates `found.facts` of the valid rows that are not known yet. A row that is in doubt gets
 /// an obstacle and the facts of the best guess, so that its visit can be released. Only reads.
 /// Returns the limits of the history, as read after it.
 RetentionLimits assign_rows(
@@ -21,7 +21,8 @@ RetentionLimits assign_rows(
 );
 
 /// Returns the ways in which `row` could be charged, the earliest first, given what `row.given`
-/// prescribes. Only reads. The result is empty for a row that is invalid or already settled.
+/// prescribes. Only reads. The result is empty for a row that is invalid, already settled or in a
+/// lapse.
 [[nodiscard]] std::vector<Candidate> find_candidates(
     pg::Session& session, const SettleRow& row, const DecideOptions& options
 );
