@@ -17,6 +17,12 @@ namespace {
 
 constexpr int facts_guest_column = 7;
 
+// $1 a keg, $2 microseconds since 1970. A keg that came off a tap first has been there all along.
+constexpr std::string_view is_tapped_later_sql = R"sql(
+SELECT (SELECT h.new_keg_id::text = $1::text AND h.changed_at > to_timestamp($2::bigint / 1e6) FROM tapline.tap_keg_history h
+    WHERE $1::text IN (h.old_keg_id::text, h.new_keg_id::text) ORDER BY h.changed_at, h.change_id LIMIT 1) IS TRUE
+)sql";
+
 template <typename State, typename... Args>
 std::optional<State> read_by_key(
     const Store& store, const bar::SqlStatement& section, Args&&... args
@@ -104,7 +110,19 @@ KegState identify_keg(const Store& store, const std::string& keg_id, std::int64_
         );
     }
     store.require(store.rules().keg, "keg", "name another keg");
-    auto keg = read_keg(store, find_keg_key(store.session(), store.rules(), keg_id), time_us);
+    const std::string key = find_keg_key(store.session(), store.rules(), keg_id);
+    if (!key.ends_with(lower_case(keg_id)) &&
+        store.session().boolean(is_tapped_later_sql, key, time_us)) {
+        throw Error(
+            ErrorKind::usage,
+            "keg_tapped_later",
+            fmt::format(
+                "'{}' names today's keg, which was tapped after this pour", printable(keg_id, 100)
+            ),
+            fmt::format("give the key of the keg that you mean; today's is {}", printable(key))
+        );
+    }
+    auto keg = read_keg(store, key, time_us);
     if (!keg) {
         throw Error(
             ErrorKind::usage,

@@ -140,6 +140,16 @@ class Pours(unittest.TestCase):
                          [(2, "history_missing"), (3, "history_missing")])
         self.assertEqual(self.cluster.one(BALANCES), [96])
 
+    def test_a_beers_name_does_not_move_an_old_pour_to_todays_keg(self):
+        self.open_bar().pour(at=self.cluster.one("SELECT now() - interval '1 hour'"))
+        key = self.cluster.one("INSERT INTO kegs (keg_id, beverage_id, initial_volume_ml, current_volume_ml,"
+                               " purchase_price, status) SELECT gen_random_uuid(), beverage_id, 9, 9, 1, 'in_use'"
+                               " FROM kegs RETURNING keg_id::text")
+        self.cluster.rows("UPDATE taps SET keg_id = %s", (key,))
+        beer = self.cluster.one("SELECT name FROM beverages")
+        self.assertEqual(self.error(f"pours amend pi-1 --keg {beer} --reason x", 2), "keg_tapped_later")
+        self.central(f"pours amend pi-1 --keg {key} --reason x")
+
     def test_a_gap_and_a_guess_are_reviewed_before_a_close(self):
         tap = self.open_bar()
         tap.pour(at=self.cluster.one("SELECT now() - interval '1 hour'"))
