@@ -1,6 +1,7 @@
 #include "central/ingest/settle/recovery/gap_close.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <utility>
 
@@ -56,6 +57,7 @@ LIMIT $3::bigint
 )sql";
 
 constexpr std::int64_t max_witnesses = 50'000;
+constexpr std::ptrdiff_t probes_per_check = 2'000;
 
 void store_lapse(pg::Session& session, const Lapse& lapse) {
     const auto [from_us, until_us] = lapse.period;
@@ -145,6 +147,13 @@ std::vector<WaitingPour> read_witnesses(
 ) {
     std::vector<WaitingPour> pours;
     if (!rules.search.empty()) {
+        // Keys of any type are joined as text, which no index serves. The statistics don't know the
+        // resent pours yet, so the planner must not expect few.
+        const pg::Savepoint undoes_settings(session);
+        session.run(
+            "SET LOCAL enable_hashjoin = on; SET LOCAL enable_seqscan = on; SET LOCAL "
+            "enable_nestloop = off"
+        );
         pours = pg::decode_all<WaitingPour>(session.query(
             fmt::format(first_charges_sql, rules.search.sql),
             review.period.from_us,
@@ -180,7 +189,12 @@ std::vector<Lapse> check_first_charges(
             {pour.card_uid, pour.tap_id, late.empty() ? at_us : late.back()->entered_us}
         );
     }
-    const auto facts = probe_facts(session, rules, probes);
+    std::vector<Facts> facts;
+    for (auto next = probes.begin(); next != probes.end();) {
+        const auto first =
+            std::exchange(next, std::ranges::next(next, probes_per_check, probes.end()));
+        std::ranges::move(probe_facts(session, rules, {first, next}), std::back_inserter(facts));
+    }
     std::vector<Lapse> found;
     std::map<std::string, std::string> lost_by_new_key;
     for (std::size_t i = 0; i < witnesses.size(); ++i) {
@@ -220,8 +234,6 @@ std::vector<Lapse> close_gap(
     const GapAnswers& answers
 ) {
     begin_writing(session);
-    // Settling keeps the planner to lookups by key, but these queries read whole tables.
-    session.run("SET LOCAL enable_hashjoin = on; SET LOCAL enable_seqscan = on");
     const bool has_new_changes =
         review.lists_changes && review_gap(session, rules).changes.size() != review.changes.size();
     const std::int64_t closed = session.query(close_gaps_sql, answers.who).affected();
