@@ -168,19 +168,23 @@ void ChargeOracle::resolve(pg::Session& session, std::int64_t id, const PourTry&
     const auto right = std::find_if(candidates.begin(), candidates.end(), [&](const auto& option) {
         return is_true_charge(option, pour);
     });
+    const settle::OperatorWord word{"simulation", "the truth"};
     settle::Override truth;
     if (right != candidates.end()) {
         truth.given = right->assignment();
     } else {
         truth.given = {guest_id(pour.guest), std::nullopt, keg_id(pour.keg), pour.cents_per_liter};
-        if (!bar_.is_lost(pour.started) && waited_.at(pour.id) != settle::history_lapse_code) {
+        // A pour that waited for another reason may have come to lie in a lapse since.
+        if (!bar_.is_lost(pour.started) && waited_.at(pour.id) != settle::history_lapse_code &&
+            settle::preview_resolving(session, id, {}, word).result.code !=
+                settle::history_lapse_code) {
             findings_.add(
                 "the truth is no candidate",
                 fmt::format("{} has {}: {}", pour.id, candidates.size(), waited_.at(pour.id))
             );
         }
     }
-    const auto result = test::resolve_quarantined(session, id, truth, {"simulation", "the truth"});
+    const auto result = test::resolve_quarantined(session, id, truth, word);
     if (result.outcome != "settled" || !is_true_charge(result, pour)) {
         findings_.add(
             "not resolved to the truth",

@@ -275,6 +275,24 @@ TEST_CASE("An uncommitted price casts doubt on the price alone", "[assignment]")
     CHECK(settle::candidates_of(f.session, 1).size() == 2);
 }
 
+TEST_CASE("An uncommitted price casts doubt on a keg that came on meanwhile", "[assignment]") {
+    AssignmentFixture f;
+    f.boots = {{"boot", 1, true, {}}};
+    for (int beer = 3, last = GENERATE(2, 9); beer <= last; ++beer) {
+        f.bar.keg(beer, 50'000, 1'000 * beer);
+    }
+    f.change(
+        "UPDATE beverages SET sell_price_per_liter = sell_price_per_liter + 1 WHERE name <> 'beer "
+        "1'",
+        10,
+        100
+    );
+    f.swap_keg(20);
+    f.deliver(40);
+    CHECK(f.bar.quarantined_code() == "assignment_uncertain");
+    CHECK(settle::candidates_of(f.session, 1).size() == 2);
+}
+
 TEST_CASE("History records the commit, and the bar can alter a table it updated", "[assignment]") {
     AssignmentFixture f;
     f.session.run(

@@ -163,12 +163,14 @@ void History::add_prices(const PourScope& tap, const Changes& prices) {
         if (!change.affects(tap.interval)) {
             continue;
         }
-        // The beer may have come on the tap during a long transaction.
-        const bool keg_changed = std::ranges::any_of(kept, [&change](const HistoryChange& other) {
+        // The beer may have come on the tap during a long transaction. Keg changes from before the
+        // first pour weren't read.
+        const auto is_keg_change = [&change](const HistoryChange& other) {
             return other.kind == ChangeKind::keg &&
                    other.affects({change.changed_us, change.visible_us});
-        });
-        if (prices.size() <= few_changes || keg_changed) {
+        };
+        if (prices.size() <= few_changes || change.changed_us <= tap.interval.from_us ||
+            std::ranges::any_of(kept, is_keg_change)) {
             kept.push_back(change);
             continue;
         }
