@@ -139,6 +139,15 @@ std::multimap<RowHash, SettleRow*> repeated_rows(
     return by_hash;
 }
 
+void add_to_related_rows(const TwinRow& twin, const std::multimap<RowHash, SettleRow*>& by_hash) {
+    const auto [first, end] = by_hash.equal_range(stored_hash(twin.row_hash.value));
+    for (auto entry = first; entry != end; ++entry) {
+        if (family_of(*entry->second->journal_id) == family_of(twin.journal_id)) {
+            entry->second->found.twins.push_back(twin.of(*entry->second));
+        }
+    }
+}
+
 }  // namespace
 
 std::string pour_id_of(const RawPour& raw, const CheckedPour& checked) {
@@ -188,12 +197,7 @@ void TwinSearch::add_to(std::vector<SettleRow>& rows, const std::vector<Facts>& 
     const auto by_hash = repeated_rows(rows, facts);
     for (const pg::Pending& found : by_hash_) {
         for (const TwinRow& twin : pg::decode_all<TwinRow>(found.get())) {
-            const auto [first, end] = by_hash.equal_range(stored_hash(twin.row_hash.value));
-            for (auto entry = first; entry != end; ++entry) {
-                if (family_of(*entry->second->journal_id) == family_of(twin.journal_id)) {
-                    entry->second->found.twins.push_back(twin.of(*entry->second));
-                }
-            }
+            add_to_related_rows(twin, by_hash);
         }
     }
     std::multimap<std::string, TwinRow> by_id;
