@@ -6,9 +6,6 @@
 
 -- tapline: upgrade
 
-ALTER TABLE tapline.gap ADD COLUMN is_brief boolean NOT NULL DEFAULT false;
-COMMENT ON COLUMN tapline.gap.is_brief IS 'a promotion or the continuous copy has shown that under a minute was lost';
-
 CREATE TABLE tapline.lapse (
     lapse_id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     subject text NOT NULL CHECK (subject IN ('cards', 'kegs', 'prices')),
@@ -46,6 +43,9 @@ BEGIN
     RETURN NULL;
 END
 $body$;
+
+ALTER TABLE tapline.gap ADD COLUMN is_brief boolean NOT NULL DEFAULT false;
+COMMENT ON COLUMN tapline.gap.is_brief IS 'a promotion or the continuous copy has shown that under a minute was lost';
 
 -- tapline: downgrade
 
