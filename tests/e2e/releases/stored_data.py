@@ -530,9 +530,9 @@ class StoredSetup(StoredBar):
         self.replace(self.config, self.places)
         self.assertEqual(self.recorded(), self.SEALED)
         self.assertEqual(self.central(*steps["Repeat the deployments"])["outcome"], "done")
-        self.assertEqual(len(self.gaps(self.central(*steps["Look"], codes=range(6)))), 1)
-        self.central(*steps["Mark"])
-        self.assertEqual(self.gaps(self.central(*steps["Look"], codes=range(6))), [])
+        self.assertEqual(self.central(*steps["Look"])["gap"]["id"], 1)
+        self.central(*steps["Close"], "--yes")
+        self.assertIsNone(self.central(*steps["Look"])["gap"])
         [note] = [note for note in rebuilt["notes"] if note.startswith("the revision files")]
         files = pathlib.Path(note.removeprefix("the revision files are in "))
         for folder in ("app", "journal"):
