@@ -31,7 +31,7 @@ devices token create {url} --devices 2; devices token revoke 0123456789abcdef; d
 bars set North; bars rename North South; bars remove North; import export.jsonl
 pours show {id}; pours void {id} --reason flat --yes; pours amend {id} --volume 50 --reason foam --yes
 pours seen --all; quarantine show 1; quarantine retry --all; quarantine resolve 1 --guest {guest}
-quarantine write-off 1; quarantine dismiss 1; kegs tap 1 --beer Pils --volume 50l; kegs correct 1 --left 5l
+quarantine write-off 1 --volume 0; quarantine dismiss 1; kegs tap 1 --beer Pils --volume 50l; kegs correct 1 --left 5l
 kegs remove 1; period close --before 2020-01-01 --reason year --yes; archive --output archive.jsonl --yes
 erase --guest {guest} --reason asked
 backup verify {backup}; backup restore {backup} --into restored; backup remove {backup}; backup key new.key
