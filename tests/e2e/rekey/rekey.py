@@ -375,7 +375,8 @@ class Rekey(RekeyCase):
 
     def test_two_bars_with_equal_ids_can_be_joined(self):
         self.create()
-        self.rows("DELETE FROM tapline.settling_rules")
+        self.rows("DELETE FROM tapline.settling_rules; DROP FUNCTION tapline.end_price_history,"
+                  " tapline.note_card_guest, tapline.note_price, tapline.note_tap_keg CASCADE")
         self.up(self.write_phases(KEYS)[-1])
         self.contract()
         other = {"DATABASE_URL": self.new_database("other")}

@@ -195,6 +195,7 @@ class StoredData(StoredBar):
         self.central("environment", "dev", *CONFIRM)
         self.central("downgrade", "0001_m1_baseline", "--lineage", "app", "--dir", self.home / "migrations")
         self.assertEqual(self.cluster.one("SELECT version_num FROM alembic_version"), "0001_m1_baseline")
+        self.deploy_own_schema()
         self.check_accounts()
 
     def check_undo_by_restore(self, release):
@@ -350,8 +351,9 @@ class DeploymentsOf6153e336(DeploymentsOf2e3f6555):
         self.server.stop()
         self.enterContext(contextlib.chdir(self.home))
         shutil.rmtree(self.home / "project/migrations")
+        stored = next(one for one in self.central("backup", "list")["backups"] if one["heads"].startswith("0001_"))
         self.cluster.rows("DROP DATABASE bar WITH (FORCE)", database="postgres")
-        self.central("backup", "restore", "newest", "--into", "bar")
+        self.central("backup", "restore", stored["backup"], "--into", "bar")
         self.transfer_changes()
         self.assertEqual(self.added_columns()[0], [])
         self.server.start().wait_ready()
@@ -377,7 +379,7 @@ class StoredGap(StoredBar):
         self.assertEqual(self.gaps(self.central("status", codes=range(6))), [since])
         self.assertEqual(self.central("pours", "seen")["unseen_flags"], self.shown("pours seen")["unseen_flags"])
         self.deliver()
-        self.assertEqual(self.flags(), {100: [], 200: ["resent"], 400: ["history_lost"], 500: ["history_lost"]})
+        self.assertEqual(self.flags(), {100: [], 200: ["resent"], 400: ["history_lost"]})
         [lost] = self.central("quarantine", "list", codes=(0, 1, 5))["lost"]
         self.assertEqual((lost["kind"], lost["cards"], lost["amount"]), ("guest", ["c0ffee00"], "150.00"))
         self.cluster.rows(ENTER_GUEST)

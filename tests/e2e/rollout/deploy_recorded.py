@@ -31,6 +31,9 @@ class Recorded(PouringCase):
         self.rows("DROP DATABASE bar WITH (FORCE)", database="postgres")
         self.shell(f"tapline-central backup restore {backup} --into bar")
 
+    def close_gap(self):
+        self.shell("tapline-central gap close --rest entered --yes")
+
     def test_an_undone_deployment_stays_undone_and_edits_are_kept(self):
         self.assertEqual(self.deploy("--recorded"), "done")
         self.assertFalse(self.unpacked.exists())
@@ -116,6 +119,7 @@ class Recorded(PouringCase):
         self.assertEqual(self.deploy(f"{WORD} --recorded"), "done")
         self.restore(backup)
         self.stage.central.start().wait_ready()
+        self.close_gap()
         balances = self.rows("SELECT sum(balance) FROM guests")[0][0]
         doubled = self.pour(0, volume_ml=1000)["amount_charged"]
         self.assertEqual(self.deploy(f"{WORD} --undo", 3), "undo_lost")
@@ -148,6 +152,7 @@ class Recorded(PouringCase):
         self.write_revision("app", "unstore", DROP_GLASS, ADD_GLASS)
         self.assertEqual(self.deploy(WORD), "done")
         self.assertEqual(self.have("glass"), [False] * 3)
+        self.close_gap()
         self.pour(0)
         self.assertEqual(self.deploy(f"{WORD} --recorded"), "done")
 
@@ -183,6 +188,7 @@ class Recorded(PouringCase):
         self.assertEqual(self.deploy("--recorded", 6), "lost_revision")
         self.assertEqual(self.deploy(f"{WORD} --widen"), "done")
         self.assertNotIn("lacks a deployment", self.shell("tapline-central status --all", 5))
+        self.close_gap()
         self.assertEqual(self.pour(0, glass="pint")["glass"], "pint")
 
 

@@ -66,6 +66,7 @@ class Settling(unittest.TestCase):
         self.tables = "".join(blocks(SETTLING, "sql")) + HAPPY_BAR
         self.sql(self.tables + UNUSUAL)
         self.rules = blocks(SETTLING, "rules")[0].replace("(d.price_per_liter * 100)::bigint", "cents(i.at)")
+        self.rules = self.rules.replace("\n", "\n-- Needs No History: prices\n", 1)
 
     def run_central(self, *words, code=0):
         done = subprocess.run([program("tapline-central"), *words], text=True,

@@ -48,13 +48,15 @@ class OwnTables(RekeyCase):
     def sell(self, *cards):
         """Some pours at half price. The price is then put back, so that only the pours tell of it."""
         self.rows("UPDATE beverages SET price_per_liter = price_per_liter / 2")
+        self.rows("DELETE FROM tapline.price_history")  # or the first pours may be from before it, and wait
         self.central = self.serve()
         tap = self.pouring(self.central.url, rate=50)
         wait_until(self.settled, 60, "a pour is settled")
         tap.stop()
         more = self.pour_more("more", cards or CARDS)
         count = len(tap.lines()) + len(more.lines())
-        wait_until(lambda: self.settled() == count, 60, "all pours are settled")
+        wait_until(lambda: self.settled() == count, 60,
+                   lambda: str(self.rows("SELECT code, detail FROM tapline.quarantine")))
         self.rows("UPDATE beverages SET price_per_liter = price_per_liter * 2")
         return tap, more
 
@@ -90,6 +92,7 @@ class OwnTables(RekeyCase):
             rules = rules.replace("$1::bigint[], $2::numeric", "$1::uuid[], $2::numeric")
             self.write("by_uuid", revision("by_uuid", self.head(), new_rules(rules)))
             self.up("heads")
+            self.good("rules", "history")
             self.a_day_passes()
         self.write_phases("--contract")
         self.run_change()
