@@ -165,9 +165,12 @@ class Assigner {
             return at_us == rows_[row].time->lookup_us() ? facts_[row]
                                                          : probed_.at(probe_at(pour, at_us));
         };
-        auto stretches = timeline.probe_times().empty()
-                             ? std::vector{Stretch{scopes_[pour].interval, facts_[row]}}
-                             : timeline.stretches(facts_at);
+        std::vector<Stretch> stretches;
+        if (timeline.probe_times().empty()) {
+            stretches.emplace_back(scopes_[pour].interval, facts_[row]);
+        } else {
+            stretches = timeline.stretches(facts_at);
+        }
         for (const Lapse* handover : changes_entered_late(lapses_, scopes_[pour])) {
             apply_handover(stretches, *handover, probed_.at(probe_at(pour, handover->entered_us)));
         }
