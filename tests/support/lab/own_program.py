@@ -79,7 +79,7 @@ class OwnProgram:
         return {path.name: path.read_bytes() for path in pathlib.Path(self.file).parent.iterdir()}
 
     def run(self, *words: str, code: int | None = 0, **env: str) -> str:
-        done = run_command("tapline-agent", list(words), env={**self.env, **env})
+        done = run_command("tapline-agent", list(words), env={**self.env, **env}, timeout_s=600)
         assert code in (None, done.returncode), f"{done.returncode}: {done.stdout}{done.stderr}"
         return str(done.stdout + done.stderr)
 
