@@ -198,6 +198,8 @@ class Round {
         return !health::was_checked(situation_.state, alert.code) ||
                (cut_off_.contains(alert.device) && !outranks_silence) ||
                (alert.code == "stuck" && is_blocked_) ||
+               (alert.code.starts_with("continuous_copy_") &&
+                present_.contains({"continuous_copy", ""})) ||
                (alert.code == "unused_slot" && present_.contains({"lost_slot", alert.subject}));
     }
 

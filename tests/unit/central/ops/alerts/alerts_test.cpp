@@ -233,6 +233,15 @@ TEST_CASE("Alerts: a problem that can't be seen isn't resolved") {
     CHECK(chain.alerts.at({"stuck", "tap0"}).phase == Phase::firing);
 }
 
+TEST_CASE("Alerts: a kept chain isn't resolved while the continuous copy is away") {
+    AlertedChain chain(0);
+    chain.state.replication.copy = {.is_streaming = true, .keeps_older = true};
+    REQUIRE(chain.run(health::hour_s) == 1);
+    chain.state.replication.copy = health::ContinuousCopy();
+    REQUIRE(chain.run(health::hour_s) == 1);
+    CHECK_THAT(chain.sent[0].text, !Catch::Contains("Resolved"));
+}
+
 TEST_CASE("Alerts: a missing first backup is announced after a day, unless it is ignored") {
     AlertedChain chain(0);
     const bool ignored = GENERATE(false, true);
