@@ -318,7 +318,8 @@ constexpr auto rows = std::to_array<ProblemType>({
      "journalctl -u tapline-central"},
     {"no_rules",
      critical,
-     "The taps keep their pours. See docs/reference/settling.md, and run on the server:",
+     "The taps keep their pours. If a table was dropped by mistake, `tapline-central rebuild` "
+     "restores it. Otherwise see docs/reference/settling.md, and run on the server:",
      "tapline-central rules list"},
     {"hold",
      warning,
@@ -334,8 +335,13 @@ constexpr auto rows = std::to_array<ProblemType>({
      "tapline-central pours list --unseen"},
     {"gap",
      critical,
-     "Enter that period's card handovers, keg and price changes, top-ups and corrections again. "
+     "Enter that period's card handovers, keg and price changes and top-ups again. "
      "Pours may wait until you then run on the server:",
+     "tapline-central gap close"},
+    {"lost_decision",
+     warning,
+     "If it still fails, decide again by hand. To try it as the database's owner, run on the "
+     "server:",
      "tapline-central gap close"},
     {"card_in_gap",
      warning,
@@ -437,7 +443,7 @@ constexpr auto rows = std::to_array<ProblemType>({
     {"database_damaged",
      critical,
      "PostgreSQL's files are damaged. Check the disk (dmesg), and keep your backups. Then follow "
-     "docs/runbooks/restore.md, or docs/runbooks/dead-disk.md if the disk is failing."},
+     "docs/runbooks/restore.md."},
     {"shared_tap",
      warning,
      "One of them has the wrong TAP_ID, so its pours count for another tap. Correct it, "
@@ -550,10 +556,8 @@ constexpr auto rows = std::to_array<ProblemType>({
     // What the checks of central's doctor find.
     {"no_central",
      critical,
-     "If it runs, `journalctl -u tapline-central` says what keeps it from the database. After a "
-     "change of the password, correct /etc/tapline/database_url, which it reads only when it "
-     "starts. "
-     "Then run:",
+     "`journalctl -u tapline-central` says why, such as a taken port or an outdated password in "
+     "/etc/tapline/database_url. Then run:",
      "sudo systemctl restart tapline-central"},
     {"invalid_settings",
      warning,
@@ -615,6 +619,10 @@ constexpr auto rows = std::to_array<ProblemType>({
      warning,
      "To load the new files, run:",
      "sudo systemctl restart tapline-central"},
+    {"no_ca_key",
+     warning,
+     "Put the file back. Every backup has it, if you have a recovery key "
+     "(docs/reference/rebuild.md)."},
     {"no_recovery_key",
      warning,
      "Create one, keep its file away from this machine, and take a new backup:",

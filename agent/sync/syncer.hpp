@@ -170,6 +170,9 @@ class Syncer final : private SyncLoop, private BatchSender::Listener {
     std::optional<MonoTime> failing_since_;
     std::optional<bool> announced_hold_;
     int resyncs_ = 0;  ///< in a row, without an ack between them
+    /// Stays in memory, because an idle Pi writes nothing.
+    std::int64_t last_hello_number_ = 0;
+    std::string numbered_journal_id_;
     int repairs_ = 0;  ///< in a row, without an agreement on the cursor between them
 
     Seq prunable_through_ = 0;  ///< as the file has it

@@ -29,8 +29,12 @@ Error fork_finding(const char* code, const std::string& what) {
 
 asio::awaitable<wire::Hello> Syncer::compose_hello() {
     const Position position = sender_.position();
-    auto work = [position](journal::Journal& journal) {
-        return hello_of(journal, position.seq, position.hash);
+    auto work = [position, epoch = status_.epoch](journal::Journal& journal) {
+        // A file that has just been restored doesn't have the epoch of the position in memory.
+        const journal::Identity identity = journal.identity();
+        return identity.epoch == epoch
+                   ? hello_of(journal, position.seq, position.hash)
+                   : hello_of(journal, identity.acked_through, identity.acked_hash);
     };
     // The outcome is read first, so that `applied` never goes with the head from before.
     auto outcome = status_.revision_order;
@@ -44,6 +48,7 @@ asio::awaitable<wire::Hello> Syncer::compose_hello() {
     hello.fingerprint = options_.fingerprint;
     hello.capabilities.emplace_back(wire::new_journal_capability);
     hello.heartbeat_s = options_.idle_heartbeat.count();
+    hello.last_hello_number = hello.journal_id == numbered_journal_id_ ? last_hello_number_ : 0;
     if (identity_ != nullptr) {
         hello.trust = identity_->trust_report();
     }
@@ -61,6 +66,7 @@ asio::awaitable<void> Syncer::greet() {
     status_.asked_at = clock_.now_utc();
     on_change_();
     const MonoTime sent_at = clock_.now_mono();
+    const std::string journal_id = hello.journal_id;
     auto answer = co_await client_.hello(std::move(hello), options_.request_deadline);
     status_.asked_at.reset();
     if (!answer) {
@@ -79,6 +85,8 @@ asio::awaitable<void> Syncer::greet() {
         }
         co_return;
     }
+    numbered_journal_id_ = journal_id;
+    last_hello_number_ = answer->hello_number;
     const std::int64_t central_ms = answer->server_utc_ms;
     if (const auto measured = journal::measure_clock(sent_at, clock_.now_mono(), central_ms)) {
         co_await upkeep_.clock_measured(*measured);

@@ -2,7 +2,7 @@ tapline_library(tapline_central_cli SMALL
     SOURCES alerts.cpp db/access.cpp db/environment.cpp db/rules.cpp doctor.cpp ingest/bars.cpp ingest/kegs.cpp
         ingest/change_charges.cpp ingest/controllers.cpp ingest/controllers_forks.cpp ingest/fleet.cpp ingest/hold.cpp
         ingest/import_pours.cpp ingest/pours.cpp ingest/pours_json.cpp ingest/pours_text.cpp ingest/problems_output.cpp
-        ingest/gap.cpp ingest/gap_answers.cpp ingest/gap_output.cpp ingest/lost_entries.cpp
+        ops/gap.cpp ingest/gap_answers.cpp ingest/gap_losses.cpp ingest/gap_output.cpp ingest/lost_entries.cpp
         ingest/quarantine.cpp ingest/quarantine_output.cpp ingest/reconcile.cpp ingest/reconcile_output.cpp
         ingest/retention.cpp ingest/rollout.cpp ingest/rollout_output.cpp ingest/takings.cpp ingest/tls.cpp
         ingest/tls_guards.cpp ops/backup.cpp ops/backup_files.cpp ops/backup_offsite.cpp ops/backup_sources.cpp

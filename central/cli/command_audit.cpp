@@ -5,7 +5,9 @@
 
 #include "central/cli/audit_policy.hpp"
 #include "central/cli/support/operator_name.hpp"
+#include "central/ingest/decisions/decision_file.hpp"
 #include "common/error.hpp"
+#include "common/spdlog.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {
@@ -44,10 +46,37 @@ std::optional<Error> try_recording(Context context, access::AuditEntry& entry) {
     }
 }
 
+constexpr std::string_view deciding_commands[] = {
+    "pours void",
+    "pours amend",
+    "reconcile",
+    "quarantine write-off",
+    "devices revoke",
+    "people remove",
+    "erase",
+    "kegs tap",
+    "kegs correct",
+    "kegs remove"};
+
+/// If this fails, a running central writes the file within seconds. A copy of the bar's database
+/// must not write the service's file.
+void try_keeping_decisions(const Context& context) {
+    try {
+        const auto stored = context.stored_database();
+        if (!stored || stored->url == context.database().url) {
+            pg::Session session(context.connect_options());
+            decisions::DecisionKeeper(context.settings().backup.directory).keep(session);
+        }
+    } catch (const std::exception& failure) {
+        spdlog::debug("the file of decisions wasn't written: {}", failure.what());
+    }
+}
+
 }  // namespace
 
 void CommandAudit::begin(const Context& context, const Command& command) {
     const std::string path = command.info().path.substr(command.info().path.find(' ') + 1);
+    may_decide_ = std::ranges::contains(deciding_commands, path);
     const auto policies = audited_commands();
     const auto policy = std::ranges::find(policies, path, &AuditedCommand::path);
     const auto has = [&command](std::string_view name) { return is_given(command, name); };
@@ -60,6 +89,9 @@ void CommandAudit::begin(const Context& context, const Command& command) {
 }
 
 void CommandAudit::finish(const Context& context, const std::string& outcome) {
+    if (may_decide_ && (outcome == "done" || outcome == "unfinished")) {
+        try_keeping_decisions(context);
+    }
     // A command that has failed without a database would only wait for it once more.
     if (!entry_ || (entry_->id == 0 && outcome != "done")) {
         return;

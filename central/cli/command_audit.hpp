@@ -1,5 +1,5 @@
 // Writes a command's entry in the audit log: before it runs, so that a kill leaves one, and its
-// outcome afterwards. It never makes the command fail.
+// outcome afterwards, together with the file of decisions. It never makes the command fail.
 #pragma once
 
 #include <optional>
@@ -19,6 +19,7 @@ class CommandAudit {
 
   private:
     std::optional<access::AuditEntry> entry_;
+    bool may_decide_ = false;
 };
 
 }  // namespace tapline::cli

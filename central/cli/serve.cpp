@@ -98,6 +98,7 @@ ServeOptions serve_options(const Context& context, const ServeFlags& flags) {
     options.alerts = settings.alerts;
     options.checks = doctor_scope(context);
     options.alerts.state_directory = context.environment("STATE_DIRECTORY").value_or("");
+    options.backups = settings.backup.directory;
     options.watched_directories = {settings.backup.directory, settings.change.directory};
     return options;
 }

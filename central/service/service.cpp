@@ -19,6 +19,7 @@
 #include "central/ops/alerts/pinger.hpp"
 #include "central/ops/doctor/background.hpp"
 #include "central/schema/revision/execute.hpp"
+#include "central/service/decision_monitor.hpp"
 #include "central/service/gateway_run.hpp"
 #include "central/service/hold_monitor.hpp"
 #include "central/service/schema_wait.hpp"
@@ -142,6 +143,10 @@ bool serve_current_schema(
 ) {
     check_before_serving(url);
     log_database(url, options.embedded.has_value());
+    // A revoked device must stay out from the first moment after a restore.
+    DecisionMonitor decisions(url, options.backups);
+    decisions.check();
+    const PeriodicTask decision_checks(DecisionMonitor::period, [&] { decisions.check(); });
     bool is_signalled = false;
     settle::Settler settler(settle_options_for(options, url));
     {

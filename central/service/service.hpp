@@ -57,6 +57,7 @@ struct ServeOptions {
     std::optional<page::Options> page;
     alerts::Settings alerts;
     central_doctor::Scope checks;  ///< its database is replaced by the one that is served
+    std::filesystem::path backups;                 ///< where the file of decisions is kept
     std::vector<std::string> watched_directories;  ///< for their free space
 };
 

@@ -151,6 +151,7 @@ struct Hello {
     /// The idle interval of a metered agent; 0 if it follows central's.
     std::int64_t heartbeat_s = 0;
     std::optional<TrustReport> trust{};
+    std::int64_t last_hello_number = 0;  ///< from the last reply; 0: none since the agent started
 };
 
 struct Directives {
@@ -192,6 +193,8 @@ struct HelloReply {
     std::optional<std::int64_t> quarantine_waiting{};
     std::string quarantine_code{};  ///< of the newest of them
     bool pending_approval = false;
+    /// Counts this journal's hellos. It is durable, so only a restore can take it back.
+    std::int64_t hello_number = 0;
 };
 
 using AbsentRange = SeqRange;

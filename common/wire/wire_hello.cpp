@@ -87,6 +87,9 @@ std::string encode(const Hello& hello) {
     if (hello.heartbeat_s > 0) {
         json["heartbeat_s"] = hello.heartbeat_s;
     }
+    if (hello.last_hello_number > 0) {
+        json["last_hello_number"] = hello.last_hello_number;
+    }
     if (hello.trust) {
         json["trust"] = write_trust(*hello.trust);
     }
@@ -126,6 +129,7 @@ Hello decode_hello(std::string_view text) {
     hello.capabilities = reader.list<std::string>("capabilities", 64, read_word);
     hello.user_revisions = read_revision_report(reader.child("user_revisions"));
     hello.heartbeat_s = std::min(reader.number_or("heartbeat_s", 0), max_heartbeat_s);
+    hello.last_hello_number = reader.number_or("last_hello_number", 0);
     if (const auto* trust = reader.child("trust")) {
         hello.trust = read_trust_report(*trust);
     }
@@ -156,6 +160,9 @@ std::string encode(const HelloReply& reply) {
         json["quarantine_waiting"] = *reply.quarantine_waiting;
     }
     add_unless_empty(json, "quarantine_code", reply.quarantine_code);
+    if (reply.hello_number > 0) {
+        json["hello_number"] = reply.hello_number;
+    }
     if (reply.pending_approval) {
         json["pending_approval"] = true;
     }
@@ -193,6 +200,7 @@ HelloReply decode_hello_reply(std::string_view text) {
         reply.quarantine_waiting = reader.number("quarantine_waiting", 0);
     }
     reply.quarantine_code = reader.text_or("quarantine_code");
+    reply.hello_number = reader.number_or("hello_number", 0);
     reply.pending_approval = reader.flag_or("pending_approval", false);
     return reply;
 }

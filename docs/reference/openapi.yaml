@@ -661,6 +661,7 @@ components:
           items: {type: string}
         user_revisions: {$ref: '#/components/schemas/UserRevisionReport'}
         heartbeat_s: {type: integer, minimum: 0, maximum: 3600, description: the idle interval of a metered agent}
+        last_hello_number: {type: integer, minimum: 0, description: from the last reply}
         trust:
           type: object
           properties:
@@ -750,6 +751,7 @@ components:
         quarantine_waiting: {type: integer, minimum: 0, maximum: 10000}
         quarantine_code: {type: string}
         pending_approval: {type: boolean}
+        hello_number: {type: integer, minimum: 1}
         trust:
           type: object
           properties:

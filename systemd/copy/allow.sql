@@ -1,12 +1,15 @@
 -- Lets one second machine keep a continuous copy of this PostgreSQL (docs/guides/continuous-copy.md).
 -- Run it with psql as a superuser: -v copy=ADDRESS allows that machine or network, and -v copy=off ends the copy.
--- It needs only a connection, so it also works for a server in a container. Each run sets a new password.
+-- After a recovery, -v copy=again allows the earlier machine, and keeps its password.
+-- It needs only a connection, so it also works for a server in a container. Other runs set a new password.
 \set ON_ERROR_STOP on
 \set QUIET on
 \if :{?copy}
 \else
     \set copy ''
 \endif
+SELECT :'copy' = 'again' AS is_again,
+    CASE :'copy' WHEN 'again' THEN coalesce(shobj_description(to_regrole('tapline_copy'), 'pg_authid'), '') ELSE :'copy' END AS copy \gset
 SELECT set_config('tapline.copy', :'copy', false) = 'off' AS is_off,
     set_config('tapline.password', replace(gen_random_uuid()::text, '-', ''), false) AS password,
     set_config('password_encryption', 'scram-sha-256', false) AS encryption,
@@ -59,8 +62,13 @@ BEGIN
     IF to_regrole('tapline_copy') IS NULL THEN
         CREATE ROLE tapline_copy;
     END IF;
-    EXECUTE format('ALTER ROLE tapline_copy LOGIN REPLICATION PASSWORD %L', current_setting('tapline.password'));
+    EXECUTE format('COMMENT ON ROLE tapline_copy IS %L', current_setting('tapline.copy'));
 END $$;
+\if :is_again
+    \echo The second machine may copy again, and begins by itself.
+    \quit
+\endif
+DO $$ BEGIN EXECUTE format('ALTER ROLE tapline_copy LOGIN REPLICATION PASSWORD %L', current_setting('tapline.password')); END $$;
 
 -- A machine with the earlier password would keep the slot from its successor.
 SELECT count(pg_terminate_backend(pid, 10000)) AS ended FROM pg_stat_activity WHERE usename = 'tapline_copy' \gset

@@ -1,4 +1,4 @@
-"""The three recoveries, word for word on the booted reference bar. Needs what container.py needs.
+"""The recoveries, word for word on the booted reference bar. Needs what container.py needs.
 
 With TAPLINE_RECOVERY_POURS, one more case takes the figures of bench/README.md on a bar with that many pours.
 """
@@ -11,7 +11,7 @@ import container
 from lab import wait_until
 from lab.manual_page import read_page, steps_of
 from lab.recoveries import Recoveries
-from lab.reference_bar import HOME, OPERATOR, PASSWORD
+from lab.reference_bar import HOME, OPERATOR
 
 setUpModule = container.setUpModule
 EARLIER_POURS = int(os.environ.get("TAPLINE_RECOVERY_POURS", "0"))
@@ -20,9 +20,6 @@ EARLIER_POURS = int(os.environ.get("TAPLINE_RECOVERY_POURS", "0"))
 class BootedBar(Recoveries):
     def start_machine(self):
         return self.enterContext(container.Machine(container.TREE))
-
-    def nightly_backup(self):
-        self.server.run("systemctl", "start", container.BACKUP)
 
     def assert_server_is_as_packaged(self):
         server = self.server
@@ -39,24 +36,29 @@ class BootedBar(Recoveries):
 class LostServer(BootedBar):
     def test_after_the_nightly_backup(self):
         self.open_bar(charges=True)
-        self.nightly_backup()
+        self.decide_after_the_nightly_backup()
         self.rebuild_lost_server()
-        self.assertNotIn("lost_deployment", self.problems_before_deploying)
         self.go_on_with_a_new_column()
         self.assert_server_is_as_packaged()
 
     def test_a_recording_bar_with_a_deployment_after_the_backup(self):
         self.open_bar(charges=False)
         self.rebuild_lost_server()
-        self.assertIn("lost_deployment", self.problems_before_deploying)
+        self.assertIn("pulses", self.transcript)
         self.go_on_with_a_new_column()
 
 
 class LostDatabase(BootedBar):
     def test_restore(self):
         self.open_bar(charges=True)
-        self.nightly_backup()
-        self.restore_database(is_dropped=False)
+        self.decide_after_the_nightly_backup()
+        self.restore_database(is_dropped=True)
+        self.go_on_with_a_new_column()
+
+    def test_a_plain_pg_restore(self):
+        self.open_bar(charges=True)
+        self.decide_after_the_nightly_backup()
+        self.restore_by_another_tool()
         self.go_on_with_a_new_column()
 
 
@@ -79,22 +81,31 @@ class DeadDisk(BootedBar):
     def wait_for_copy(self):
         wait_until(lambda: self.status()["disk_loss"]["extent"] == "seconds", 180, lambda: str(self.status()), 1)
 
-    def fetch_copy_and_drill(self, step):
+    def admit_operator(self):
         """The operator's own key opens the second machine, but its sudo asks for the password."""
-        spare = self.pis[0][0]
         keys = "ssh-keygen -qN '' -f ~/.ssh/id_rsa; ssh-keyscan spare.example >~/.ssh/known_hosts"
         self.server.run("su", "--login", OPERATOR, "-c", keys)
-        spare.write(f"{HOME}/.ssh/authorized_keys", self.server.read(f"{HOME}/.ssh/id_rsa.pub"))
-        self.take_step(step, answers=[("Password on the second machine", PASSWORD)])
-        [drill] = [one for one in steps_of(read_page("runbooks/dead-disk.md")) if one.title == "Try the recovery"]
-        self.take_step(drill)
+        self.pis[0][0].write(f"{HOME}/.ssh/authorized_keys", self.server.read(f"{HOME}/.ssh/id_rsa.pub"))
 
     def lose_disk_and_recover(self):
         self.lose_server()
-        self.recover("dead-disk.md", until="Try the recovery", Fetch_the_continuous_copy=self.fetch_copy_and_drill,
-                     Let_the_second_machine_copy_again=self.keep_password, On_the_second_machine=self.paste_password)
+        self.admit_operator()
+        self.recover("From the continuous copy", is_new_server=True)
         self.assertLess(self.lost_top_ups, 20, "the till takes ten top-ups a second")
         self.assertEqual(self.status()["disk_loss"]["extent"], "seconds")
+
+    def test_a_dropped_table(self):
+        self.open_bar(charges=True)
+        self.follow_guide()
+        self.decide_after_the_nightly_backup()
+        self.admit_operator()
+        self.till.stop()
+        self.till.enter_again()  # the guide's restart of PostgreSQL may have cost one
+        before = self.stop_trade()
+        self.server.run("psql", "bar", "-c", "DROP TABLE transactions", user="postgres")
+        self.recover("From the moment before a mistake", until=before)
+        self.assertEqual(self.lost_top_ups, 0)
+        self.go_on_with_a_new_column()
 
     def lose_slot(self):
         spare = self.pis[0][0]
@@ -135,6 +146,7 @@ class DeadDisk(BootedBar):
         self.unmount_and_mount()
         self.assertEqual(spare.process("tapline-copy.service")["Seccomp"], "2")
         spare.run("systemctl", "start", "tapline-copy-renew")
+        self.decide_after_the_nightly_backup()
         self.lose_disk_and_recover()
         self.lose_slot()
         self.lose_disk_and_recover()

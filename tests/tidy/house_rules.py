@@ -26,7 +26,8 @@ FENCES = {
     r"<CLI/": ("common/command_line.cpp", "bench/"),
     r"<nlohmann/json.hpp": ("common/", "agent/cli/", "agent/doctor/", "agent/endpoint/", "agent/service/", "agent/journal/", "agent/salvage/", "central/ops/backup/", "central/schema/catalog/", "central/ops/",
                             "central/cli/", "central/ingest/gateway/", "central/schema/preflight/", "central/ingest/settle/", "central/schema/revision/alone", "central/schema/revision/cluster_wide",
-                            "central/db/sql/parse_tree", "central/db/sql/newer_tree", "central/schema/migration/", "central/schema/alembic_import/", "central/web/data/exports", "bench/"),
+                            "central/db/sql/parse_tree", "central/db/sql/newer_tree", "central/schema/migration/", "central/schema/alembic_import/", "central/web/data/exports", "bench/",
+                            "central/ingest/decisions/decision_file"),
 }
 
 # The runner creates its own tables, two write scripts that psql runs later, and `setup` reads the settling rules before

@@ -11,6 +11,7 @@
 #include "central/ingest/pours/input.hpp"
 #include "central/ingest/pours/names.hpp"
 #include "central/ingest/settle/core/facts.hpp"
+#include "common/card_uid.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/system/terminal.hpp"
@@ -30,6 +31,28 @@ std::string name_or_key(const pours::NamesByKey& names, const std::string& key) 
     return printable(name != names.end() && !name->second.empty() ? name->second : key);
 }
 
+/// Gives each card the spelling that the bar's database has.
+void respell_cards(const pours::Store& store, std::vector<settle::Probe>& probes) {
+    if (store.rules().spellings.empty()) {
+        return;
+    }
+    std::map<std::string, std::string> stored;
+    pg::ArrayBuilder spellings;
+    for (const settle::Probe& probe : probes) {
+        if (const auto [card, is_new] =
+                stored.emplace(normalised_card(probe.card_uid), probe.card_uid);
+            is_new) {
+            spellings.text(card->first);
+        }
+    }
+    for (const pg::Row row : bar::ask(store.session(), store.rules().spellings, 2, spellings)) {
+        stored[std::string(row.text(0))] = row.text(1);
+    }
+    for (settle::Probe& probe : probes) {
+        probe.card_uid = stored[normalised_card(probe.card_uid)];
+    }
+}
+
 /// Sums the waiting pours by who holds their cards now, at today's prices.
 nlohmann::ordered_json waiting_by_guest(
     const pours::Store& store, const settle::GapReview& review
@@ -41,6 +64,7 @@ nlohmann::ordered_json waiting_by_guest(
     }
     std::vector<settle::Facts> today;
     bar::with_settings(store.session(), [&] {
+        respell_cards(store, probes);
         today = settle::probe_facts(store.session(), store.rules(), probes);
     });
 
@@ -117,6 +141,15 @@ std::string entered_change_text(const pours::Store& store, const settle::Entered
         const auto names = pours::guest_names(session, rules, {change.value});
         return fmt::format(
             "card {} went to {}", printable(change.key), name_or_key(names, change.value)
+        );
+    }
+    if (change.subject == "balances") {
+        const std::int64_t cents = std::stoll(change.value);
+        return fmt::format(
+            "the balance of {} {} by {}",
+            name_or_key(pours::guest_names(session, rules, {change.key}), change.key),
+            cents > 0 ? "rose" : "fell",
+            amount_text(std::abs(cents))
         );
     }
     if (change.subject == "kegs") {

@@ -15,6 +15,7 @@
 #include "central/db/level/schema_level.hpp"
 #include "central/db/pg/exclusions.hpp"
 #include "central/db/pg/url.hpp"
+#include "central/ingest/decisions/decision_file.hpp"
 #include "central/ingest/fleet/backups.hpp"
 #include "central/ops/backup/restore.hpp"
 #include "central/ops/backup/take.hpp"
@@ -68,7 +69,8 @@ Json manifest_json(const Manifest& one) {
         {"restore_ms", one.restore_ms},
         {"restore_needs", one.restore_needs},
         {"excluded", one.excluded},
-        {"copied_at", one.copied_at}};
+        {"copied_at", one.copied_at},
+        {"has_arrived", one.has_arrived}};
 }
 
 std::string restore_notes(const Manifest& one) {
@@ -98,7 +100,7 @@ std::string backups_table(const std::vector<Manifest>& backups, std::size_t widt
             one.taken_at,
             fmt::format("{:.1f}", static_cast<double>(one.bytes) / (1 << 20)),
             one.verified_at.empty() ? "NO" : "yes",
-            one.copied_at.empty() ? "no" : "yes",
+            one.has_arrived ? "yes" : (one.copied_at.empty() ? "no" : "unchecked"),
             one.change
         );
         notes += restore_notes(one).empty() ? "" : one.id + ":\n" + restore_notes(one);
@@ -107,6 +109,7 @@ std::string backups_table(const std::vector<Manifest>& backups, std::size_t widt
 }
 
 std::string manifest_line(const Manifest& one) {
+    const char* copied = one.has_arrived ? "  copied off-site " : "  handed to the copy command ";
     std::string text = fmt::format(
         "{}  {}  {:.1f} MiB, taken in {} s  {}{}{}\n",
         one.id,
@@ -116,10 +119,16 @@ std::string manifest_line(const Manifest& one) {
         one.verified_at.empty()
             ? "NOT verified"
             : fmt::format("verified {}, restored in {} s", one.verified_at, one.restore_ms / 1'000),
-        one.copied_at.empty() ? "" : "  copied off-site " + one.copied_at,
+        one.copied_at.empty() ? "" : copied + one.copied_at,
         one.change.empty() ? "" : "  change " + one.change
     );
     return text + restore_notes(one);
+}
+
+void take_copy_mark(const Store& store, Manifest& manifest) {
+    const Manifest stored = store.read(manifest.id);
+    manifest.copied_at = stored.copied_at;
+    manifest.has_arrived = stored.has_arrived;
 }
 
 /// Returns why the off-site copy has failed, if it has.
@@ -155,7 +164,7 @@ std::optional<std::string> take(Context& context, const BackupFileOptions& optio
         throw;
     }
     const Json copies = copy_backups(context, store);
-    made.copied_at = store.read(made.id).copied_at;
+    take_copy_mark(store, made);
     std::ranges::copy(remove_expired(context, store, options.common), std::back_inserter(old));
     Json json = manifest_json(made);
     json["removed"] = old;
@@ -194,7 +203,7 @@ void verify(Context& context, const BackupFileOptions& options) {
     const backup::TrialPlace place = options.common.trial_place(context);
     made = backup::verify(store, made, backup_work(context), place, jobs, revision::who()).manifest;
     const Json copies = copy_backups(context, store);
-    made.copied_at = store.read(made.id).copied_at;
+    take_copy_mark(store, made);
     Json json = manifest_json(made);
     json["missing"] = missing;
     json.update(copies);
@@ -214,8 +223,13 @@ void restore(const Context& context, const BackupFileOptions& options) {
     backup::Work work = backup_work(context);
     work.connect = backup::reachable_database(work.connect);
     const std::string& name = options.into;
-    auto [has_gap, notes, obstacle] =
-        change::restore_backup(store, manifest, work, {name, options.common.jobs(context)});
+    auto [has_gap, notes, obstacle] = change::restore_backup(
+        store,
+        manifest,
+        work,
+        {name, options.common.jobs(context)},
+        decisions::file_of(store.directory(), manifest.database)
+    );
     if (!obstacle.empty()) {
         notes.push_back(fmt::format("in {}, {}", name, obstacle));
     }
@@ -309,6 +323,23 @@ void print_backups(const Context& context, const BackupFileOptions& options) {
 
 void take_backup(Context& context) {
     take_and_check(context, {});
+}
+
+bool take_closing_backup(Context context) {
+    context.json = false;
+    context.text_to_stderr = true;
+    context.is_gated = false;  // its trial restore enters other databases
+    try {
+        std::cerr << "taking a backup, so that no restore takes this back\n";
+        take_backup(context);
+        return true;
+    } catch (const Error& error) {
+        std::cerr << fmt::format(
+            "warning: no backup knows of this yet: {}; run `tapline-central backup take`\n",
+            error.what()
+        );
+        return false;
+    }
 }
 
 void add_backup_file_verbs(Command& family, Context& context) {

@@ -29,6 +29,7 @@ struct OffsiteArguments {
     std::string archive;
     bool replace = false;
     bool off = false;
+    bool only_decisions = false;
 };
 
 void make_recovery_key(const Context& context, const OffsiteArguments& arguments) {
@@ -88,6 +89,15 @@ void copy_now(Context& context, const OffsiteArguments& arguments) {
     json["missing"] = missing;
     std::cerr << (context.json ? "" : missing_text(missing));
     print(context, json, counted(json.at("copied").size(), "backup") + " copied\n");
+}
+
+void copy_only_decisions(const Context& context, const OffsiteArguments& arguments) {
+    backup::CopyOptions options = copy_options(context);
+    if (!options.command.empty()) {
+        options.timeout = std::min<std::chrono::seconds>(options.timeout, std::chrono::minutes(1));
+        backup::copy_decisions(arguments.common.store(context), context.connect_options(), options);
+    }
+    print(context, Json::object(), "");
 }
 
 void unseal_archive(const Context& context, const OffsiteArguments& arguments) {
@@ -168,7 +178,8 @@ Json copy_backups(Context& context, const backup::Store& store) {
         json["copy_error"] = {
             {"kind", error->code()}, {"message", error->what()}, {"hint", error->hint()}};
         std::cerr << render_error(program_name, *error);
-        context.exit_code = exit_code(error->kind());
+        // Such a command did what it says. The backup has no off-site copy, and `status` says so.
+        context.exit_code = error->code() == "copy_is_local" ? 0 : exit_code(error->kind());
     }
     return json;
 }
@@ -192,9 +203,15 @@ void add_backup_offsite_verbs(Command& family, Context& context) {
     );
     arguments->common.add_directory_to(*verb);
     verb->add_flag("--off", arguments->off, "let devices prune without off-site copies again");
+    verb->add_flag(
+            "--decisions", arguments->only_decisions, "copy the decisions since the last backup"
+    )
+        ->excludes("--off");
     verb->callback([&context, arguments] {
         if (arguments->off) {
             stop_requiring_copies(context);
+        } else if (arguments->only_decisions) {
+            copy_only_decisions(context, *arguments);
         } else {
             copy_now(context, *arguments);
         }

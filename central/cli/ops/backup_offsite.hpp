@@ -23,6 +23,10 @@ void announce_copy_command(const Context& context);
 /// Runs `backup take` with the settings' values.
 void take_backup(Context& context);
 
+/// The same as the last step of another command. It prints on stderr, also a failure, and returns
+/// whether there is a new backup.
+bool take_closing_backup(Context context);
+
 /// What a server that is rebuilt from this backup would lack. Throws if its bundle is damaged.
 [[nodiscard]] std::vector<std::string> missing_for_rebuild(
     const backup::Store& store, const std::string& id

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/ingest/change_charges.hpp"
+#include "central/cli/ops/backup_offsite.hpp"
 #include "central/cli/ops/change_common.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/operator_name.hpp"
@@ -198,8 +199,7 @@ std::string pending_revisions_text(const change::Plan& plan) {
         return {};
     }
     return fmt::format(
-        "the next change applies these revisions again, unless you fix or delete them: {}\n"
-        "take a backup now, because restoring an earlier one would bring them back\n",
+        "the next change applies these revisions again, unless you fix or delete them: {}\n",
         first_few(ids, 5)
     );
 }
@@ -465,7 +465,12 @@ void add_undo_command(Command& family, Context& context) {
          .notes = "It ends by listing the guests who paid a price that the change had set "
                   "(docs/reference/undo.md)."}
     );
-    verb->callback([&context, options] { run_undo(context, *options); });
+    verb->callback([&context, options] {
+        run_undo(context, *options);
+        if (!options->dry_run) {
+            take_closing_backup(context);
+        }
+    });
 }
 
 }  // namespace
@@ -504,7 +509,10 @@ void add_change_recover(Command& family, Context& context) {
         {.examples = {"tapline-central change recover c0007"},
          .notes = "No data written by taps is lost, unless you use --charge-again."}
     );
-    verb->callback([&context, options] { recover(context, *options); });
+    verb->callback([&context, options] {
+        recover(context, *options);
+        take_closing_backup(context);
+    });
     add_change_transfer(family, context);
 }
 

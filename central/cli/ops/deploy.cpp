@@ -1,5 +1,7 @@
 // `deploy` takes PostgreSQL and the fleet to the heads of the migrations directory. It plans from
 // what it finds, so the same command continues anywhere.
+#include "central/cli/ops/deploy.hpp"
+
 #include <iostream>
 #include <memory>
 
@@ -246,30 +248,21 @@ bool has_copied_change(const backup::Store& store) {
     return newest != all.end() && !newest->copied_at.empty();
 }
 
-/// A rebuilt server can't get a revision back from the devices, and would repeat an undone one. So
-/// neither waits for the night's backup. A change has taken one already, whose record has the
-/// files.
-void copy_revisions_offsite(Context context, const deploy::Deployment& deployment) {
-    const bool has_undone = deployment.request.undo && !deployment.read_changed().empty();
-    if (!(deployment.has_published || has_undone) || !deployment.is_production() ||
-        deployment.is_interrupted() || context.settings().backup.copy_command.empty()) {
+/// A restore would bring an undone revision back, and a rebuilt server can't get a published one
+/// from the devices. A change has taken a backup already, whose record has the files.
+void back_up_revisions(Context context, const deploy::Deployment& deployment) {
+    if (!deployment.is_production() || deployment.is_interrupted()) {
         return;
     }
-    context.json = false;
-    context.text_to_stderr = true;
-    try {
-        const backup::Store store(deployment.context().backups);
-        if (has_undone || !deployment.has_begun_postgresql) {
-            std::cerr << "taking a backup, so that a rebuilt server would know of this\n";
-            take_backup(context);
-        } else if (!has_copied_change(store)) {
+    const bool has_undone = deployment.request.undo && !deployment.read_changed().empty();
+    const bool goes_offsite =
+        deployment.has_published && !context.settings().backup.copy_command.empty();
+    if (has_undone || (goes_offsite && !deployment.has_begun_postgresql)) {
+        take_closing_backup(context);
+    } else if (goes_offsite) {
+        if (const backup::Store store(deployment.context().backups); !has_copied_change(store)) {
             std::ignore = copy_backups(context, store);
         }
-    } catch (const Error& error) {
-        std::cerr << fmt::format(
-            "warning: no backup knows of this yet: {}; run `tapline-central backup take`\n",
-            error.what()
-        );
     }
 }
 
@@ -360,7 +353,7 @@ void run_deploy(Context& context, DeployOptions options) {
     }
     try {
         const deploy::Stop end = deploy::run(deployment);
-        copy_revisions_offsite(context, deployment);
+        back_up_revisions(context, deployment);
         print_outcome(context, deployment, end);
     } catch (const Error& error) {
         // The error's own words are about its step alone.
@@ -391,6 +384,15 @@ const Option* add_undo_options(Command& command, DeployOptions& options) {
 }
 
 }  // namespace
+
+void deploy_recorded(Context& context, const std::string& word, std::chrono::seconds timeout) {
+    DeployOptions options;
+    options.directory = find_project_directory();
+    options.is_recorded = true;
+    options.timeout_text = fmt::format("{}s", timeout.count());
+    options.apply.common.confirm = word;
+    run_deploy(context, options);
+}
 
 void add_deploy_command(Command& app, Context& context) {
     const auto options = std::make_shared<DeployOptions>();

@@ -1,22 +1,34 @@
-// rebuild: from a backup to a serving central on a new machine.
+// rebuild: from a backup or the continuous copy to a serving central, on the same machine or a new
+// one.
 #include "central/ops/rebuild/rebuild.hpp"
 
 #include <iostream>
 #include <memory>
 #include <thread>
+#include <utility>
+
+#include <unistd.h>
 
 #include <fmt/format.h>
 
 #include "central/cli/ops/change_common.hpp"
+#include "central/cli/ops/deploy.hpp"
 #include "central/cli/ops/setup.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/interrupt.hpp"
+#include "central/cli/support/operator_name.hpp"
+#include "central/cli/support/project.hpp"
+#include "central/cli/support/typed_word.hpp"
+#include "central/db/access/environment.hpp"
+#include "central/db/access/grants.hpp"
+#include "central/ops/rebuild/checkout.hpp"
 #include "central/ops/rebuild/report.hpp"
 #include "central/ops/rebuild/settings.hpp"
 #include "central/ops/rollback/restore_backup.hpp"
 #include "central/ops/setup/systemd.hpp"
 #include "central/service/service.hpp"
 #include "common/log.hpp"
+#include "common/spdlog.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
@@ -36,6 +48,7 @@ struct RebuildOptions {
     std::string ca_key_file;
     std::string state_directory;
     std::string root = "/";
+    std::string confirm;
     int wait_s = 90;
     bool no_start = false;
 };
@@ -68,7 +81,16 @@ rebuild::Layout rebuild_layout(Context& context, const RebuildOptions& options) 
 rebuild::Request rebuild_request(Context& context, const RebuildOptions& options) {
     rebuild::Request request = options.request;
     request.layout = rebuild_layout(context, options);
-    request.source.path = options.from.empty() ? "." : options.from;
+    const rebuild::Layout& layout = request.layout;
+    request.keeps_files = options.from.empty();
+    request.source.storage.place = request.keeps_files ? layout.backups.string() : options.from;
+    for (const fs::path& file :
+         {layout.beside_config("rclone.conf"), fs::absolute("rclone.conf")}) {
+        request.source.storage.rclone_config =
+            fs::exists(file) ? file : request.source.storage.rclone_config;
+    }
+    request.copy.script = options.root / fs::path("usr/share/tapline/copy/restore");
+    request.copy.zone = context.settings().page.zone == "UTC" ? "" : context.settings().page.zone;
     if (!options.key_file.empty()) {
         request.source.key = backup::read_recovery_key(options.key_file);
     }
@@ -79,6 +101,8 @@ rebuild::Request rebuild_request(Context& context, const RebuildOptions& options
         static_cast<void>(parse_listen(request.listen, true));
     }
     request.server = context.find_database(context.settings());
+    request.may_administer =
+        !request.server && options.root == "/" && ::geteuid() == 0 && layout.is_packaged;
     request.work.connect.application_name = "tapline rebuild";
     request.work.connect.unlimited = true;
     request.work.reporter = Reporter([](const std::string& line) { std::cerr << line << '\n'; });
@@ -109,9 +133,13 @@ std::string start_rebuilt(
     );
 }
 
+/// Those that are on return at about the same time, so it doesn't wait long for one that is off.
 rebuild::Report wait_for_devices(const rebuild::Rebuild& rebuilt, int wait_s) {
+    using std::chrono::steady_clock;
     constexpr std::chrono::milliseconds poll_interval{500};
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(wait_s);
+    constexpr std::chrono::seconds wait_for_next{15};
+    const auto limit = steady_clock::now() + std::chrono::seconds(wait_s);
+    auto deadline = limit;
     pg::Session session(rebuilt.database());
     rebuild::Report report = rebuild::read_report(session, rebuilt.progress());
     if (wait_s > 0 && !report.is_complete()) {
@@ -119,12 +147,88 @@ rebuild::Report wait_for_devices(const rebuild::Rebuild& rebuilt, int wait_s) {
             "central is serving; waiting up to {} s for the devices\n", wait_s
         );
     }
-    while (!report.is_complete() && !stop_requested() && std::chrono::steady_clock::now() < deadline
-    ) {
+    for (std::size_t back = 0;
+         !report.is_complete() && !stop_requested() && steady_clock::now() < deadline;) {
+        if (std::exchange(back, report.returned.size()) < report.returned.size()) {
+            deadline = std::min(limit, steady_clock::now() + wait_for_next);
+        }
         std::this_thread::sleep_for(poll_interval);
         report = rebuild::read_report(session, rebuilt.progress());
     }
     return report;
+}
+
+/// Returns the context of a command in the rebuilt database. It connects as central does, so that
+/// new tables have their usual owner, unless central's role is restricted.
+Context in_rebuilt_database(Context context, const rebuild::Rebuild& rebuilt) {
+    std::string url = rebuilt.database().url;
+    try {
+        const std::string stored = context.stored_database().value_or(context.database()).url;
+        pg::Session session({.url = stored});
+        url = access::may_change_schema(session) ? stored : url;
+    } catch (const Error& error) {
+        spdlog::debug("only the service can use its URL: {}", error.what());
+    }
+    context.database_url_flag.clear();
+    context.environment = [url, others = context.environment](const std::string& name) {
+        return name == "DATABASE_URL" ? url : others(name);
+    };
+    context.text_to_stderr = true;
+    context.json = false;
+    return context;
+}
+
+/// Returns what is left to do, or "". Going back to an earlier time may be meant to leave a
+/// deployment behind, and a drill starts nothing.
+std::string repeat_deployments(
+    Context& context, const RebuildOptions& options, const rebuild::Rebuild& rebuilt
+) {
+    constexpr const char* advice =
+        "`tapline-central deploy --recorded` repeats the lost deployments";
+    Context step = in_rebuilt_database(context, rebuilt);
+    if (pg::Session session(rebuilt.database()); !access::is_production(session)) {
+        return {};
+    }
+    if (options.no_start || !options.request.copy.until.empty()) {
+        return fmt::format("{}, if you want them", advice);
+    }
+    try {
+        deploy_recorded(step, options.confirm, std::chrono::seconds(options.wait_s));
+    } catch (const Error& error) {
+        std::cerr << render_error(program_name, error);
+        context.exit_code = exit_code(error.kind());
+        return error.hint();
+    }
+    context.exit_code = step.exit_code;
+    return step.exit_code == 0 ? "" : advice;
+}
+
+/// Shows what it has found, and asks before it replaces a database.
+void confirm_rebuild(RebuildOptions& options, const rebuild::Rebuild& server) {
+    const rebuild::Progress& progress = server.progress();
+    const std::string found = fmt::format(
+        "rebuilding {} from {}{}",
+        printable(progress.database),
+        progress.source_text(),
+        progress.kept_database
+            ? ""
+            : fmt::format("; what was entered after {:.19}Z is lost", progress.taken_at)
+    );
+    // A new server doesn't know the bar's time zone yet.
+    const bool is_local = terminal_columns() && options.from.empty();
+    std::cerr << (is_local ? with_local_times(found, false) : found) << '\n';
+    if (!server.set_aside_as().empty()) {
+        require_word(
+            progress.database,
+            options.confirm,
+            fmt::format(
+                "{} exists, and will be set aside as {}",
+                printable(progress.database),
+                printable(server.set_aside_as())
+            )
+        );
+        options.confirm = word_for(progress.database);
+    }
 }
 
 std::string rebuild_notes(const rebuild::Progress& progress) {
@@ -136,8 +240,10 @@ std::string rebuild_notes(const rebuild::Progress& progress) {
 }
 
 struct RebuiltService {
-    std::string command;   ///< that starts central; empty if it has been started
-    std::string obstacle;  ///< what it waits for; mostly empty
+    std::string command;        ///< that starts central; empty if it has been started
+    std::string obstacle;       ///< what it waits for; mostly empty
+    std::string deployments{};  ///< what is left to do about them; mostly empty
+    std::string checkout{};     ///< a sentence, if there was none
 
     [[nodiscard]] bool is_serving() const { return command.empty() && obstacle.empty(); }
 };
@@ -149,20 +255,22 @@ void print_rebuilt(
     const rebuild::Report& report,
     const RebuiltService& service
 ) {
-    const auto& [serve_command, obstacle] = service;
+    const auto& [serve_command, obstacle, deployments, checkout] = service;
     std::string text =
-        rebuild_notes(progress) + fmt::format(
-                                      "\nThe {} of {} was rebuilt from the backup {}.\n",
-                                      progress.kept_database ? "setup" : "server",
-                                      printable(progress.database),
-                                      progress.backup
-                                  );
+        rebuild_notes(progress) +
+        fmt::format(
+            "\nThe {} of {} was rebuilt from {}.\n",
+            progress.kept_database && backup::begun_at(progress.backup) ? "setup" : "server",
+            printable(progress.database),
+            progress.source_text()
+        );
     if (!progress.roles.empty()) {
         text += fmt::format("Roles created: {}.\n", printable(joined(progress.roles)));
     }
     if (fs::exists(layout.revisions)) {
         text += fmt::format("The revision files are in {}.\n", layout.revisions.string());
     }
+    text += checkout.empty() ? "" : checkout + "\n";
     if (const auto server = read_file_if_exists(trust::paths_in(layout.tls).certificate)) {
         text += fmt::format(
             "The devices must reach this machine as {}.\n",
@@ -179,9 +287,9 @@ void print_rebuilt(
         );
     }
     std::vector<std::string> notes = progress.notes;
-    if (!obstacle.empty()) {
-        text += fmt::format("\nnext: {}\n", obstacle);
-        notes.push_back(obstacle);
+    if (const std::string& next = obstacle.empty() ? deployments : obstacle; !next.empty()) {
+        text += fmt::format("\nnext: {}\n", next);
+        notes.push_back(next);
     }
     const Json lost{
         {"from", report.lost_from},
@@ -203,7 +311,7 @@ void print_rebuilt(
     print(context, json, terminal_columns() ? with_local_times(text, false) : text);
 }
 
-void run_rebuild(Context& context, const RebuildOptions& options) {
+void run_rebuild(Context& context, RebuildOptions options) {
     forbid_core_dumps();
     const rebuild::Request request = rebuild_request(context, options);
     rebuild::Rebuild server(request);
@@ -221,25 +329,38 @@ void run_rebuild(Context& context, const RebuildOptions& options) {
             fmt::format(
                 "{}This machine is ready for a rebuild from {}.\n",
                 rebuild_notes(progress),
-                progress.backup
+                progress.source_text()
             )
         );
         return;
     }
-    std::cerr << fmt::format("rebuilding from the backup {}\n", progress.backup);
+    confirm_rebuild(options, server);
     server.restore();
     context.config_path = request.layout.config;
     context.kept_settings.reset();
     const Settings& settings = context.settings();
     server.adopt_records(change::change_author(settings.change));
     server.require_service_login();
-    pg::Session session(server.database());
-    RebuiltService service{"", change::obstacle_text(session)};
+    const auto read_obstacle = [&server] {
+        pg::Session session(server.database());
+        return change::obstacle_text(session);
+    };
+    RebuiltService service{"", read_obstacle()};
     if (service.obstacle.empty()) {
         check_before_serving(server.database().url);
     }
     service.command = start_rebuilt(settings, options, request.layout);
-    const auto report = wait_for_devices(server, service.is_serving() ? options.wait_s : 0);
+    std::ignore = wait_for_devices(server, service.is_serving() ? options.wait_s : 0);
+    service.deployments = repeat_deployments(context, options, server);
+    service.obstacle = read_obstacle();
+    if (request.layout.is_packaged && !request.keeps_files && find_project_directory().empty()) {
+        service.checkout = rebuild::make_checkout(
+            request.layout.changes / "revisions/deployed",
+            options.root / fs::path("root") / progress.database,
+            operator_name()
+        );
+    }
+    const auto report = wait_for_devices(server, 0);
     print_rebuilt(context, request.layout, progress, report, service);
 }
 
@@ -252,17 +373,31 @@ void add_rebuild_command(Command& app, Context& context) {
         app,
         context,
         "rebuild",
-        "rebuild a lost server from its backups, and start central",
+        "recover a lost or damaged database or server, and start central",
         {.examples =
-             {"tapline-central rebuild --source copy --recovery-key recovery.key --database-url "
-              "postgresql:///postgres",
-              "tapline-central rebuild --source backups --ca-key ca.key --name central.example"},
-         .notes = "It overwrites nothing. Repeat it to continue after an interruption. See "
-                  "docs/runbooks/lost-server.md."}
+             {"tapline-central rebuild",
+              "tapline-central rebuild --copy spare.example --until '2027-01-09 20:15'",
+              "tapline-central rebuild --source offsite:tapline --recovery-key recovery.key"},
+         .notes = "It deletes nothing. Repeat it to continue after an interruption. See "
+                  "docs/runbooks/restore.md."}
     );
-    verb->add_option("--source", options->from, "the off-site copy, or a backup directory")
-        ->type_name("PATH")
-        ->required();
+    verb->add_option(
+            "--source",
+            options->from,
+            "an rclone remote or a directory; default: this server's backups"
+    )
+        ->type_name("PATH");
+    const Option* copy =
+        verb->add_option("--copy", request.copy.place, "the continuous copy's machine or directory")
+            ->type_name("HOST");
+    verb->add_option("--until", request.copy.until, "go back to just before this time")
+        ->type_name("TIME")
+        ->needs(copy);
+    verb->add_flag(
+            "--accept-damage", request.copy.accepts_damage, "stop at the copy's first damage"
+    )
+        ->needs(copy);
+    add_confirm_option(*verb, options->confirm);
     verb->add_option("--recovery-key", options->key_file, "the recovery key")->type_name("FILE");
     verb->add_option("--backup", request.source.id, "the backup to use; default: the newest")
         ->type_name("ID");
@@ -286,10 +421,11 @@ void add_rebuild_command(Command& app, Context& context) {
         ->in_range(0, 3'600)
         ->show_default("90");
     verb->add_flag(
-        "--keep-database",
-        request.keep_database,
-        "the database has survived; restore only the files"
-    );
+            "--keep-database",
+            request.keep_database,
+            "the database has survived; restore only the files"
+    )
+        ->excludes("--copy");
     verb->add_flag("--check", request.check_only, "only read the backup and list what is missing");
     verb->add_flag("--no-start", options->no_start, "only print the command that starts central");
     verb->add_option("--root", options->root, "where /etc and systemd are, for tests")->hidden();

@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 
 #include "central/db/access/environment.hpp"
+#include "central/ops/backup/restore.hpp"
+#include "central/ops/backup/take.hpp"
 #include "central/schema/migration/version_mismatch.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/own_tables.hpp"
@@ -55,6 +57,29 @@ std::string instead_of_stamp(
             ? "; or name another --head, or compare a file with --from-schema schema.sql"
             : ", with --stamp REVISION if the schema matches that revision already"
     );
+}
+
+/// Whether the server answers, and lacks a database or table of which this machine has backups.
+bool has_lost_data(const Context& context, const Error& error) {
+    const std::filesystem::path backups = context.settings().backup.directory;
+    const bool lacks_table = error.sqlstate() == "42P01" || error.code() == "unknown_schema";
+    std::error_code unreadable;
+    if ((!lacks_table && error.kind() != ErrorKind::unreachable) ||
+        !std::filesystem::exists(backups, unreadable)) {
+        return false;
+    }
+    const auto backup = backup::newest_verified_by_name(backup::Store(backups), context.database());
+    pg::ConnectOptions options = context.connect_options();
+    options.admit = nullptr;
+    options.connect_timeout = std::chrono::seconds(2);
+    pg::Session session(backup::reachable_database(options));
+    if (!lacks_table) {
+        return session.query("SELECT FROM pg_database WHERE datname = $1", backup.database).empty();
+    }
+    return backup::heads_of(session) == backup.heads &&
+           std::ranges::any_of(backup.tables, [&session](const auto& table) {
+               return session.boolean("SELECT to_regclass($1) IS NULL", table.first);
+           });
 }
 
 }  // namespace
@@ -118,6 +143,10 @@ std::optional<std::string> production_hint(
     const Context& context, const std::string& directory, const Error& error
 ) {
     try {
+        if (has_lost_data(context, error)) {
+            return "the database or one of its tables is gone. `sudo tapline-central rebuild` "
+                   "restores it (docs/runbooks/restore.md)";
+        }
         if (error.code() == "unknown_revision" ||
             dynamic_cast<const revision::VersionTableError*>(&error) != nullptr) {
             if (auto found =

@@ -11,7 +11,7 @@
 namespace tapline::access {
 
 /// The newest revision of the lineage tapline. A unit test compares it with the revision files.
-inline constexpr std::string_view own_head = "t0026_lapses";
+inline constexpr std::string_view own_head = "t0027_decisions";
 
 /// Whether tapline is installed, and has revisions that this database lacks.
 [[nodiscard]] bool is_behind_head(pg::Session& session);

@@ -28,7 +28,8 @@ constexpr Right gateway_rights[] = {
     {"tapline.controller_event", "INSERT (controller, action, who, detail)"},
     {"tapline.certificate", "SELECT, INSERT, UPDATE (state, revoked_at, revoked_reason)"},
     // The hash of a code is compared by the program, in constant time; it is no way to the code.
-    {"tapline.enrollment", "SELECT, UPDATE (attempts, used_at, used_key, fingerprint)"},
+    {"tapline.enrollment",
+     "SELECT, UPDATE (attempts, used_at, used_key, fingerprint, cancelled_at)"},
     {"tapline.journal", "SELECT, INSERT, UPDATE"},
     {"tapline.cursor", "SELECT, INSERT, UPDATE"},
     {"tapline.journal_side", "SELECT, INSERT, UPDATE, DELETE"},
@@ -76,6 +77,7 @@ constexpr Right gateway_rights[] = {
     {"tapline.keg", "SELECT"},
     {"tapline.lapse", "SELECT, INSERT"},
     {"tapline.restore_watch", "SELECT, INSERT, UPDATE"},
+    {"tapline.decision", "SELECT, INSERT, UPDATE, DELETE"},
 };
 
 /// What the page reads, and what the verbs behind its forms write. It can't create an account, or
@@ -121,6 +123,7 @@ constexpr Right page_rights[] = {
     {"tapline.history_watch, tapline.rollout_event", "SELECT"},
     {"tapline.value_problem", "SELECT, INSERT, UPDATE"},
     {"tapline.keg", "SELECT, INSERT, UPDATE"},
+    {"tapline.decision", "SELECT (decided_at, subject, is_lost, tried_at, failure)"},
 };
 
 // $1 a quoted role, or '' for this session's; $2, $3 a list of rights

@@ -149,7 +149,16 @@ void set_copy_required(pg::Session& session, bool required) {
     put_copy_setting(session, copy_required_key, required ? "true" : "");
 }
 
+void set_copy_unchecked(pg::Session& session, bool is_unchecked) {
+    put_copy_setting(session, "backup.copy_unchecked", is_unchecked ? "true" : "");
+}
+
+void note_copy_begun(pg::Session& session) {
+    put_copy_setting(session, "backup.copy_begun", "true");
+}
+
 void set_copy_error(pg::Session& session, const std::string& message) {
+    put_copy_setting(session, "backup.copy_begun", "");
     put_copy_setting(session, copy_error_key, printable(message, max_backup_note_bytes));
 }
 

@@ -47,6 +47,12 @@ void withdraw_pruning(pg::Session& session);
 [[nodiscard]] bool is_copy_required(pg::Session& session);
 void set_copy_required(pg::Session& session, bool required);
 
+/// Whether the last copy's command only exited with 0, so that nobody knows if it arrived.
+void set_copy_unchecked(pg::Session& session, bool is_unchecked);
+
+/// It becomes a problem unless set_copy_error() follows within an hour.
+void note_copy_begun(pg::Session& session);
+
 /// Why the last copy failed, for the list of problems. Empty: it succeeded.
 void set_copy_error(pg::Session& session, const std::string& message);
 

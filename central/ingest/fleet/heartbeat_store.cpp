@@ -57,17 +57,17 @@ WITH said (n, journal_id, epoch, last_digest, last_reported_at, fingerprint, boo
     UPDATE tapline.journal_report r SET reported_at = now()
     FROM unchanged u WHERE r.journal_id = u.journal_id AND r.epoch = u.epoch
 )
-UPDATE tapline.journal j SET reported_at = now(), max_seq = u.max_seq, depth = u.depth, free_bytes = u.free_bytes
-FROM unchanged u WHERE j.journal_id = u.journal_id RETURNING u.n, j.reported_at
+UPDATE tapline.journal j SET reported_at = now(), max_seq = u.max_seq, depth = u.depth, free_bytes = u.free_bytes, hellos = j.hellos + 1
+FROM unchanged u WHERE j.journal_id = u.journal_id AND j.hellos IS NOT NULL RETURNING u.n, j.reported_at, j.hellos
 )sql";
 
 /// Shorter than PostgreSQL's deadlock_timeout, so that a group gives way to an operator's command.
 constexpr std::chrono::milliseconds heartbeat_lock_timeout{100};
 
-// The devices already know the cursors that they are told, so the commit needn't wait for the disk.
+// The commit waits for the disk, because a device that is told a lost count would open a gap.
 // As in settling, the plans are reused until the next ANALYZE, so they must prefer indexes.
 constexpr pg::Statement heartbeat_settings{"heartbeat_settings", R"sql(
-SELECT set_config('synchronous_commit', 'off', true), set_config('lock_timeout', $1::text, true),
+SELECT set_config('synchronous_commit', 'on', true), set_config('lock_timeout', $1::text, true),
     set_config('statement_timeout', $2::text, true), set_config('plan_cache_mode', 'force_generic_plan', true),
     set_config('enable_seqscan', 'off', true), set_config('enable_hashjoin', 'off', true),
     set_config('enable_mergejoin', 'off', true), set_config('enable_material', 'off', true), set_config('jit', 'off', true)
@@ -156,6 +156,7 @@ void store_heartbeats(pg::Session& session, std::vector<Heartbeat>& heartbeats) 
     for (const pg::Row row : updated) {
         const auto index = static_cast<std::size_t>(row.integer(0));
         heartbeats[index].state.reported_at = row.text(1);
+        outcomes[index].value().hello_number = row.integer(2);
         heartbeats[index].reply = std::move(outcomes[index]).value();
     }
 }

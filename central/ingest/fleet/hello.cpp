@@ -49,10 +49,11 @@ struct HelloJournal {
     bool has_copy_mark = false;
     bool never_reported = false;
     std::int64_t heartbeat_s = 0;
+    std::optional<std::int64_t> hellos;
 };
 
 constexpr pg::Statement find_journal{"hello_journal", R"sql(
-SELECT j.controller, j.copied_through IS NOT NULL, j.reported_at IS NULL, coalesce(j.heartbeat_s, 0)::bigint
+SELECT j.controller, j.copied_through IS NOT NULL, j.reported_at IS NULL, coalesce(j.heartbeat_s, 0)::bigint, j.hellos
 FROM tapline.journal j WHERE j.journal_id = $1::uuid FOR NO KEY UPDATE
 )sql"};
 
@@ -68,8 +69,9 @@ constexpr pg::Statement note_journal{
     " free_bytes = $7::bigint, reported_at = now(),"
     " shape_since = CASE WHEN revision IS NOT DISTINCT FROM $3::text"
     "  AND oldest_unacked_revision IS NOT DISTINCT FROM $4::text THEN shape_since ELSE now() END,"
-    " last_release = greatest(last_release, least($8::bigint, 9007199254740992))"
-    " WHERE journal_id = $1::uuid"};
+    " last_release = greatest(last_release, least($8::bigint, 9007199254740992)),"
+    " hellos = greatest(hellos, least($9::bigint, 4503599627370496)) + 1"
+    " WHERE journal_id = $1::uuid RETURNING hellos"};
 
 // $2 the device's clock in milliseconds. now() is the start of the transaction, before any lock
 // wait.
@@ -136,8 +138,9 @@ void note_agent(pg::Session& session, const std::string& controller, const wire:
     }
 }
 
-void note_report(pg::Session& session, const wire::Hello& hello) {
-    session.exec(
+/// Returns the hello's number.
+std::int64_t note_report(pg::Session& session, const wire::Hello& hello) {
+    const pg::Result noted = session.exec(
         note_journal,
         hello.journal_id,
         printable(hello.fingerprint, max_note_bytes),
@@ -146,8 +149,10 @@ void note_report(pg::Session& session, const wire::Hello& hello) {
         hello.max_seq,
         hello.depth,
         hello.free_bytes,
-        hello.released_through
+        hello.released_through,
+        hello.last_hello_number
     );
+    return noted[0].integer(0);
 }
 
 void note_clock(pg::Session& session, const std::string& controller, const wire::Hello& hello) {
@@ -238,12 +243,13 @@ std::optional<HelloAnswer> answer_hello(
     settle::notice_gap(
         session, {hello.journal_id, hello.epoch, hello.acked_through, hello.acked_before}
     );
+    if (journal.hellos && hello.last_hello_number > *journal.hellos) {
+        settle::notice_lost_hello(session, hello.journal_id);
+    }
     auto refused = check_side(session, controller, hello);
     // What a side says that an operator didn't choose isn't the journal's state.
     const bool is_current = !refused || refused->code != "epoch_closed";
-    if (is_current) {
-        note_report(session, hello);
-    }
+    const std::int64_t number = is_current ? note_report(session, hello) : 0;
     const bool asks_rollout = with_rollout && is_current;
     std::optional<HelloState> state;
     if (asks_rollout) {
@@ -254,6 +260,9 @@ std::optional<HelloAnswer> answer_hello(
     }
     HelloAnswer answer{compose_reply(session, controller, hello, journals_per_s, refused)};
     auto* reply = answer.outcome ? &*answer.outcome : nullptr;
+    if (reply != nullptr) {
+        reply->hello_number = number;
+    }
     if (asks_rollout) {
         const auto activity =
             try_rollout(controller, [&] { return rollout::handle_hello(session, hello, reply); });

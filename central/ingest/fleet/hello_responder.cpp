@@ -17,7 +17,7 @@ namespace {
 RowHash hash_of_request(const HelloRequest& request, const ServedTrust& served) {
     wire::Hello hello = request.hello;
     hello.acked_through = hello.acked_before = hello.max_seq = 0;
-    hello.depth = hello.clock.utc_ms = 0;
+    hello.depth = hello.clock.utc_ms = hello.last_hello_number = 0;
     hello.free_bytes.reset();
     hello.acked_hash = {};
     Sha256 hash;

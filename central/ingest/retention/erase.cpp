@@ -94,6 +94,10 @@ FROM tapline.correction f
 WHERE (f.journal_id, f.epoch, f.seq, f.number) = (k.journal_id, k.epoch, k.seq, 1)
 AND $1::text IN (f.old_guest_id, k.old_guest_id, k.new_guest_id)
 )sql"},
+    {"decision", R"sql(
+UPDATE tapline.decision SET details = details - 'guest_id' || jsonb_build_object('name', tapline.guest_digest($1::text))
+WHERE details ->> 'guest_id' = $1::text
+)sql"},
     {"accepted_pour", R"sql(
 UPDATE tapline.accepted_pour a SET detail = '', guest_id = CASE a.guest_id WHEN $1::text THEN '{0}' ELSE a.guest_id END
 WHERE a.guest_id = $1::text OR EXISTS (SELECT FROM tapline.receipt r
@@ -146,6 +150,7 @@ constexpr TextColumn free_text_columns[] = {
     {"change_copy", "details"},
     {"controller_event", "detail"},
     {"correction", "reason"},
+    {"decision", "reason"},
     {"erasure", "reason"},
     {"page_event", "detail"},
     {"period", "reason"},

@@ -13,6 +13,7 @@ tapline_library(tapline_settle
         quarantine/quarantine_write_off.cpp quarantine/repair.cpp quarantine/salvaged_twin.cpp
         quarantine/stand_in_card.cpp
         recovery/ack_evidence.cpp recovery/carry.cpp recovery/carry_adjustments.cpp recovery/evidence.cpp
+        recovery/damaged_database.cpp
         recovery/gap_close.cpp recovery/gap_review.cpp recovery/gaps.cpp recovery/resend.cpp recovery/twins.cpp
         assign_rows.cpp times/batch_times.cpp times/candidates.cpp times/given_parts.cpp times/history.cpp
         times/lapse_query.cpp times/lapses.cpp times/timeline.cpp

@@ -283,7 +283,7 @@ Manifest read_archive_manifest(const fs::path& archive, const RecoveryKey& key) 
 Manifest extract_archive(const fs::path& archive, const RecoveryKey& key, const Store& store) {
     ArchiveReader reader(archive, key);
     reader.extract_parts(store.directory());
-    store.mark_copied(reader.manifest());
+    store.mark_copied(reader.manifest(), true);
     store.write(reader.manifest());
     return store.read(reader.manifest().id);
 }

@@ -48,6 +48,7 @@ struct Manifest {
     std::vector<std::string> restore_needs;
     /// When it was copied off the machine; empty: not yet, or only before it was verified.
     std::string copied_at;
+    bool has_arrived = false;  ///< that copy was checked; otherwise its command only exited with 0
 };
 
 [[nodiscard]] std::string manifest_text(const Manifest& manifest);

@@ -1,24 +1,23 @@
 #include "central/ops/backup/offsite.hpp"
 
+#include <algorithm>
+#include <set>
+
 #include <fcntl.h>
 #include <sys/file.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include <fmt/format.h>
 
+#include "central/ingest/decisions/decision_file.hpp"
 #include "central/ingest/fleet/backups.hpp"
 #include "central/ops/backup/archive.hpp"
 #include "central/ops/backup/collect.hpp"
-#include "common/log.hpp"
-#include "common/one_line.hpp"
 #include "common/row_hash.hpp"
-#include "common/strings.hpp"
+#include "common/spdlog.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
 #include "common/system/scoped_path.hpp"
 #include "common/system/secret_file.hpp"
-#include "common/system/shell.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::backup {
@@ -29,8 +28,6 @@ namespace {
 
 constexpr const char* outgoing_name = "outgoing";
 constexpr std::string_view file_placeholder = "{file}";
-constexpr const char* copy_retry_hint =
-    "run `tapline-central backup copy` when that is fixed; until then devices keep their pours";
 
 PublicKey key_for_copies(const CopyOptions& options) {
     if (options.command.find(file_placeholder) == std::string::npos) {
@@ -50,97 +47,6 @@ PublicKey key_for_copies(const CopyOptions& options) {
         "a backup leaves this machine only encrypted, and there is no recovery key",
         "run `tapline-central backup key FILE`, and then `tapline-central backup take`"
     );
-}
-
-Child copy_child(const CopyOptions& options, const fs::path& archive) {
-    std::string script;
-    for (std::string_view rest = options.command; !rest.empty();) {
-        if (take_prefix(rest, file_placeholder)) {
-            script += in_shell_quotes(archive);
-        } else if (take_prefix(rest, "{secrets}")) {
-            script += in_shell_quotes(options.secrets);
-        } else {
-            script += rest.front();
-            rest.remove_prefix(1);
-        }
-    }
-    // In a session of its own, the command can't wait at a password prompt, and the time limit ends
-    // all that it has started. A later command in a list or a pipeline must not hide a failed copy.
-    Child child{
-        {"/usr/bin/setsid", "/bin/bash", "--norc", "-o", "pipefail", "-ec", script}, {}, "/"};
-    for (char** each = environ; *each != nullptr; ++each) {
-        const std::string_view pair = *each;
-        const std::string_view name = pair.substr(0, pair.find('='));
-        if (name != pair && name != "DATABASE_URL" && name != "PGPASSWORD" &&
-            !name.starts_with("POSTGRES_")) {
-            child.environment.emplace(name, pair.substr(name.size() + 1));
-        }
-    }
-    return child;
-}
-
-/// The error's message goes to the page and to webhooks. The command and its output may hold
-/// secrets, so only the hint quotes the output.
-void run_copy_command(const Work& work, const CopyOptions& options, const fs::path& archive) {
-    constexpr std::size_t quoted_bytes = 400;
-    ChildLimits limits{options.timeout};
-    limits.stop = work.stop;
-    ChildEnd end;
-    try {
-        end = run_child(copy_child(options, archive), limits);
-    } catch (const Error& failure) {
-        if (failure.code() != "child_limit") {
-            throw;
-        }
-        throw Error(
-            ErrorKind::unreachable,
-            "copy_failed",
-            fmt::format(
-                "the copy command was killed at its limit of {} s (copy_timeout_s) or {} MiB of "
-                "output",
-                options.timeout.count(),
-                limits.bytes >> 20U
-            ),
-            copy_retry_hint
-        );
-    }
-    if (end.exit_code != 0) {
-        std::string said(trimmed(end.err.empty() ? end.out : end.err));
-        said.erase(0, said.size() - std::min(said.size(), quoted_bytes));
-        throw Error(
-            ErrorKind::unreachable,
-            "copy_failed",
-            fmt::format("the copy command failed with exit code {}", end.exit_code),
-            (said.empty() ? "" : printable_message(said, quoted_bytes) + "; ") + copy_retry_hint
-        );
-    }
-}
-
-/// rclone, rsync and scp take a destination without its colon for a local directory, and succeed.
-void refuse_local_copy(const std::string& command, const fs::path& archive) {
-    const auto device_of = [](const fs::path& path) -> std::optional<dev_t> {
-        struct stat status {};
-
-        return ::stat(path.c_str(), &status) == 0 ? std::optional(status.st_dev) : std::nullopt;
-    };
-    for (std::string word : split_at(command, ' ')) {
-        std::erase_if(word, [](char c) { return c == '"' || c == '\''; });
-        // The command runs in /. An absolute path is the owner's choice, such as a mount.
-        const fs::path copy = fs::path("/") / word / archive.filename();
-        if (!word.starts_with('/') && device_of(copy) && device_of(copy) == device_of("/")) {
-            throw Error(
-                ErrorKind::unreachable,
-                "copy_failed",
-                "the copy command wrote to this machine's own disk; a remote destination needs a "
-                "colon",
-                fmt::format(
-                    "correct backup.copy_command, and delete {}; {}",
-                    printable(copy.string(), 300),
-                    copy_retry_hint
-                )
-            );
-        }
-    }
 }
 
 /// Also removes the archive that a killed run has left.
@@ -175,10 +81,9 @@ void copy_backup(
     work.reporter.say(fmt::format("copying {} off this machine", id));
     const Manifest archived = write_archive(store, id, key, archive.path());
     test_stop_at("backup.sealed");
-    run_copy_command(work, options, archive.path());
-    refuse_local_copy(options.command, archive.path());
+    const bool has_arrived = send_file(options, archive.path(), work.stop);
     test_stop_at("backup.copied");
-    store.mark_copied(archived);
+    store.mark_copied(archived, has_arrived);
     test_stop_at("backup.copy_marked");
 }
 
@@ -195,11 +100,23 @@ void refuse_replaced_key(const Store& store, const std::string& id, const Public
     }
 }
 
+/// A backup must leave the machine also while its database is away.
+void try_noting_copy(const Work& work) {
+    try {
+        if (pg::Session session(work.connect); fleet::records_backups(session)) {
+            fleet::note_copy_begun(session);
+        }
+    } catch (const Error& error) {
+        spdlog::debug("the copy's start isn't recorded: {}", error.what());
+    }
+}
+
 void copy_pending(
     const Store& store, const Work& work, const CopyOptions& options, CopyResult& result
 ) {
     const FileDescriptor lock = lock_copies(store);
     const PublicKey key = key_for_copies(options);
+    try_noting_copy(work);
     const fs::path last_command = store.directory() / "copy_command.sha256";
     const std::string command = to_hex(sha256(options.command));
     const bool is_new_command = try_read_file(last_command).value_or(command) != command;
@@ -239,13 +156,63 @@ void record_copies(const Store& store, const Work& work, const CopyResult& resul
     for (const Manifest& manifest : store.list()) {
         if (!manifest.verified_at.empty() && !manifest.copied_at.empty() &&
             fleet::mark_backup_copied(session, manifest.id).has_value()) {
+            fleet::set_copy_unchecked(session, !manifest.has_arrived);
             break;
         }
     }
     fleet::set_copy_error(session, result.failure ? result.failure->what() : "");
 }
 
+/// Sends the file under this backup's name, unless it has done so already. The backup's own
+/// decisions go too, because a recovery may have to use an earlier backup.
+void copy_decisions_since(const Store& store, const Manifest& backup, const CopyOptions& options) {
+    const fs::path file = decisions::file_of(store.directory(), backup.database);
+    const auto text = read_file_if_exists(file, decisions::max_file_bytes);
+    if (!text || !decisions::has_decisions_of(*text, backup.database)) {
+        return;
+    }
+    const fs::path mark = file.string() + ".copied";
+    const std::string digest = to_hex(sha256(backup.id + options.command + *text));
+    if (try_read_file(mark) == digest) {
+        return;
+    }
+    const ScopedPath outgoing(store.directory() / "outgoing-decisions", ScopedPath::Kind::tree);
+    make_secret_directory(outgoing.path());
+    give_to_directory_owner(outgoing.path());
+    const fs::path sealed = outgoing.path() / (backup.id + decisions::file_suffix);
+    write_secret_file(sealed, seal(*text, key_for_copies(options)));
+    send_file(options, sealed, nullptr);
+    write_secret_file(mark, digest);
+    give_to_directory_owner(mark);
+}
+
 }  // namespace
+
+void copy_decisions(
+    const Store& store, const pg::ConnectOptions& home, const CopyOptions& options
+) {
+    const std::vector<Manifest> all = store.list();
+    std::optional<Error> failure;
+    try {
+        std::set<std::string> databases;
+        for (const Manifest& each : all) {
+            if (!each.copied_at.empty() && databases.insert(each.database).second) {
+                copy_decisions_since(store, each, options);
+            }
+        }
+    } catch (const Error& error) {
+        failure = error;
+    }
+    // The error of a backup's own copy stays.
+    if (std::ranges::none_of(all, &std::string::empty, &Manifest::copied_at) && !all.empty()) {
+        if (pg::Session session(home); fleet::records_backups(session)) {
+            fleet::set_copy_error(session, failure ? failure->what() : "");
+        }
+    }
+    if (failure) {
+        throw Error(*failure);
+    }
+}
 
 CopyResult copy_offsite(const Store& store, const Work& work, const CopyOptions& options) {
     CopyResult result;

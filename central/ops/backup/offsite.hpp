@@ -7,18 +7,12 @@
 #include <string>
 #include <vector>
 
+#include "central/ops/backup/copy_command.hpp"
 #include "central/ops/backup/store.hpp"
 #include "central/ops/backup/work.hpp"
 #include "common/error.hpp"
 
 namespace tapline::backup {
-
-struct CopyOptions {
-    std::string command;             ///< for bash, with {file} and perhaps {secrets}
-    std::chrono::seconds timeout{};  ///< for each backup
-    std::filesystem::path public_key;
-    std::filesystem::path secrets;  ///< the directory with the command's credentials
-};
 
 struct CopyResult {
     std::vector<std::string> copied;  ///< ids
@@ -31,6 +25,10 @@ struct CopyResult {
 [[nodiscard]] CopyResult copy_offsite(
     const Store& store, const Work& work, const CopyOptions& options
 );
+
+/// Copies the file of decisions as ID.decisions, where ID is the newest copied backup, and tells
+/// the database `home` how that went. Throws as send_file().
+void copy_decisions(const Store& store, const pg::ConnectOptions& home, const CopyOptions& options);
 
 /// Copies one backup while its change runs, so that the taps don't wait for the upload and another
 /// machine can roll the change back. Without a copy command it does nothing.

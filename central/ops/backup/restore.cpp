@@ -402,14 +402,14 @@ std::vector<RestoreNeed> restore_database(
 ) {
     const std::string& name = target.name;
     pg::Session session(work.connect);
-    if (!session.query("SELECT 1 FROM pg_database WHERE datname = $1", name).empty()) {
+    if (!target.replace &&
+        !session.query("SELECT 1 FROM pg_database WHERE datname = $1", name).empty()) {
         throw Error(
             ErrorKind::usage,
             "database_exists",
             fmt::format("the database {} already exists", printable(name, 63)),
-            "nothing was changed. To replace that database, rename or drop it first; to look at "
-            "the "
-            "backup beside it, choose another name"
+            "nothing was changed. To replace that database, run `tapline-central rebuild`; to look "
+            "at the backup beside it, choose another name"
         );
     }
     require_intact(store, manifest);
@@ -446,12 +446,15 @@ std::vector<RestoreNeed> restore_database(
     }
     test_stop_at("backup.rename");
     pg::close_idle_connections(there.connect);
-    const pg::Result rename = session.query(
-        "SELECT format('ALTER DATABASE %I RENAME TO %I', $1::text, $2::text)",
-        copy.database->name(),
-        name
-    );
-    session.run(rename[0].text(0));
+    if (target.replace) {
+        target.replace(copy.database->name());
+    } else {
+        session.run(session.text(
+            "SELECT format('ALTER DATABASE %I RENAME TO %I', $1::text, $2::text)",
+            copy.database->name(),
+            name
+        ));
+    }
     copy.database->release();
     return needs;
 }

@@ -72,6 +72,8 @@ struct RestoreTarget {
     int jobs = 2;
     /// Runs on the finished copy before it gets its name; may be empty.
     std::function<void(const pg::ConnectOptions& copy)> prepare{};
+    /// Gives the copy its name in place of a database that has it; empty: there must be none.
+    std::function<void(const std::string& copy)> replace{};
 };
 
 /// Restores into a new database on the server of work.connect, which gets its name only once it is

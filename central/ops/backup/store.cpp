@@ -61,14 +61,15 @@ constexpr const char* copied_suffix = ".copied.json";
 constexpr int copied_format = 1;
 
 /// A mark that can't be read counts as none, so the backup is copied again.
-std::string read_copied_at(const fs::path& file, const Manifest& manifest) {
+void read_copy_mark(const fs::path& file, Manifest& manifest) {
     try {
         const auto json = parse_json<nlohmann::ordered_json>(try_read_file(file).value_or("{}"));
         const bool is_current = json.value("format", 0) == copied_format &&
                                 (json.at("verified").get<bool>() || manifest.verified_at.empty());
-        return is_current ? json.at("copied_at").get<std::string>() : "";
+        manifest.copied_at = is_current ? json.at("copied_at").get<std::string>() : "";
+        manifest.has_arrived = is_current && json.value("arrived", false);
     } catch (const nlohmann::ordered_json::exception&) {
-        return {};
+        manifest.copied_at.clear();
     }
 }
 
@@ -122,12 +123,13 @@ std::vector<fs::path> Store::parts(const std::string& id) const {
     return found;
 }
 
-void Store::mark_copied(const Manifest& copied) const {
+void Store::mark_copied(const Manifest& copied, bool has_arrived) const {
     const fs::path file = directory_ / (copied.id + copied_suffix);
     const nlohmann::ordered_json json{
         {"format", copied_format},
         {"copied_at", format_utc(system_clock().now_utc())},
-        {"verified", !copied.verified_at.empty()}};
+        {"verified", !copied.verified_at.empty()},
+        {"arrived", has_arrived}};
     write_secret_file(file, exact_json_text(json, 1) + "\n");
     give_to_directory_owner(file);
 }
@@ -161,7 +163,7 @@ Manifest Store::read(const std::string& id) const {
     }
     Manifest manifest = parse_manifest(*text, file.string());
     manifest.settings = read_settings_file(directory_ / (id + settings_suffix));
-    manifest.copied_at = read_copied_at(directory_ / (id + copied_suffix), manifest);
+    read_copy_mark(directory_ / (id + copied_suffix), manifest);
     return manifest;
 }
 

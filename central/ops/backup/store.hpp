@@ -23,7 +23,7 @@ class Store {
     /// The files of a backup besides its manifest.
     [[nodiscard]] std::vector<std::filesystem::path> parts(const std::string& id) const;
     /// Sets Manifest::copied_at for later reads. `copied` is the manifest that the copy holds.
-    void mark_copied(const Manifest& copied) const;
+    void mark_copied(const Manifest& copied, bool has_arrived) const;
 
     /// Puts the manifest in place, whole and synced: from now on it is a backup.
     void write(const Manifest& manifest) const;

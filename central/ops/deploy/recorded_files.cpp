@@ -313,11 +313,10 @@ void refuse_lost_undo(pg::Session& session, const fs::path& changes_directory) {
             joined(restored)
         ),
         fmt::format(
-            "a change can't be undone twice. Make sure that your checkout has their files, which "
-            "are in {1}. {2}Then write one new revision with the SQL of all their downgrades, and "
-            "deploy it. For each of these changes that had altered prices, then run a command such "
-            "as `tapline-central reconcile --correct --change {0}`",
-            restored.front(),
+            "`tapline-central rebuild` restores the backup that the undo has taken. Without that "
+            "backup, make sure that your checkout has their files, which are in {}. {}Then write "
+            "one new revision with the SQL of all their downgrades, and deploy it. If `gap close` "
+            "asks when a price changed, give the time of the undo",
             unpack_recorded_files(
                 find_recorded_files(session, changes_directory), changes_directory
             ),

@@ -58,6 +58,14 @@ class MachineChecks {
             );
             return;
         }
+        if (problems.empty() && !paths->ca_key.empty() && !stored.authority) {
+            report_.add_finding(
+                id_,
+                "no_ca_key",
+                paths->ca_key.string() + " is missing, so no device can enrol or renew."
+            );
+            return;
+        }
         const std::string measured = fmt::format(
             "the server's lasts until {}, and the CA's until {}",
             health::When{served.ends_s}.day(),

@@ -26,7 +26,7 @@ DiskLoss disk_loss_of(const State& state) {
     }
     // A WAL archive doesn't count, because nothing here shows that it restores.
     if (state.offsite.newest.known()) {
-        return {"since", state.offsite.newest};
+        return {"since", state.offsite.newest, "", state.offsite.is_unchecked};
     }
     return {state.backup.known() ? "since_if_kept" : "everything", state.backup};
 }
@@ -36,7 +36,9 @@ std::string disk_loss_text(const DiskLoss& loss, When now) {
         return fmt::format(
             "everything since {}{}",
             loss.since.day() == now.day() ? loss.since.clock() : loss.since.local(),
-            loss.extent == "since" ? "" : ", if the backups survive"
+            loss.extent != "since" ? ", if the backups survive"
+            : loss.is_unchecked    ? ", if your copy command has delivered that backup"
+                                   : ""
         );
     }
     if (loss.extent == "seconds") {

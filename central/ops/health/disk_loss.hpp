@@ -14,7 +14,8 @@ struct DiskLoss {
     /// "everything", or "unknown" if a part of the state couldn't be read.
     std::string_view extent;
     When since{};
-    std::string receiver{};  ///< of "unreceived"
+    std::string receiver{};     ///< of "unreceived"
+    bool is_unchecked = false;  ///< of "since": nobody knows whether that backup has arrived
 };
 
 [[nodiscard]] DiskLoss disk_loss_of(const State& state);

@@ -45,6 +45,7 @@ constexpr auto kind_table = std::to_array<Kind>({
     {"card_in_gap",
      "gaps",
      "An earlier SD card or journal of {0} may have pours that a restore has lost."},
+    {"lost_decision", "gaps", "A decision that a restore has lost can't be repeated: {0}"},
     {"no_rules", "rules", "No pour can be settled: {0}"},
     {"history_trigger", "rules", "A trigger that records tapline.{0} is disabled or missing."},
     {"no_history", "rules", "Nothing records tapline.{0}."},

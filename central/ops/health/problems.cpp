@@ -174,6 +174,9 @@ void add_pour_problems(const State& state, std::vector<Problem>& problems) {
         );
         problems.back().advice = state.only_records ? recording_gap_advice : "";
     }
+    if (!state.failed_decision.empty() && state.gaps.empty()) {
+        problems.push_back({"lost_decision", "", {}, state.failed_decision});
+    }
     for (const auto& [device, journal_id] : state.journals_in_gap) {
         problems.push_back({"card_in_gap", journal_id, {}, device});
         problems.back().command = compat::retire_journal_command(device, journal_id);

@@ -31,9 +31,16 @@ LEFT JOIN tapline.hold h ON h.closed_at IS NULL AND (h.ends_at IS NULL OR h.ends
 
 constexpr std::string_view offsite_sql = R"sql(
 SELECT (SELECT updated_at FROM tapline.setting WHERE key = 'backup.copy_required'),
-    (SELECT left(value, 300) FROM tapline.setting WHERE key = 'backup.copy_error'),
-    (SELECT max(begun_at) FROM tapline.backup WHERE copied_at IS NOT NULL)
+    coalesce((SELECT 'the copy command began over an hour ago, and hasn''t ended' FROM tapline.setting
+        WHERE key = 'backup.copy_begun' AND updated_at < now() - interval '1 hour'),
+        (SELECT left(value, 300) FROM tapline.setting WHERE key = 'backup.copy_error')),
+    (SELECT max(begun_at) FROM tapline.backup WHERE copied_at IS NOT NULL),
+    EXISTS (SELECT FROM tapline.setting WHERE key = 'backup.copy_unchecked')
 )sql";
+
+constexpr std::string_view failed_decision_sql =
+    "SELECT failure FROM tapline.decision WHERE is_lost AND failure IS NOT NULL"
+    " ORDER BY decided_at LIMIT 1";
 
 constexpr std::string_view verified_backups_sql =
     "SELECT backup_id, host, directory, fault FROM tapline.backup WHERE verified_at IS NOT NULL"
@@ -79,6 +86,9 @@ void read_gaps(pg::Session& session, State& state) {
             state.journals_in_gap.emplace_back(journal.device, journal.id);
         }
     }
+    for (const pg::Row row : session.run(failed_decision_sql)) {
+        state.failed_decision = row.text(0);
+    }
 }
 
 void read_safety(pg::Session& session, State& state) {
@@ -89,8 +99,8 @@ void read_safety(pg::Session& session, State& state) {
         state.hold_until,
         state.hold_reason
     );
-    OffsiteCopy& copy = state.offsite;
-    pg::decode_into(session.run(offsite_sql)[0], copy.required_since, copy.error, copy.newest);
+    auto& [required_since, error, newest, is_unchecked] = state.offsite;
+    pg::decode_into(session.run(offsite_sql)[0], required_since, error, newest, is_unchecked);
     state.backups = read_verified_backups(session);
 }
 

@@ -123,9 +123,10 @@ struct Outage {
 };
 
 struct OffsiteCopy {
-    When required_since;  ///< unknown if no central has a copy command
-    std::string error;    ///< of the last attempt
-    When newest;          ///< when the newest copied backup was begun
+    When required_since;        ///< unknown if no central has a copy command
+    std::string error;          ///< of the last attempt
+    When newest;                ///< when the newest copied backup was begun
+    bool is_unchecked = false;  ///< its command has only exited with 0
 };
 
 struct Unread {
@@ -148,6 +149,7 @@ struct State {
     std::vector<UnseenGap> gaps;
     /// The device and id of each journal that was replaced without having reported since a gap.
     std::vector<std::pair<std::string, std::string>> journals_in_gap;
+    std::string failed_decision;  ///< why the first that a restore has lost can't be repeated
     std::vector<Outage> outages;
     When backup;  ///< when the newest verified one was begun, of those not known to be lost
     std::vector<VerifiedBackup> backups;  ///< the newest first

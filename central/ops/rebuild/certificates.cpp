@@ -20,7 +20,7 @@ namespace {
         "wrong_ca_key",
         "this isn't the key of the CA that the backup's devices trust",
         "give the ca.key of that time. If the CA was replaced after the backup, see "
-        "docs/runbooks/lost-server.md"
+        "docs/reference/rebuild.md#with-only-cakey"
     );
 }
 

@@ -61,6 +61,12 @@ class FilePlanner {
         return named != nullptr && server != nullptr && named->content == server->content;
     }
 
+    /// Such a machine may have renewed its certificate since the backup.
+    [[nodiscard]] bool has_same_ca() const {
+        const backup::BundledFile* ca = source_.bundle.find(FileKind::tls, "ca.pem");
+        return ca != nullptr && read_present(layout_.tls / "ca.pem") == ca->content;
+    }
+
     void add(const backup::BundledFile& file) {
         const std::string& name = file.name;
         const fs::path beside = layout_.beside_config(name);
@@ -79,7 +85,10 @@ class FilePlanner {
                 break;
             case FileKind::tls:
                 if (std::ranges::contains(tls_file_names, name)) {
-                    plan_.files[layout_.tls / name] = {file.content};
+                    plan_.files[layout_.tls / name] = {
+                        file.content,
+                        Readers::owner,
+                        has_same_ca() ? Existing::keep : Existing::refuse};
                 }
                 break;
             case FileKind::named:

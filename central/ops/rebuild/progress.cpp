@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/ops/backup/store.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/system/files.hpp"
@@ -30,6 +31,10 @@ void visit_progress(Value& progress, const Visit& visit) {
 
 }  // namespace
 
+std::string Progress::source_text() const {
+    return backup::begun_at(backup) ? "the backup " + backup : backup;
+}
+
 std::optional<Progress> read_progress(const std::filesystem::path& file) {
     const auto text = read_file_if_exists(file);
     if (!text) {
@@ -43,6 +48,7 @@ std::optional<Progress> read_progress(const std::filesystem::path& file) {
             visit_progress(progress, [&](const char* key, auto& value) {
                 json.at(key).get_to(value);
             });
+            progress.tables = json.value("tables", progress.tables);
             return progress;
         }
     } catch (const nlohmann::ordered_json::exception& failure) {
@@ -57,7 +63,7 @@ std::optional<Progress> read_progress(const std::filesystem::path& file) {
 }
 
 void write_progress(const std::filesystem::path& file, const Progress& progress) {
-    nlohmann::ordered_json json{{"format", progress_format}};
+    nlohmann::ordered_json json{{"format", progress_format}, {"tables", progress.tables}};
     visit_progress(progress, [&](const char* key, const auto& value) { json[key] = value; });
     write_secret_file(file, exact_json_text(json, 1) + "\n");
 }

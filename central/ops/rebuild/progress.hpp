@@ -14,7 +14,7 @@ inline constexpr const char* progress_name = "rebuild.json";
 
 /// Times are ISO 8601 in UTC.
 struct Progress {
-    std::string backup;
+    std::string backup;  ///< an id, or words for the continuous copy
     std::string database;
     std::string taken_at;
     std::string restored_at;  ///< by PostgreSQL's clock
@@ -24,6 +24,10 @@ struct Progress {
     bool kept_database = false;      ///< only the files were restored
     std::vector<std::string> roles;  ///< that were created
     std::vector<std::string> notes;
+    std::vector<std::string> tables;  ///< that were restored; a file may lack this member
+
+    /// Such as "the backup ID".
+    [[nodiscard]] std::string source_text() const;
 };
 
 /// Throws Error{data, "rebuild_file"}.

@@ -7,7 +7,10 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/texts.hpp"
+#include "central/ingest/decisions/decision_file.hpp"
 #include "central/ingest/fleet/backups.hpp"
+#include "central/ingest/settle/recovery/gaps.hpp"
 #include "central/ops/backup/restore_needs.hpp"
 #include "central/ops/change/transfer.hpp"
 #include "central/ops/deploy/recorded_files.hpp"
@@ -15,12 +18,16 @@
 #include "central/ops/plan/shared_lock.hpp"
 #include "central/ops/rebuild/certificates.hpp"
 #include "central/ops/rebuild/roles.hpp"
+#include "central/ops/rebuild/server.hpp"
 #include "central/ops/rollback/restore_backup.hpp"
+#include "central/ops/rollback/swap.hpp"
 #include "central/ops/setup/local_files.hpp"
+#include "central/schema/catalog/scratch_server.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
+#include "common/system/secret_file.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::rebuild {
@@ -30,16 +37,13 @@ namespace {
 constexpr std::size_t max_line = 2'000;
 constexpr std::string_view server_time_sql =
     R"sql(SELECT to_char(now() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"'))sql";
-constexpr const char* server_hint =
-    "set DATABASE_URL to a superuser of the new PostgreSQL. On Debian, run `sudo -iu postgres "
-    "createuser --superuser root` and give --database-url postgresql:///postgres";
-
-/// 0 if there is no such database.
-std::int64_t database_oid(pg::Session& session, const std::string& name) {
-    const pg::Result found =
-        session.query("SELECT oid::bigint FROM pg_database WHERE datname = $1", name);
-    return found.empty() ? 0 : found[0].integer(0);
-}
+// $1 when it was restored
+constexpr std::string_view is_in_use_sql = R"sql(
+SELECT $1::timestamptz > now() - interval '1 hour' OR EXISTS (SELECT FROM tapline.journal WHERE reported_at > $1::timestamptz)
+)sql";
+constexpr std::string_view table_names_sql = R"sql(
+SELECT format('%I.%I', schemaname, tablename) FROM pg_tables WHERE schemaname !~ '^pg_|^information_schema$'
+)sql";
 
 std::optional<pg::DatabaseUrl> service_url(const Layout& layout) {
     const std::filesystem::path file = layout.beside_config("database_url");
@@ -99,7 +103,9 @@ setup::Problems Rebuild::check() {
     if (!request_.server) {
         request_.server = service_url(layout);
     }
-    temporary_ = layout.backups / "rebuild-check";  // any run removes what a killed check has left
+    temporary_ = layout.backups / "rebuild-check";
+    std::filesystem::remove_all(temporary_);  // of a killed run
+    request_.source.storage.downloads = temporary_ / "downloads";
     if (!request_.check_only && resume()) {
         return problems;
     }
@@ -114,8 +120,44 @@ setup::Problems Rebuild::check() {
     progress_.old_cluster = source.manifest.cluster;
     progress_.kept_database = request_.keep_database;
     note(source.notes);
-    if (!request_.keep_database) {
+    if (!request_.keep_database && request_.copy.place.empty()) {
         warn_of_later_copy(source.bundle);
+    }
+    const auto* stored = source.bundle.find(backup::FileKind::config, "database_url");
+    if (!request_.server && stored != nullptr) {
+        request_.server = pg::parse_database_url(stored->content, "the backup's database_url");
+    }
+    // Recovering the copy replaces the server's roles, so the way in has to be found anew.
+    const std::optional<pg::DatabaseUrl> named_server = request_.server;
+    setup::Problems server_problems;
+    setup::collect(server_problems, [&] { connect(); });
+    check_files(problems);
+    if (!request_.copy.place.empty() && problems.empty() && server_problems.empty()) {
+        recover_copy();
+        request_.server = named_server;
+        connect();
+        check_files(problems);
+    }
+    if (server_problems.empty()) {
+        setup::collect(problems, [&] {
+            check_database(problems);
+            if (!request_.keep_database) {
+                check_needs(problems);
+            }
+        });
+    }
+    problems.insert(problems.end(), server_problems.begin(), server_problems.end());
+    return problems;
+}
+
+void Rebuild::check_files(setup::Problems& problems) {
+    const Source& source = source_.value();
+    const Layout& layout = request_.layout;
+    if (request_.keeps_files) {
+        if (const auto url = service_url(layout)) {
+            plan_.logins[url->user] = url->password;
+        }
+        return;
     }
     if (!source.bundle.sealed_to.empty() && !request_.source.key && request_.ca_key.empty()) {
         setup::add_problem(
@@ -124,10 +166,6 @@ setup::Problems Rebuild::check() {
             "the backup's keys and passwords are encrypted",
             "give the recovery key with --recovery-key FILE"
         );
-    }
-    const auto* stored = source.bundle.find(backup::FileKind::config, "database_url");
-    if (!request_.server && stored != nullptr) {
-        request_.server = pg::parse_database_url(stored->content, "the backup's database_url");
     }
     setup::collect(problems, [&] {
         // The files can be checked without a server; connect() reports that.
@@ -139,14 +177,32 @@ setup::Problems Rebuild::check() {
         check_conflicts(plan_, problems);
         certificate_names_ = check_certificates(source, layout, plan_, request_.names, problems);
     });
-    setup::collect(problems, [&] {
-        connect();
-        check_database(problems);
-        if (!request_.keep_database) {
-            check_needs(problems);
-        }
-    });
-    return problems;
+}
+
+std::string Rebuild::name_of_copy() const {
+    const std::string& until = request_.copy.until;
+    return "the continuous copy" + (until.empty() ? "" : " until " + printable(until));
+}
+
+/// An empty local server gets all of the copy's databases, and the second machine can go on with
+/// it.
+void Rebuild::recover_copy() {
+    const Source& source = source_.value();
+    progress_.backup = name_of_copy();
+    const bool takes_server =
+        request_.may_administer && request_.copy.until.empty() && !request_.check_only && [this] {
+            pg::Session session(request_.work.connect);
+            return is_empty_server(session) && is_local(request_.server.value());
+        }();
+    if (takes_server) {
+        recover_server(request_.copy, source);
+        request_.keep_database = progress_.kept_database = true;
+        return;
+    }
+    const backup::Store store(temporary_ / "recovered");
+    recovered_.emplace(store, recover_database(request_.copy, source, store, request_.work));
+    progress_.taken_at = recovered_->manifest.taken_at;
+    progress_.old_cluster = recovered_->manifest.cluster;
 }
 
 void Rebuild::warn_of_later_copy(const backup::Bundle& bundle) {
@@ -158,7 +214,7 @@ void Rebuild::warn_of_later_copy(const backup::Bundle& bundle) {
     }
     const std::string warning = fmt::format(
         "this database had a continuous copy or a standby (role {}), which may hold what was "
-        "entered after {}. If that has survived, follow docs/runbooks/dead-disk.md instead. "
+        "entered after {}. If that has survived, add --copy with the second machine's name. "
         "Otherwise set it up anew afterwards",
         printable(role->name),
         progress_.taken_at
@@ -183,64 +239,59 @@ void Rebuild::lock() {
 
 bool Rebuild::resume() {
     const auto earlier = read_progress(request_.layout.beside_config(progress_name));
-    if (!earlier || (!request_.source.id.empty() && request_.source.id != earlier->backup)) {
+    const std::string wanted = request_.copy.place.empty() ? request_.source.id : name_of_copy();
+    if (!earlier || (!wanted.empty() && wanted != earlier->backup) || !request_.server) {
         return false;
     }
     connect();
-    pg::Session session(request_.work.connect);
-    if (change::identify(session).cluster != earlier->cluster ||
-        database_oid(session, earlier->database) != earlier->database_oid) {
+    if (!is_recovering(*earlier) || (wanted.empty() && backup::begun_at(earlier->backup) &&
+                                     has_later_backup(request_.source, *earlier))) {
         return false;
     }
-    const std::string later =
-        request_.source.id.empty() ? find_later_backup(request_.source, *earlier) : "";
-    if (!later.empty()) {
-        throw Error(
-            ErrorKind::refused,
-            "stale_rebuild",
-            fmt::format(
-                "this machine was rebuilt from {}, but there is the later backup {}",
-                earlier->backup,
-                printable(later)
-            ),
-            fmt::format(
-                "if that was a drill, clear the machine as docs/reference/rebuild.md says under "
-                "\"Drills\". "
-                "To keep its database, give --backup {}",
-                earlier->backup
-            )
-        );
-    }
+    request_.work.reporter.say(fmt::format(
+        "continuing the rebuild of {:.19}Z. To restore the database again, first delete {}",
+        earlier->restored_at,
+        request_.layout.beside_config(progress_name).string()
+    ));
     progress_ = *earlier;
     return true;
 }
 
-void Rebuild::connect() {
-    if (!request_.server) {
-        throw Error(ErrorKind::usage, "no_database", "no database server is named", server_hint);
+/// Whether that run's database is whole and no forgotten drill's, and its gap still open.
+bool Rebuild::is_recovering(const Progress& earlier) const {
+    pg::ConnectOptions options = request_.work.connect;
+    if (pg::Session server(options);
+        change::identify(server).cluster != earlier.cluster ||
+        database_oid(server, earlier.database) != earlier.database_oid) {
+        return false;
     }
-    pg::ConnectOptions& options = request_.work.connect;
-    options.url = request_.server->url;
+    options.url = pg::with_database(options.url, earlier.database);
     try {
-        options = pg::at_one_host(backup::reachable_database(options));
-        const pg::Session session(options);
-    } catch (const Error& error) {
-        throw Error(error.kind(), error.code(), error.what(), server_hint);
+        pg::Session session(options);
+        return !settle::list_gaps(session, settle::GapFilter::unseen).empty() &&
+               session.boolean(is_in_use_sql, earlier.restored_at) &&
+               std::ranges::all_of(earlier.tables, [&session](const std::string& table) {
+                   return session.boolean("SELECT to_regclass($1) IS NOT NULL", table);
+               });
+    } catch (const Error&) {
+        return false;  // it is damaged again
     }
 }
 
-void Rebuild::check_database(setup::Problems& problems) const {
+void Rebuild::connect() {
+    request_.work.connect =
+        reach_server(request_.server, request_.work.connect, request_.may_administer);
+}
+
+void Rebuild::check_database(setup::Problems& problems) {
     pg::Session session(request_.work.connect);
     const bool exists = database_oid(session, progress_.database) != 0;
     const std::string name = printable(progress_.database);
     if (exists && !request_.keep_database) {
-        setup::add_problem(
-            problems,
-            "database_exists",
-            fmt::format("the database {} exists already", name),
-            "if it has survived, give --keep-database. If it is empty, damaged or from a drill, "
-            "rename it"
-        );
+        set_aside_as_ = damaged_name(session, progress_.database);
+        // A database can be renamed only from another one.
+        request_.work.connect = catalog::maintenance_database(session, request_.work.connect)
+                                    .value_or(request_.work.connect);
     } else if (!exists && request_.keep_database) {
         setup::add_problem(
             problems,
@@ -252,7 +303,7 @@ void Rebuild::check_database(setup::Problems& problems) const {
 }
 
 void Rebuild::check_needs(setup::Problems& problems) const {
-    const Source& source = source_.value();
+    const Source& source = recovered_ ? *recovered_ : source_.value();
     pg::Session session(request_.work.connect);
     check_logins(session, plan_.logins, problems);
     for (const auto& need :
@@ -272,25 +323,45 @@ void Rebuild::restore() {
     if (!source_) {
         return;
     }
+    // A machine that has survived has the newest decisions itself.
+    const auto decisions = decisions::file_of(request_.layout.backups, progress_.database);
+    if (source_->decisions && create_secret_file(decisions, *source_->decisions)) {
+        give_to_directory_owner(decisions);
+    }
     if (request_.keep_database) {
+        pg::Session kept(database());
         // A change's backup is copied without the database's knowledge.
-        if (pg::Session kept(database());
-            fleet::records_backups(kept) && !source_->manifest.copied_at.empty()) {
+        if (fleet::records_backups(kept) && !source_->manifest.copied_at.empty()) {
             std::ignore = fleet::mark_backup_copied(kept, source_->manifest.id);
+        }
+        if (const std::string text = change::restore_decisions(kept, decisions); !text.empty()) {
+            note({text});
         }
         install(database());
         return;
     }
-    pg::Session session(request_.work.connect);
-    const RestoredRoles roles = restore_roles(session, source_->bundle, plan_.logins);
-    progress_.roles = roles.names;
-    note(roles.notes);
+    {
+        pg::Session session(request_.work.connect);
+        const RestoredRoles roles = restore_roles(session, source_->bundle, plan_.logins);
+        progress_.roles = roles.names;
+        note(roles.notes);
+    }
     test_stop_at("rebuild.roles");
-    const backup::RestoreTarget target{
+    backup::RestoreTarget target{
         progress_.database, request_.jobs, [this](const pg::ConnectOptions& copy) {
             install(copy);
         }};
-    note(change::restore_backup(source_->store, source_->manifest, request_.work, target).notes);
+    if (!set_aside_as_.empty()) {
+        note({fmt::format("the replaced database is kept as {} until you drop it", set_aside_as_)});
+        target.replace = [this](const std::string& copy) {
+            change::swap_databases(
+                request_.work.connect, progress_.database, copy, set_aside_as_, 0
+            );
+        };
+    }
+    const Source& source = recovered_ ? *recovered_ : *source_;
+    note(change::restore_backup(source.store, source.manifest, request_.work, target, decisions)
+             .notes);
     test_stop_at("rebuild.restored");
     write_progress(request_.layout.beside_config(progress_name), progress_);
 }
@@ -299,8 +370,20 @@ void Rebuild::restore() {
 void Rebuild::install(const pg::ConnectOptions& restored) {
     const Layout& layout = request_.layout;
     pg::Session session(restored);
-    plan_root(session, layout, plan_);
-    write_files(plan_, layout);
+    if (const std::string why = find_missing_tables(session);
+        !why.empty() && request_.source.id.empty()) {
+        throw Error(
+            ErrorKind::data,
+            "tables_missing",
+            "no pour could be settled in the restored database: " + why,
+            "go back further with --until TIME for a continuous copy, or with --backup ID"
+        );
+    }
+    progress_.tables = pg::first_column(session.run(table_names_sql));
+    if (!request_.keeps_files) {
+        plan_root(session, layout, plan_);
+        write_files(plan_, layout);
+    }
     if (!certificate_names_.empty()) {
         static_cast<void>(trust::init(layout.tls, certificate_names_, SystemClock().now_utc()));
     }
@@ -320,12 +403,14 @@ void Rebuild::adopt_records(const change::Author& author) {
             {[this] { return database(); }, directory, "transfer", author.who}
         );
         pg::Session session(database());
-        if (!progress_.kept_database) {
+        if (progress_.old_cluster != progress_.cluster && !progress_.kept_database) {
             const change::Transfer transfer{
                 {progress_.old_cluster, progress_.database},
                 {progress_.cluster, progress_.database},
-                "rebuilt from the backup " + progress_.backup};
+                "rebuilt from " + progress_.source_text()};
             change::transfer_identity(directory.string(), transfer, author);
+        }
+        if (!progress_.kept_database) {
             end_lost_changes(session, directory, author);
         }
         if (const std::string text = change::sync_warnings(held.synced()); !text.empty()) {

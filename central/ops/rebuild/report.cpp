@@ -34,8 +34,7 @@ WHERE CASE WHEN $1::boolean THEN seen_at IS NULL ELSE $2::timestamptz BETWEEN lo
 std::string loss_text(const Report& report) {
     std::string text = fmt::format(
         "\nLost: what was written between {:.19}Z and {:.19}Z.\n"
-        "Taps resend that period's pours. `tapline-central status` says what you must enter "
-        "again.\n",
+        "Taps resend that period's pours. `tapline-central gap` says what you must enter again.\n",
         report.lost_from,
         report.lost_until
     );

@@ -82,6 +82,8 @@ void carry_records(
     update_shared_columns(
         live, copy, pg::shared_table(live, copy, "tapline.journal"), "retired_at"
     );
+    // Hellos go on until the databases are swapped, and those must open no gap.
+    copy.run("UPDATE tapline.journal SET hellos = NULL");
     drop_former_bars(live, copy);
 }
 

@@ -59,7 +59,8 @@ struct CopyAtWork {
           transaction(
               session,
               fmt::format(
-                  "{} SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL tapline.settling = 'on'; {}",
+                  "{} SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL tapline.settling = 'on'; "
+                  "SET LOCAL tapline.carrying = 'on'; {}",
                   pg::without_time_outs,
                   exact_text_sql
               )

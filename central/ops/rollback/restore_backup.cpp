@@ -4,6 +4,8 @@
 
 #include "central/db/access/current_schema.hpp"
 #include "central/db/level/schema_level.hpp"
+#include "central/ingest/decisions/decision_file.hpp"
+#include "central/ingest/decisions/repeat.hpp"
 #include "central/ingest/fleet/backups.hpp"
 #include "central/ingest/settle/recovery/gaps.hpp"
 #include "central/ops/backup/properties.hpp"
@@ -12,6 +14,7 @@
 #include "central/schema/revision/ledger.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::change {
 
@@ -68,11 +71,29 @@ std::string obstacle_text(pg::Session& session) {
                     : "";
 }
 
+std::string restore_decisions(pg::Session& restored, const std::filesystem::path& file) {
+    const auto text = read_file_if_exists(file, decisions::max_file_bytes);
+    if (!text || access::find_schema_obstacle(restored)) {
+        return {};
+    }
+    try {
+        decisions::import_decisions(restored, *text);
+    } catch (const Error& error) {
+        if (error.code() != "decisions_file") {
+            throw;
+        }
+        return fmt::format("{}; {}", error.what(), error.hint());
+    }
+    decisions::repeat_lost_decisions(restored, decisions::Retry::now);
+    return {};
+}
+
 RestoredBackup restore_backup(
     const backup::Store& store,
     const backup::Manifest& manifest,
     const backup::Work& work,
-    const backup::RestoreTarget& target
+    const backup::RestoreTarget& target,
+    const std::filesystem::path& decisions_file
 ) {
     RestoredBackup restored;
     backup::RestoreTarget prepared = target;
@@ -91,6 +112,9 @@ RestoredBackup restore_backup(
             record_own_backup(session, manifest);
             forget_reports(session);
             settle::record_restore(session, manifest.taken_at);
+            if (std::string note = restore_decisions(session, decisions_file); !note.empty()) {
+                restored.notes.push_back(std::move(note));
+            }
             restored.has_gap = true;
             restored.obstacle = obstacle_text(session);
         }

@@ -22,7 +22,14 @@ struct RestoredBackup {
     const backup::Store& store,
     const backup::Manifest& manifest,
     const backup::Work& work,
-    const backup::RestoreTarget& target
+    const backup::RestoreTarget& target,
+    const std::filesystem::path& decisions_file
+);
+
+/// Repeats what it can of the decisions that the database lacks. Returns a note if the file is
+/// damaged, which must not keep the bar closed.
+[[nodiscard]] std::string restore_decisions(
+    pg::Session& restored, const std::filesystem::path& file
 );
 
 /// Calls migration::raise_own_schema() as the owner of tapline's tables, who must own the new ones

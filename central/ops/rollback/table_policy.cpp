@@ -79,6 +79,7 @@ constexpr TablePolicy all_table_policies[] = {
     {"tapline.central", OnRestore::replace},
     {"tapline.history_watch", OnRestore::replace},
     {"tapline.lapse", OnRestore::replace},
+    {"tapline.decision", OnRestore::replace},
     {"tapline.restore_watch", OnRestore::clear},
     {"tapline.check_result", OnRestore::replace},
     {"tapline.value_problem", OnRestore::replace},

@@ -36,7 +36,7 @@ class Offsite(ChangeCase):
         self.backups = self.home / "the bar's backups"
         self.remote = self.home / "remote"
         self.key = str(self.home / "recovery.key")
-        self.rsync = f"rsync {{file}} {self.remote}/"
+        self.rclone = f"rclone --config= copy {{file}} :local:{self.remote}"
         self.configure("")
         self.journal = self.stage.new_journal()
         self.stage.add_agent(self.journal, "bar-1", state_dir=self.stage.enroll("bar-1")).start()
@@ -70,6 +70,25 @@ class Offsite(ChangeCase):
         contents = json.loads((self.backups / f"{backup}.bundle.json").read_text())["contents"]
         contents["files"] = {file["name"]: base64.b64decode(file["base64"]).decode() for file in contents["files"]}
         return contents
+
+    def test_only_a_checked_upload_has_arrived_and_the_own_disk_is_not_off_site(self):
+        self.good("backup", "key", self.key)
+        self.remote.mkdir()
+        self.configure(f"cp {{file}} {self.remote}")
+        made = self.copy_fails(0, "copy_is_local", "take")
+        self.assertEqual((made["copied_at"], self.prunable(), len(self.copy_errors())), ("", 0, 1))
+        # This rclone is told to trust a file of that name, which is empty.
+        (self.remote / f"{made['backup']}.sealed").write_bytes(b"")
+        self.configure(f"rclone --config= --ignore-existing copy {{file}} :local:{self.remote}")
+        self.assertIn("upload's check", self.copy_fails(4, "copy_failed", "copy")["copy_error"]["message"])
+        self.configure(self.rclone)
+        self.assertTrue(self.good("backup", "take")["has_arrived"])
+        self.configure("true {file}")
+        self.assertFalse(self.good("backup", "take")["has_arrived"])
+        self.configure("kill -9 $PPID; : {file}")
+        self.assertEqual(self.verb("backup", "take")[0], -signal.SIGKILL)
+        self.stage.cluster.rows("UPDATE tapline.setting SET updated_at = now() - interval '61 minutes'")
+        self.assertIn("over an hour ago", self.start("status").stdout)
 
     def test_devices_prune_only_what_rclone_has_copied_and_the_copy_restores(self):
         self.stage.cluster.rows("CREATE ROLE till LOGIN PASSWORD 'x' CONNECTION LIMIT 3 IN ROLE pg_monitor; "
@@ -107,7 +126,7 @@ class Offsite(ChangeCase):
 
     @only_long(SHORT)
     def test_without_a_key_no_secret_is_stored_and_nothing_leaves(self):
-        self.configure(self.rsync)
+        self.configure(self.rclone)
         made = self.copy_fails(3, "no_recovery_key", "take")
         self.assertRegex(made["missing"][0], "ca.key, server.pem, database_url, the roles' passwords: .*backup key")
         self.assertEqual(self.bundle(made["backup"])["secrets"], "")
@@ -129,7 +148,7 @@ class Offsite(ChangeCase):
         self.assertNotIn("backup key", advice)
         self.configure("true {file}")
         self.assertIn("ca.key", self.good("backup", "copy")["missing"][0])
-        self.configure(self.rsync)
+        self.configure(self.rclone)
         self.assertEqual([self.good("backup", "copy")["copied"] for _ in range(2)], [[keyless], []])
 
         self.pour()
@@ -137,7 +156,7 @@ class Offsite(ChangeCase):
         earlier = self.good("backup", "take")["backup"]
         self.good("backup", "key", self.key + "2", "--replace")
         self.assertIn("backup_incomplete", self.start("doctor").stdout)
-        self.configure(self.rsync)
+        self.configure(self.rclone)
         self.assertEqual((self.copy_fails(5, "recovery_key_replaced", "copy")["copied"], self.prunable()), ([], 5))
         made = self.good("backup", "take")
         self.assertEqual((made["copied"], self.prunable()), ([made["backup"], earlier], 10))
@@ -154,7 +173,7 @@ class Offsite(ChangeCase):
     def test_the_next_run_finishes_a_killed_copy(self):
         self.assertEqual(self.verb("backup", "key", self.key, env={"TAPLINE_TEST_STOP_AT": "backup.key"})[0], -9)
         self.good("backup", "key", self.key)
-        self.configure(self.rsync)
+        self.configure(self.rclone)
         for phase in ("backup.sealed", "backup.copied", "backup.copy_marked"):
             before = self.prunable()
             self.assertEqual(self.verb("backup", "take", env={"TAPLINE_TEST_STOP_AT": phase})[0], -signal.SIGKILL)
@@ -176,7 +195,7 @@ class Offsite(ChangeCase):
         self.assertEqual(self.copy_fails(4, "copy_failed", "take", "--no-verify")["removed"], [])
         wait_until(lambda: not is_running(int((self.home / "pid").read_text())), 30, "the command's child ends")
 
-        self.configure(self.rsync)
+        self.configure(self.rclone)
         lock = os.open(self.backups, os.O_RDONLY)
         fcntl.flock(lock, fcntl.LOCK_EX)
         self.copy_fails(3, "copy_busy", "copy")
@@ -197,7 +216,7 @@ class Offsite(ChangeCase):
             "change", "apply", "--title", "more", "--dir", self.files, "--confirm", WORD, "--spread", "0")
         self.assertEqual((code, self.heads(), self.prunable()), (0, ["aaaa"], 0), errors)
         self.assertIn("isn't off-site yet (the copy command failed", errors)
-        self.configure(self.rsync, f'revisions = ["{self.files}"]')
+        self.configure(self.rclone, f'revisions = ["{self.files}"]')
         made = self.good("backup", "take")
         self.assertEqual((len(made["copied"]), self.prunable()), (3, 5))
         files = self.bundle(made["backup"])["files"]
@@ -217,7 +236,7 @@ class Offsite(ChangeCase):
     def test_another_tools_backup_must_be_declared_as_copied_also_before_t0019(self):
         self.stage.central.stop()
         self.stage.cluster.rows("ALTER TABLE tapline.backup DROP copied_at")
-        self.configure(self.rsync)
+        self.configure(self.rclone)
         backup = self.good("backup", "begin")["backup"]
         self.assertEqual(self.good("backup", "mark-verified", backup)["moved"], 0)
         self.assertEqual(self.good("backup", "mark-verified", backup, "--copied")["moved"], 1)
@@ -248,7 +267,7 @@ class Offsite(ChangeCase):
             theirs = self.good("backup", "take")["backup"]
             self.assertEqual(self.good("backup", "list")["unreadable"], [])
             self.good("backup", "restore", ours, "--into", "ours")
-        self.configure(self.rsync)
+        self.configure(self.rclone)
         self.assertEqual(self.good("backup", "copy")["copied"], [theirs, ours])
         shutil.rmtree(self.backups)
         self.good("backup", "unseal", f"{self.remote}/{theirs}.sealed", "--recovery-key", self.key)

@@ -7,11 +7,13 @@ tests/packages/recovery.py follows the guide and the runbook on booted machines.
 import os
 import pathlib
 import shutil
+import time
 import unittest
 
 import psycopg2
 
 from lab import Cluster, wait_until
+from lab.change_case import WORD
 from lab.cluster import server_programs
 from lab.copy_case import SCRIPTS, SLOT, TOP_UP, CopyCase
 
@@ -61,9 +63,10 @@ class ContinuousCopy(CopyCase):
         self.fill_segments(2)
         self.wait_for_stream()
         oldest = min(self.copy.glob("*/wal/*"))
-        self.run_script(SCRIPTS / "tapline-copy", "renew")
-        self.assertEqual((list(self.copy.glob("*/base-*")), oldest.exists()),
-                         ([self.copy / "chain-000002/base-000002"], False))
+        for _ in range(2):
+            self.renew()
+        self.assertEqual((sorted(self.copy.glob("*/base-*")), oldest.exists()),
+                         ([self.copy / f"chain-000002/base-00000{number}" for number in (2, 3)], False))
 
         journal = stage.new_journal()
         stage.add_agent(journal, retry_cap_ms=1000).start()
@@ -94,6 +97,33 @@ class ContinuousCopy(CopyCase):
         self.assertIn("give the new password to: sudo tapline-copy setup", self.renew(code=4))
         self.assertIn("has ended", self.allow("off"))
         self.assertEqual(self.status(), ("since_if_kept", []))
+
+    def test_rebuild_goes_back_to_the_moment_before_a_database_was_dropped(self):
+        root = pathlib.Path(self.stage.path("root"))
+        shutil.copytree(SCRIPTS, root / "usr/share/tapline/copy")
+        pathlib.Path(self.stage.path("database_url")).write_text(self.stage.database_url)
+        self.good("backup", "take")
+        self.stage.central.stop()
+        self.top_up(3)
+        entered = self.top_ups()
+        time.sleep(1.1)  # the time has seconds
+        before = self.cluster.one("SELECT to_char(now(), 'YYYY-MM-DD HH24:MI:SS TZHTZM')")
+        self.sql("DROP DATABASE bar WITH (FORCE)", database="postgres")
+        self.cluster.rows("CREATE ROLE later", database="postgres")
+        time.sleep(1)
+        self.renew()
+        rebuild = ("rebuild", "--root", str(root), "--copy", str(self.copy))
+        for until, code, words in (((), 3, "add --until"), (("--until", "2020-01-01"), 3, "reaches back only"),
+                                   (("--until", "soon"), 2, "isn't a time")):
+            refusal = self.verb(*rebuild, *until)
+            self.assertEqual((refusal[0], words in refusal[2]), (code, True), refusal)
+        self.good(*rebuild, "--until", before)
+        self.assertEqual((self.top_ups(), self.cluster.one("SELECT count(*) FROM tapline.gap")), (entered, 1))
+
+        self.good("gap", "close", "--yes")
+        self.sql("SET synchronous_commit = on; DROP TABLE transactions")
+        self.wait_for_stream()
+        self.assertEqual(self.verb(*rebuild, "--confirm", WORD)[1]["error"]["kind"], "tables_missing")
 
     def test_a_damaged_stale_or_foreign_copy_is_refused(self):
         self.assertIn("address is missing", self.allow("spare", code=3))

@@ -154,7 +154,8 @@ class CopyChecks(CopyCase):
         self.start_stream()
         self.wait_for_end()  # for the new name of its connection
         self.start_stream()
-        self.assertEqual(([base.name for base in self.copy.glob("*/base-*")], self.status()[1]), (["base-000002"], []))
+        self.assertEqual((sorted(base.name for base in self.copy.glob("*/base-*")), self.status()[1]),
+                         (["base-000001", "base-000002"], []))
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import re
 import shlex
 import unittest
@@ -101,7 +102,11 @@ class LostEvening(PageCase):
             self.restore_newest()
             self.type_in(f"devices {verb} {device} --reason replaced --yes")
             self.assertIn(warning, self.stderr)
+        self.restore_newest()
+        self.type_in("gap")
+        self.assertIn(warning, self.stderr, "the repeated revocation must not hide the card")
 
+        os.remove(stage.path("backups/bar.decisions"))
         self.restore_newest()
         self.type_in("gap close --rest unknown --yes")
         self.assertIn(warning, self.stderr)

@@ -1,7 +1,7 @@
 """The server loses every file, and `rebuild` brings it back for untouched Pis, also with unusual roles, keys and kills.
 
 PostgreSQL, rclone, TLS and the agents are real, and systemd is imitated. recovery.py follows
-docs/runbooks/lost-server.md, except for its last command, which is run here.
+docs/runbooks/restore.md.
 """
 # ctest: pg18
 
@@ -12,6 +12,7 @@ import os
 import re
 import shutil
 import subprocess
+import time
 import unittest
 from pathlib import Path
 
@@ -25,7 +26,8 @@ from lab.small_disk import SmallDisk
 from lab.waiting import wait_until
 from planting.trees import write
 
-[WITH_CA_KEY] = steps_of(read_page("runbooks/lost-server.md"))[-1].commands
+[WITH_CA_KEY] = next(step.commands for step in steps_of(read_page("reference/rebuild.md"))
+                     if step.title == "With only ca.key")
 SHORT = "lost_server.roles_records_and_pruned_pours_come_back"
 ROLES = "SELECT rolname, rolpassword, rolcanlogin FROM pg_authid WHERE rolname IN ('gate', 'till') ORDER BY 1"
 
@@ -175,7 +177,7 @@ class LostServer(ChangeCase):
         self.lose_server()
         self.pour()
 
-        shown = self.follow("tapline-central rebuild --source tapline --recovery-key recovery.key",
+        shown = self.follow("tapline-central rebuild --source offsite:tapline --recovery-key recovery.key",
                             DATABASE_URL=self.stage.cluster.url("postgres"))
         self.assertRegex(shown, "(?s)Lost: .*gap 1.*resent 20 pours.*Devices back: 2 of 2")
         self.settle()
@@ -192,6 +194,27 @@ class LostServer(ChangeCase):
             self.good("change", "undo", "--confirm", WORD)
             self.assertEqual(self.heads(), ["0001_m1_baseline"])
             self.assertTrue((self.safe / f"tapline/{self.good('backup', 'take')['backup']}.sealed").exists())
+
+    def test_the_backup_of_a_server_that_the_taps_have_left_is_not_taken(self):
+        self.copy_off_site()
+        agent = self.device("bar-1").start()
+        self.settle()
+        self.good("backup", "take")
+        agent.stop()
+        self.stage.central.stop()
+        self.stage.cluster.rows("CREATE DATABASE earlier TEMPLATE bar", database="postgres")
+        live = self.good("backup", "take")["backup"]
+        self.stage.cluster.rows("ALTER DATABASE bar RENAME TO later; ALTER DATABASE earlier RENAME TO bar",
+                                database="postgres")
+        time.sleep(1)  # an id has seconds
+        outdated = self.good("backup", "take")["backup"]
+        said = self.rebuild("--check", code=2)
+        self.assertRegex(said["message"] + said["hint"], f"{outdated}.*{live}.*--backup {live}")
+        self.serve()
+        agent.start()
+        self.settle()
+        said = self.rebuild("--check", "--backup", self.good("backup", "take")["backup"])
+        self.assertEqual(self.rebuild("--check")["backup"], said["backup"])
 
     def test_the_nightly_backup_names_what_a_rebuild_would_refuse(self):
         self.copy_off_site()
@@ -269,16 +292,14 @@ class LostServer(ChangeCase):
         older, newest = (self.good("backup", "take")["backup"] for _ in range(2))
         self.lose_server()
         stage.cluster.rows("CREATE ROLE weak LOGIN CREATEDB", database="postgres")
-        stage.cluster.create_database("bar")
         write(self.etc, "tls/ca.pem", "another")
         before = {file: file.stat().st_mtime_ns for file in self.etc.rglob("*")}
         problems = json.dumps(self.rebuild(code=3, DATABASE_URL=self.url("weak"))["problems"])
-        for word in ("ca.pem", "database_exists", "logs in as gate", "till", "pageinspect"):
+        for word in ("ca.pem", "logs in as gate", "till", "pageinspect"):
             self.assertIn(word, problems)
-        self.assertEqual(self.missing(), ["file_exists", "database_exists"])
+        self.assertEqual(self.missing(), ["file_exists"])
         self.assertEqual({file: file.stat().st_mtime_ns for file in self.etc.rglob("*")}, before)
         shutil.rmtree(self.etc / "tls")
-        stage.cluster.rows("DROP DATABASE bar", database="postgres")
         write(self.etc, "central.toml", f'backup.dir = "{self.var}/backups"\nchange.dir = "{self.var}/changes"\n')
         [dropped] = self.rebuild("--listen", "127.0.0.1:1", code=3)["problems"]
         self.assertRegex(dropped["message"], "backup.copy_command.*--listen")
@@ -330,8 +351,7 @@ class LostServer(ChangeCase):
         first, last = (self.good("backup", "take")["backup"] for _ in range(2))
         self.lose_server()
         self.rebuild("--backup", first)
-        self.assertEqual(self.rebuild(code=3)["kind"], "stale_rebuild")
-        self.assertIn("database_exists", self.missing("--check"))
+        self.assertEqual(self.rebuild(code=3)["kind"], "not_confirmed")
         spare = self.good("backup", "take", "--no-verify")["backup"]
         self.lose_server()
         self.assertRegex(self.rebuild(code=2)["message"], f"{spare}.*{last}")

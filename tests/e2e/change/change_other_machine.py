@@ -9,6 +9,7 @@ import unittest
 from lab.change_case import MORE, WORD, ChangeCase, revision
 from lab.kept import begins_with
 from lab.long_run import only_long
+from lab.programs import copy_command_to
 
 BASE = "0001_m1_baseline"
 SHORT = "change_other_machine.it_finishes_a_killed_run_and_ends_its_hold"
@@ -71,7 +72,7 @@ class OtherMachine(ChangeCase):
         offsite.mkdir()
         self.good("backup", "key", key)
         config = pathlib.Path(self.config)
-        command = f'[backup]\ncopy_command = "cp {{file}} {offsite}"\n'
+        command = f'[backup]\ncopy_command = "{copy_command_to(offsite)}"\n'
         config.write_text(config.read_text(encoding="utf-8").replace("[backup]\n", command), encoding="utf-8")
         self.more_is_approved()
         before = set(offsite.iterdir())

@@ -11,8 +11,7 @@ from lab.manual_page import BLOCK, read_page, steps_of
 from lab.programs import ROOT
 
 RUN_BY = {
-    "e2e/backup/recovery.py": "guides/new-bar guides/staff guides/backups runbooks/lost-server runbooks/restore",
-    "e2e/backup/lost_server.py": "runbooks/lost-server",
+    "e2e/backup/recovery.py": "guides/new-bar guides/staff guides/backups runbooks/restore",
     "e2e/change/migration_guides.py": "guides/add-a-column guides/change-schema guides/undo",
     "e2e/change/postgres_upgrade.py": "runbooks/major-upgrade",
     "e2e/change/production_stamps.py": "runbooks/onboarding",
@@ -23,7 +22,7 @@ RUN_BY = {
     "e2e/handover/pi_guides.py": "guides/leaving guides/new-pi",
     "e2e/setup/tutorial.py": "guides/tutorial",
     "packages/new_bar.py": "guides/new-bar",
-    "packages/recovery.py": "guides/continuous-copy runbooks/dead-disk",
+    "packages/recovery.py": "guides/continuous-copy runbooks/restore",
     "pi/scenarios.py": "guides/first-pi guides/images",
 }
 UNTESTED_PAGES = {
@@ -31,7 +30,6 @@ UNTESTED_PAGES = {
 }
 UNTESTED_STEPS = {
     ("guides/continuous-copy", "If PostgreSQL runs in a container"): "The tests have no Docker.",
-    ("runbooks/dead-disk", "Recover into its empty volume"): "The tests have no Docker.",
 }
 
 # The functions that take a page's commands in order to type them.

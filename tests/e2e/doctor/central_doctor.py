@@ -15,7 +15,7 @@ from typing import Any
 from lab.change_case import ChangeCase
 from lab.long_run import only_long
 from lab.page_case import Visitor
-from lab.programs import ROOT, Central, must, run_command
+from lab.programs import ROOT, Central, copy_command_to, must, run_command
 from lab.shifted_clock import shifted_clock
 from lab.small_disk import SmallDisk
 from lab.stage import Stage
@@ -83,7 +83,7 @@ class CentralDoctor(unittest.TestCase):
         self.assertEqual([one["kind"] for one in stage.verb("devices")["problems"]][:2], ["backup", "no_copy_command"])
 
         self.assertEqual(self.backup("key", stage.path("recovery.key")), 0)
-        self.configure(f'backup.copy_command = "cp {{file}} {stage.path("offsite")}/"', ignore=[])
+        self.configure(f'backup.copy_command = "{copy_command_to(stage.path("offsite"))}"', ignore=[])
         self.backup("take")
         self.set_postgres("fsync", "off")
         self.expect(1, "backup_copy", "fsync_off", "restart_needed")
@@ -240,6 +240,8 @@ class CentralDoctor(unittest.TestCase):
         os.kill(stage.central.pid, signal.SIGHUP)
         self.expect(0)
 
+        os.remove(f"{stage.tls}/ca.key")
+        self.expect(1, "no_ca_key")
         shutil.rmtree(stage.tls)
         must("tapline-central", ["tls", "init", "--name", "127.0.0.1", "--tls", stage.tls], env=shifted_clock("-7200d"))
         self.expect(1, "ca_certificate")

@@ -17,7 +17,7 @@ from lab.books_case import ACCOUNTS, ENTER_GUEST
 from lab.existing_bar import HEAD
 from lab.manual_page import read_page, steps_of
 from lab.page_case import Visitor
-from lab.programs import clean_environment, must
+from lab.programs import clean_environment, copy_command_to, must
 from lab.stored_case import CONFIRM, StoredCase
 from lab.waiting import free_port
 
@@ -450,7 +450,7 @@ class StoredSetup(StoredBar):
         self.config, self.port, self.page_port = self.etc / "central.toml", free_port(), free_port()
         # Only addresses and folders change, because a test can't have those of the package.
         self.places = {'"0.0.0.0:8444"': f'"127.0.0.1:{self.page_port}"', '"0.0.0.0:8443"': f'"127.0.0.1:{self.port}"',
-                       "/srv/": f"{self.home}/"}
+                       "cp {file} /srv/offsite/": copy_command_to(self.home / "offsite")}
         self.replace(self.config, {
             **self.places,
             # The keys stand in tables, or since 6153e336 have dotted names.
@@ -524,14 +524,13 @@ class StoredSetup(StoredBar):
         return self.recorded("restored")
 
     def test_its_server_is_rebuilt_by_the_runbook_with_the_files_of_its_deployment(self):
-        steps = {step.title: shlex.split(step.commands[0])[2:]
-                 for step in steps_of(read_page("runbooks/lost-server.md"))}
-        shutil.copytree(self.home / "offsite", self.home / "copy")
-        rebuilt = self.rebuild(*steps["Rebuild"][:steps["Rebuild"].index("--database-url")])
+        steps = {step.title: shlex.split(step.commands[0])[2:] for step in steps_of(read_page("runbooks/restore.md"))}
+        rebuilt = self.rebuild(*(word.replace("offsite:tapline", "offsite")
+                                 for word in steps["From the off-site backup"]))
         self.config = self.home / "new/etc/tapline/central.toml"
         self.replace(self.config, self.places)
         self.assertEqual(self.recorded(), self.SEALED)
-        self.assertEqual(self.central(*steps["Repeat the deployments"])["outcome"], "done")
+        self.assertEqual(self.central("deploy", "--recorded")["outcome"], "done")
         self.assertEqual(self.central(*steps["Look"])["gap"]["id"], 1)
         self.central(*steps["Close"], "--yes")
         self.assertIsNone(self.central(*steps["Look"])["gap"])

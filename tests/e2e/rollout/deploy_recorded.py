@@ -52,7 +52,7 @@ class Recorded(PouringCase):
     def test_an_undo_of_the_first_deployment_is_finished_and_backed_up(self):
         offsite = pathlib.Path(self.stage.path("offsite"))
         self.shell(f"tapline-central backup key ../recovery.key; tapline-central settings set backup.copy_command"
-                   f" 'install -D -t {offsite} {{file}}'")
+                   f" 'rclone --config= copy {{file}} :local:{offsite}'")
         self.add_column("glass")
         self.pour(0, glass="pint")
         undo = f"{WORD} --undo --taps-updated --lose public.pours.glass"
@@ -115,22 +115,18 @@ class Recorded(PouringCase):
         self.write_revision("app", "double", price.format("*"), price.format("/"))
         self.assertEqual(self.deploy(WORD), "done")
         backup = json.loads(self.shell("tapline-central backup take --json 2>/dev/null"))["backup"]
-        self.assertIn("take a backup now", self.shell(f"tapline-central change undo {WORD}"))
+        self.assertIn("taking a backup", self.shell(f"tapline-central change undo {WORD}"))
         self.assertEqual(self.deploy(f"{WORD} --recorded"), "done")
         self.restore(backup)
         self.stage.central.start().wait_ready()
-        self.close_gap()
-        balances = self.rows("SELECT sum(balance) FROM guests")[0][0]
-        doubled = self.pour(0, volume_ml=1000)["amount_charged"]
+        self.assertIn("undo_lost", self.shell("tapline-central gap close --rest entered --yes --json", 3))
         self.assertEqual(self.deploy(f"{WORD} --undo", 3), "undo_lost")
         self.assertIn("undo_lost", self.shell(f"tapline-central change undo {WORD} --json", 3))
         self.assertEqual(self.deploy(f"{WORD} --recorded", 3), "undo_lost")
-        correct = re.search(r"`(tapline-central reconcile .*?)`", self.stdout)[1]
         self.write_revision("app", "halve", price.format("/"), price.format("*"))
         self.assertEqual(self.deploy(WORD), "done")
         self.assertEqual(self.rows("SELECT sell_price_per_liter FROM beverages ORDER BY 1"), prices)
-        self.shell(f"{correct} --reason undone --yes")
-        self.assertEqual(float(balances - self.rows("SELECT sum(balance) FROM guests")[0][0]), doubled / 2)
+        self.close_gap()
         self.assertEqual(self.deploy(f"{WORD} --recorded"), "done")
 
     def test_a_backup_from_the_middle_of_an_undo_has_a_way_out(self):

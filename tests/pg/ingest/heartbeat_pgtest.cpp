@@ -55,7 +55,7 @@ struct HeartbeatFixture {
         return bar.text(fmt::format(
             R"sql(SELECT jsonb_build_array(
     to_jsonb(c) - 'last_seen' - 'clock_offset_ms', c.last_seen > '{0}', c.clock_offset_ms / 3600000,
-    to_jsonb(j) - 'reported_at', j.reported_at > '{0}', to_jsonb(s) - 'last_seen', s.last_seen > '{0}',
+    to_jsonb(j) - 'reported_at' - 'hellos', j.reported_at > '{0}', to_jsonb(s) - 'last_seen', s.last_seen > '{0}',
     to_jsonb(r) - 'reported_at', r.reported_at > '{0}')
 FROM tapline.controller c, tapline.journal j, tapline.journal_side s, tapline.journal_report r)sql",
             since
@@ -106,7 +106,9 @@ TEST_CASE("A heartbeat follows pours, quarantine and holds like a full hello", "
     const wire::HelloReply reply = f.heartbeat().value();
     CHECK((reply.directives.hold && reply.quarantine_waiting == 1 && reply.taps.size() == 1));
     const std::string stored = f.stored(before);
-    CHECK(without_time(reply) == without_time(f.full()));
+    wire::HelloReply next = f.full();
+    --next.hello_number;
+    CHECK(without_time(reply) == without_time(next));
     CHECK(stored == f.stored(before));
 }
 

@@ -17,7 +17,7 @@ from .cluster import Cluster
 from .existing_bar import BASELINE, TO_0016
 from .journals import sql
 from .live_tap import columns_of, insert_sql
-from .programs import ROOT, Central, Program, clean_environment, program
+from .programs import ROOT, Central, Program, clean_environment, copy_command_to, program
 from .waiting import PATIENCE, free_port, wait_until, work_directory
 
 # This managed bar opens with the programs of the previous release.
@@ -32,7 +32,7 @@ tls.dir = "{tls}"
 heartbeat_s = 5
 [backup]
 dir = "{state}/backups"
-copy_command = "cp {{file}} {safe}/copy/"
+copy_command = "{copy}"
 [change]
 dir = "{state}/changes"
 """
@@ -80,7 +80,8 @@ class Server:
         for folder in (self.project, self.config.parent, self.safe / "copy"):
             folder.mkdir(parents=True)
         self.config.write_text(SERVER_SETTINGS.format(
-            state=self.root / "var/lib/tapline-central", safe=self.safe, tls=self.central.tls))
+            state=self.root / "var/lib/tapline-central", copy=copy_command_to(self.safe / "copy"),
+            tls=self.central.tls))
         self.must(f"tapline-central setup {self.create_tables()} --name 127.0.0.1 --listen 127.0.0.1:{self.port}"
                   f" --contact owner --one-person --no-start --device pi-1 --recovery-key {self.safe}/key {CONFIRM}")
         self.must("git init -qb main && tapline-central init migrations && git add -A && git commit -qm start")

@@ -483,7 +483,7 @@ class Life:
         self.reopen_bar()
 
     def rebuild(self) -> None:
-        """Follows docs/runbooks/lost-server.md."""
+        """Follows docs/runbooks/restore.md on a new server."""
         server = self.server
         server.lose_disk()
         self.operator.insist(f"DATABASE_URL='{server.cluster.url('postgres')}' tapline-central rebuild --no-start"

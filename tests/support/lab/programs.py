@@ -269,3 +269,8 @@ def adopt(journal, user=None, env=None):
     """`tapline-agent journal adopt`; its JSON."""
     done = must("tapline-agent", ["journal", "adopt", journal, "--json"], user=user, env=env)
     return json.loads(done.stdout)
+
+
+def copy_command_to(directory: object) -> str:
+    """A copy command whose directory stands in for another machine, because central can't see its path."""
+    return f"env -C{directory} cp {{file}} ."

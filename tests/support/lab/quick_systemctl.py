@@ -67,9 +67,12 @@ def start(unit: str) -> int:
                    **SHORT_WAITS, **prepare_files(unit, settings, user)}
     with open("/etc/default/locale", encoding="utf-8") as locale, open(f"/var/log/{unit}", "ab") as log:
         environment.update(line.strip().split("=") for line in locale)
-        process = subprocess.Popen(settings["ExecStart"][-1].split(), env=environment, cwd="/", user=user.pw_uid,
-                                   group=user.pw_gid, extra_groups=[], umask=0o077, start_new_session=True,
-                                   stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        for command in settings["ExecStart"]:
+            process = subprocess.Popen(command.lstrip("-").split(), env=environment, cwd="/", user=user.pw_uid,
+                                       group=user.pw_gid, extra_groups=[], umask=0o077, start_new_session=True,
+                                       stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            if command.startswith("-"):
+                process.wait()
     with open(f"{STATE}/{unit}.pid", "w", encoding="utf-8") as file:
         file.write(str(process.pid))
     if settings.get("Type") == ["oneshot"]:

@@ -59,6 +59,7 @@ class ReferenceBar(unittest.TestCase):
     """The quick form. tests/packages/recovery.py boots the same bar with the packages."""
 
     zone, setup_options = "Europe/Berlin", ""
+    is_town_away = False
     keeps_keg = False  # These taps empty it within seconds, which is a problem for `status`.
 
     def setUp(self) -> None:
@@ -91,6 +92,10 @@ class ReferenceBar(unittest.TestCase):
         # A new server has the old one's hardware address too, or the Pis would go on using that for a while.
         machine.ip(f"link set {link} address 02:00:00:00:00:{address[-2:]} up")
         machine.ip(f"address add {address}/24 dev {link}")
+
+    def set_town_away(self, is_away: bool) -> None:
+        self.is_town_away = is_away
+        self.pis[1][0].ip(f"link set lan {'down' if is_away else 'up'}")
 
     def add_server(self) -> None:
         self.server, self.operator = self.add_machine("central")
@@ -212,11 +217,11 @@ class ReferenceBar(unittest.TestCase):
 
     def wait_for_trade(self) -> None:
         """Returns once each tap has delivered a pour that is newer than everything before."""
-        newest = [len(tap.pours) + 1 for tap in self.taps]
-        wait_until(lambda: all(len(tap.pours) > n for tap, n in zip(self.taps, newest)), 60, "the taps pour")
-        ids = [tap.pours[n]["client_tx_id"] for tap, n in zip(self.taps, newest)]
-        settled = (f"SELECT FROM {self.pours_table()} WHERE client_tx_id IN {tuple(ids)} UNION ALL SELECT"
-                   f" FROM tapline.quarantine WHERE code = 'history_lapse' AND client_tx_id IN {tuple(ids)}")
+        newest = {tap: len(tap.pours) + 1 for tap in self.taps[:1 if self.is_town_away else None]}
+        wait_until(lambda: all(len(tap.pours) > n for tap, n in newest.items()), 60, "the taps pour")
+        ids = [tap.pours[n]["client_tx_id"] for tap, n in newest.items()]
+        settled = (f"SELECT FROM {self.pours_table()} WHERE client_tx_id = ANY(ARRAY{ids}) UNION ALL SELECT"
+                   f" FROM tapline.quarantine WHERE code = 'history_lapse' AND client_tx_id = ANY(ARRAY{ids})")
         wait_until(lambda: len(self.rows(settled)) == len(ids), 360, "their pours settle", 0.2)
 
     def rows(self, statement: str) -> list[tuple[Any, ...]]:
@@ -245,11 +250,11 @@ class ReferenceBar(unittest.TestCase):
 
     def finish_with_all_well(self, step: Step) -> None:
         """The page allows the checks some minutes."""
-        *backup, status = step.commands
-        self.take_step(Step(step.title, backup, ""))
         self.recovery_s = time.monotonic() - self.recovery_began
+        self.set_town_away(False)
+        self.wait_for_trade()
         self.wait_until_all_is_well()
-        self.take_step(Step(step.title, [status], step.shown))
+        self.take_step(step)
 
     def wait_until_all_is_well(self) -> None:
         def is_well() -> bool:
@@ -261,7 +266,7 @@ class ReferenceBar(unittest.TestCase):
 
     def recovery_steps(self) -> dict[str, Callable[[Step], object]]:
         """For follow(), in each runbook that fills a gap."""
-        return {"Look": self.look_and_enter_again, "Close": self.close_gap, "Take a backup": self.finish_with_all_well}
+        return {"Look": self.look_and_enter_again, "Close": self.close_gap, "Check": self.finish_with_all_well}
 
     def read_page_as_staff(self, path: str) -> str:
         url = "https://127.0.0.1:8444"

@@ -17,7 +17,7 @@ from pathlib import Path
 from .backend import Backend
 from .handover_case import HandoverCase
 from .page_case import PAGE_ROLE, Visitor
-from .programs import must, run_command
+from .programs import copy_command_to, must, run_command
 from .stage import Stage
 from .waiting import free_port, wait_until
 
@@ -100,7 +100,7 @@ class WatchedBar(HandoverCase):
             fleet.heartbeat_s = 5
             change.dir = "{self.stage.path("changes")}"
             backup.dir = "{self.backups}"
-            {f'backup.copy_command = "cp {{file}} {self.offsite}/"' if copies else ""}
+            {f'backup.copy_command = "{copy_command_to(self.offsite)}"' if copies else ""}
             [alerts]
             webhooks = ["{hook}/first", "{hook}/second"]
             check_s = 1

@@ -55,7 +55,8 @@ CROSS JOIN LATERAL (
         AND NOT EXISTS (SELECT FROM tapline.journal later
             WHERE later.controller = c.name AND later.created_at > j.reported_at AND later.created_at < g.lost_from)
     ORDER BY g.lost_until DESC LIMIT 1) last
-WHERE @in_service(c) AND @in_use(j)
+WHERE @in_use(j) AND (@in_service(c) OR EXISTS ( -- it was revoked only within the lost period
+    SELECT FROM tapline.decision d WHERE d.subject = 'revocation ' || c.name AND d.tried_at IS NOT NULL))
 ORDER BY 1, 2
 )sql";
 
@@ -178,6 +179,22 @@ void copy_gaps(pg::Session& failed, pg::Session& restored) {
     pg::pass_sequences(restored, "tapline.gap");
 }
 
+/// Returns the id of the gap that a device reveals.
+std::int64_t find_or_open_gap(
+    pg::Session& session, const std::optional<std::string>& last_contact
+) {
+    session.run(lock_gaps_sql);
+    pg::Result gap = session.query(extend_gap_sql, last_contact, false);
+    if (gap.empty()) {
+        gap = session.query(find_gap_since_sql, last_contact);
+    }
+    if (gap.empty()) {
+        gap = session.query(insert_gap_sql, last_contact, "device");
+        session.query(note_promotion_sql, gap[0].integer(0));
+    }
+    return gap[0].integer(0);
+}
+
 }  // namespace
 
 std::vector<Gap> list_gaps(pg::Session& session, GapFilter filter) {
@@ -230,18 +247,9 @@ void notice_gap(pg::Session& session, const AckClaim& claim) {
         return;
     }
     const auto missing = pg::decode<MissingRows>(found[0]);
-    session.run(lock_gaps_sql);
-    pg::Result gap = session.query(extend_gap_sql, missing.last_contact, false);
-    if (gap.empty()) {
-        gap = session.query(find_gap_since_sql, missing.last_contact);
-    }
-    if (gap.empty()) {
-        gap = session.query(insert_gap_sql, missing.last_contact, "device");
-        session.query(note_promotion_sql, gap[0].integer(0));
-    }
     session.query(
         insert_missing_rows_sql,
-        gap[0].integer(0),
+        find_or_open_gap(session, missing.last_contact),
         claim.journal_id,
         claim.epoch,
         missing.after_seq,
@@ -254,6 +262,19 @@ void notice_gap(pg::Session& session, const AckClaim& claim) {
         claim.journal_id,
         missing.through_seq,
         missing.after_seq
+    );
+}
+
+void notice_lost_hello(pg::Session& session, const std::string& journal_id) {
+    const std::string last_contact = session.text(
+        "SELECT reported_at FROM tapline.journal WHERE journal_id = $1::uuid", journal_id
+    );
+    spdlog::warn(
+        "the database has lost time: journal {} was heard from after {}. This is gap {}; what "
+        "people entered in that period may be missing (docs/runbooks/restore.md)",
+        journal_id,
+        last_contact,
+        find_or_open_gap(session, last_contact)
     );
 }
 

@@ -76,6 +76,10 @@ struct AckClaim {
 /// in a transaction, before the journal's last contact is updated: the gap begins at that time.
 void notice_gap(pg::Session& session, const AckClaim& claim);
 
+/// Records and logs a gap, because the journal's device knows of a hello that the database doesn't.
+/// Call it as notice_gap().
+void notice_lost_hello(pg::Session& session, const std::string& journal_id);
+
 /// Records a gap from `backup_taken_at` (ISO 8601) until now, in a transaction of its own.
 void record_restore(pg::Session& restored, const std::string& backup_taken_at);
 

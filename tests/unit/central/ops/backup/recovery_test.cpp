@@ -211,7 +211,7 @@ TEST_CASE_METHOD(BackedUpServer, "Backups: one stays until it has been copied as
     };
     CHECK_FALSE(expires());
     backup::Manifest manifest = store.read(sealed_id);
-    store.mark_copied(manifest);
+    store.mark_copied(manifest, false);
     CHECK(expires());
     manifest.verified_at = "2026-12-18T04:00:00Z";
     store.write(manifest);

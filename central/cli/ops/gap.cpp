@@ -11,13 +11,17 @@
 
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/gap_answers.hpp"
+#include "central/cli/ingest/gap_losses.hpp"
 #include "central/cli/ingest/gap_output.hpp"
+#include "central/cli/ops/backup_offsite.hpp"
 #include "central/cli/support/confirm.hpp"
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/page_words.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/ingest/decisions/repeat.hpp"
 #include "central/ingest/settle/quarantine/lost_entries.hpp"
 #include "central/ingest/settle/recovery/gap_close.hpp"
+#include "central/ops/deploy/recorded_files.hpp"
 #include "central/ops/health/history_watch.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
@@ -46,7 +50,7 @@ std::string next_gap_step(const settle::GapReview& review) {
     const char* first =
         !review.gap ? "Confirm what hasn't changed:"
         : review.subjects.empty()
-            ? "Repeat what you changed in that period, such as kegs and devices. Then run:"
+            ? "Repeat what you changed about devices, bars and accounts in that period. Then run:"
             : "Enter that period's handovers, kegs and prices again, in their order. Then run:";
     return fmt::format(
         "\n{}\n  tapline-central gap close{}\n", first, review.gap ? "" : " --history"
@@ -58,8 +62,9 @@ void show_gap(const Context& context) {
     health::watch_histories(session);
     const pours::Store store(session);
     const auto review = settle::review_gap(session, store.rules());
-    const auto json = review_json(store, review);
-    print(context, json, review_text(review, json) + next_gap_step(review));
+    auto json = review_json(store, review);
+    json.update(losses_json(context, store));
+    print(context, json, review_text(review, json) + losses_text(json) + next_gap_step(review));
     std::cerr << settle::describe_unheard_devices(session);
 }
 
@@ -151,7 +156,8 @@ settle::GapAnswers collect_answers(
 ) {
     const bool asks = options.asks(context);
     if (asks) {
-        std::cout << review_text(review, review_json(store, review)) << '\n'
+        std::cout << review_text(review, review_json(store, review))
+                  << losses_text(losses_json(context, store)) << '\n'
                   << (review.changes.empty()
                           ? ""
                           : wrapped(fmt::format(
@@ -232,6 +238,22 @@ void charge_known_pours(const Context& context, pg::Session& session) {
     }
 }
 
+/// Repeats the lost decisions, and takes a backup if the bar has none since its last gap.
+void finish_recovery(Context& context, pg::Session& session) {
+    constexpr std::string_view needs_backup_sql = R"sql(
+SELECT (SELECT coalesce(max(begun_at), '-infinity') FROM tapline.backup WHERE verified_at IS NOT NULL)
+    < (SELECT max(seen_at) FROM tapline.gap WHERE cause IN ('restore', 'device')) IS TRUE
+)sql";
+    const std::filesystem::path backups = context.settings().backup.directory;
+    std::error_code unreadable;
+    const bool has_backups = std::filesystem::exists(backups, unreadable);
+    decisions::repeat_lost_decisions(session, decisions::Retry::now);
+    std::cerr << losses_text({{"lost_decisions", decisions::describe_lost_decisions(session)}});
+    if (has_backups && session.boolean(needs_backup_sql) && !take_closing_backup(context)) {
+        context.exit_code = 1;
+    }
+}
+
 void close_lapse(Context& context, const GapCloseOptions& options) {
     pg::Session session = connect_in_zone(context, "");
     health::watch_histories(session);
@@ -244,6 +266,10 @@ void close_lapse(Context& context, const GapCloseOptions& options) {
     std::string text = "No gap is open.\n";
     // Repeating the command for a gap must not confirm another lapse.
     const bool closes = review.gap || (options.confirms_history && review.can_be_closed());
+    if (review.gap) {
+        // Closing would charge the waiting pours by a revision that was undone.
+        deploy::refuse_lost_undo(session, context.settings().change.directory);
+    }
     if (closes) {
         const auto answers = collect_answers(context, store, review, options);
         const auto close = [&] {
@@ -289,6 +315,7 @@ void close_lapse(Context& context, const GapCloseOptions& options) {
         );
     }
     print(context, {{"closed", closes}, {"settled", charged}, {"waiting", waiting}}, text);
+    finish_recovery(context, session);
     std::cerr << settle::describe_unheard_devices(session);
 }
 
