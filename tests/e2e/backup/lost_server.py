@@ -50,6 +50,7 @@ class LostServer(ChangeCase):
         stage.verb("grants", "--gateway-role", "gate")
         write(self.etc, "database_url", self.url("gate:one", "bar"))
         stage.tls = stage.central.tls = shutil.move(stage.tls, str(self.etc / "tls"))
+        time.sleep(1)  # A gap includes its backup's whole second, and the bar's cards must be older.
 
     def url(self, login="root", database="postgres"):
         return self.stage.cluster.url(database).replace(Cluster.USER, login)
