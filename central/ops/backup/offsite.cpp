@@ -164,17 +164,18 @@ void record_copies(const Store& store, const Work& work, const CopyResult& resul
 }
 
 /// Sends the file under this backup's name, unless it has done so already. The backup's own
-/// decisions go too, because a recovery may have to use an earlier backup.
-void copy_decisions_since(const Store& store, const Manifest& backup, const CopyOptions& options) {
+/// decisions go too, because a recovery may have to use an earlier backup. Returns whether it has
+/// sent the file.
+bool copy_decisions_since(const Store& store, const Manifest& backup, const CopyOptions& options) {
     const fs::path file = decisions::file_of(store.directory(), backup.database);
     const auto text = read_file_if_exists(file, decisions::max_file_bytes);
     if (!text || !decisions::has_decisions_of(*text, backup.database)) {
-        return;
+        return false;
     }
     const fs::path mark = file.string() + ".copied";
     const std::string digest = to_hex(sha256(backup.id + options.command + *text));
     if (try_read_file(mark) == digest) {
-        return;
+        return false;
     }
     const ScopedPath outgoing(store.directory() / "outgoing-decisions", ScopedPath::Kind::tree);
     make_secret_directory(outgoing.path());
@@ -184,6 +185,7 @@ void copy_decisions_since(const Store& store, const Manifest& backup, const Copy
     send_file(options, sealed, nullptr);
     write_secret_file(mark, digest);
     give_to_directory_owner(mark);
+    return true;
 }
 
 }  // namespace
@@ -193,18 +195,20 @@ void copy_decisions(
 ) {
     const std::vector<Manifest> all = store.list();
     std::optional<Error> failure;
+    bool has_sent = false;
     try {
         std::set<std::string> databases;
         for (const Manifest& each : all) {
             if (!each.copied_at.empty() && databases.insert(each.database).second) {
-                copy_decisions_since(store, each, options);
+                has_sent |= copy_decisions_since(store, each, options);
             }
         }
     } catch (const Error& error) {
         failure = error;
     }
     // The error of a backup's own copy stays.
-    if (std::ranges::none_of(all, &std::string::empty, &Manifest::copied_at) && !all.empty()) {
+    if (std::ranges::none_of(all, &std::string::empty, &Manifest::copied_at) &&
+        (has_sent || failure)) {
         if (pg::Session session(home); fleet::records_backups(session)) {
             fleet::set_copy_error(session, failure ? failure->what() : "");
         }
